@@ -23,7 +23,7 @@ tour: demo
 # The crates without the AWS SDK, compiled once and linted on the way. `make test` also lints and runs the tests that read
 # whole volumes, and tries more random inputs.
 # TESTS=retention runs only the tests that have this in their names.
-QUICK := --package etcd-backup-core --package etcd-backup-etcd --package etcd-backup-kubernetes
+QUICK := --package etcd-backup-contract --package etcd-backup-core --package etcd-backup-etcd --package etcd-backup-kubernetes
 
 quick: check-tools ## While you work: lints and unit tests without the AWS SDK
 	cargo fmt --all --check
@@ -46,7 +46,7 @@ fmt: ## Formats the code
 
 # Run this after a change of an event, a response, a variable or a parameter.
 tables: stack-tools ## Writes the schemas and the tables in docs/reference
-	WRITE=1 cargo test --package etcd-backup-core --lib --locked -- contract::documents
+	WRITE=1 cargo test --package etcd-backup-contract --lib --locked -- documents
 	cd tools/docs && WRITE=1 $(STACK_PYTHON) -m unittest test_parameters
 
 # ARCHITECTURES=arm64 takes half the time.

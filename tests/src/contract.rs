@@ -1,9 +1,8 @@
 //! Reads answers and notifications as types of the contract.
 
-use etcd_backup_core::contract::notification::Notification;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::contract::{backup, export, objects, restore, status, verify};
-use etcd_backup_core::for_each_function;
+use etcd_backup_contract::notification::Notification;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{backup, export, for_each_function, objects, restore, status, verify};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -58,6 +57,6 @@ fn check<T: DeserializeOwned + Serialize>(given: &Value) {
     assert_eq!(
         json!(read),
         *given,
-        "the type in functions/core/src/contract has other fields"
+        "the type in functions/contract/src has other fields"
     );
 }

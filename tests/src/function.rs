@@ -12,14 +12,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use serde_json::{Value, json};
-use tokio::time::sleep;
-
 pub use builder::Function;
 pub use error::FunctionError;
-
 use process::Process;
 use runtime_api::RuntimeApi;
+use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use crate::{Account, contract};
 

@@ -7,10 +7,9 @@ mod claims;
 mod forgeries;
 mod retagging;
 
+pub(crate) use attacker::Attacker;
 use scenarios::{Account, Function, Kops, LocalAws, RunningFunction};
 use serde_json::json;
-
-pub(crate) use attacker::Attacker;
 
 use crate::backup::hours_ago;
 

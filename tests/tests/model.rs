@@ -14,7 +14,6 @@ mod verdicts;
 mod world;
 
 use jiff::SignedDuration;
-
 use operations::Op;
 use world::World;
 

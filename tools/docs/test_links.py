@@ -50,5 +50,5 @@ class Links(unittest.TestCase):
 
     def test_of_answers_become_addresses(self) -> None:
         text = re.findall(r"^(?! *//|.*include_str!).*?(docs/[\w/-]+\.md)", matching(r"functions/.*\.rs"), re.MULTILINE)
-        known = re.findall(r'"(docs/[\w/-]+\.md)"', read("functions/core/src/contract/links.rs"))
-        self.assertEqual(set(text), set(known), "functions/core/src/contract/links.rs knows these pages")
+        known = re.findall(r'"(docs/[\w/-]+\.md)"', read("functions/contract/src/links.rs"))
+        self.assertEqual(set(text), set(known), "functions/contract/src/links.rs knows these pages")

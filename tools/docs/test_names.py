@@ -31,10 +31,10 @@ KINDS = [
     (r"infra/dashboard\.yaml", r'"EtcdVolumeBackup", "(\w+)"', "metric"),
     (r"template\.yaml", r"\n  (\w+):\n    Type: (?:String|Number|CommaDelimitedList)", "parameter"),
     (r"template\.yaml", r"\n +([A-Z][A-Z_]{3,}):", "variable"),
-    (r"functions/core/src/contract/backup/mod\.rs", r'\n +([A-Z]\w+) = "', "reason"),
-    (r"functions/core/src/contract/error\.rs", r' = "([A-Z]\w+)"', "error|refusal"),
-    (r"functions/core/src/contract/warning\.rs", r' = "([A-Z]\w+)"', "warning"),
-    (r"functions/core/src/contract/notification\.rs", r' = "(Etcd \w+ \w+)"', "event of EventBridge"),
+    (r"functions/contract/src/backup/mod\.rs", r'\n +([A-Z]\w+) = "', "reason"),
+    (r"functions/contract/src/error\.rs", r' = "([A-Z]\w+)"', "error|refusal"),
+    (r"functions/contract/src/warning\.rs", r' = "([A-Z]\w+)"', "warning"),
+    (r"functions/contract/src/notification\.rs", r' = "(Etcd \w+ \w+)"', "event of EventBridge"),
 ]
 
 

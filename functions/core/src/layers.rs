@@ -31,11 +31,10 @@ const MODEL: [&str; 17] = [
 /// The modules at the top that `module` may name. Any other folder is a feature.
 fn may_name(module: &str) -> &'static [&'static str] {
     match module {
-        "contract" => &[],
-        "model" => &["contract"],
+        "model" => &[],
         // The dashboard decides nothing: it shows what `status` has found.
-        "console" => &["contract", "model", "status"],
-        _ => &["contract", "model"],
+        "console" => &["model", "status"],
+        _ => &["model"],
     }
 }
 
@@ -69,7 +68,7 @@ impl Source {
     fn is_for_tests(&self) -> bool {
         self.module
             .iter()
-            .any(|part| ["tests", "fixtures", "documents"].contains(&part.as_str()))
+            .any(|part| ["tests", "fixtures"].contains(&part.as_str()))
     }
 
     /// Every path in it that begins with `crate` or `super`, from the root of the crate.

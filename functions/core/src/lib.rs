@@ -35,7 +35,6 @@
 
 pub mod backup;
 pub mod console;
-pub mod contract;
 pub mod export;
 #[cfg(test)]
 mod layers;

@@ -3,11 +3,11 @@
 
 use crate::examined::EtcdMember;
 use crate::problems::Problems;
-use crate::store::{Alarm, ConfState, Store};
+use crate::store::{Alarm, ConfState, DatabaseFacts};
 use crate::version::V3_6;
 
 /// Judges the alarms and the members in the database as etcd would.
-pub(crate) fn judge(store: &Store, own: u64, problems: &mut Problems) {
+pub(crate) fn judge(store: &DatabaseFacts, own: u64, problems: &mut Problems) {
     for alarm in &store.alarms {
         judge_alarm(*alarm, own, problems);
     }
@@ -56,7 +56,7 @@ fn judge_alarm(alarm: Alarm, own: u64, problems: &mut Problems) {
 /// Up to 3.5, raft's list of members counts and etcd's own is not read. Since 3.6, etcd's own list
 /// counts. `etcdutl snapshot restore` makes a new list of its own, and leaves raft's list as it
 /// was. If raft's list does not contain the member itself, it says nothing, and `raft` is `None`.
-fn judge_members(store: &Store, raft: Option<&ConfState>, problems: &mut Problems) {
+fn judge_members(store: &DatabaseFacts, raft: Option<&ConfState>, problems: &mut Problems) {
     let is_removed = |member: &EtcdMember| {
         store.removed.contains(&member.id) || raft.is_some_and(|raft| !raft.names(member.id))
     };
@@ -78,7 +78,7 @@ fn judge_members(store: &Store, raft: Option<&ConfState>, problems: &mut Problem
 }
 
 /// The ids of the wanted members, for a message. `None` if there are none.
-fn member_ids(store: &Store, is_wanted: impl Fn(&EtcdMember) -> bool) -> Option<String> {
+fn member_ids(store: &DatabaseFacts, is_wanted: impl Fn(&EtcdMember) -> bool) -> Option<String> {
     let mut ids = Vec::new();
     for member in &store.members {
         if is_wanted(member) {

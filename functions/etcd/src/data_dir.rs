@@ -1,7 +1,7 @@
 //! Finds etcd's data on a volume.
 
-use crate::fault::Fault;
-use crate::files::{Entry, Files, Kind};
+use crate::error::DataError;
+use crate::files::{DirectoryEntry, FileKind, Files};
 
 /// The most directories that are searched. Usually there is one, or one for each of a few etcds.
 const MOST: usize = 64;
@@ -11,7 +11,7 @@ const MOST: usize = 64;
 /// etcd-manager uses `data/<token>` (old data are in `data-trashcan`), and protokube uses
 /// `var/etcd/data*`: `data` for main, and `data-events` for events. A volume that was moved from
 /// protokube to etcd-manager may have both. etcd-manager then uses its own.
-pub(crate) fn find(files: &dyn Files) -> Result<Vec<String>, Fault> {
+pub(crate) fn find(files: &dyn Files) -> Result<Vec<String>, DataError> {
     let managed = with_member(files, "data", |_| true)?;
     if !managed.is_empty() {
         return Ok(managed);
@@ -26,12 +26,12 @@ fn with_member(
     files: &dyn Files,
     parent: &str,
     wanted: impl Fn(&str) -> bool,
-) -> Result<Vec<String>, Fault> {
+) -> Result<Vec<String>, DataError> {
     let mut found = Vec::new();
     let mut candidates = directories(files, parent)?;
     candidates.retain(|entry| wanted(&entry.name));
     if candidates.len() > MOST {
-        return Err(Fault::Unsupported(format!(
+        return Err(DataError::Unsupported(format!(
             "/{parent}: more than {MOST} directories"
         )));
     }
@@ -49,13 +49,13 @@ fn with_member(
 }
 
 /// The directories in a directory; none if it does not exist.
-fn directories(files: &dyn Files, path: &str) -> Result<Vec<Entry>, Fault> {
+fn directories(files: &dyn Files, path: &str) -> Result<Vec<DirectoryEntry>, DataError> {
     match files.list(path) {
         Ok(mut entries) => {
-            entries.retain(|entry| entry.kind == Kind::Directory);
+            entries.retain(|entry| entry.kind == FileKind::Directory);
             Ok(entries)
         }
-        Err(Fault::Missing(_)) => Ok(Vec::new()),
+        Err(DataError::Missing(_)) => Ok(Vec::new()),
         Err(fault) => Err(fault),
     }
 }
@@ -76,7 +76,10 @@ mod tests {
             )
         };
         assert_eq!(find(&tree(MOST)).map(|found| found.len()), Ok(MOST));
-        assert!(matches!(find(&tree(MOST + 1)), Err(Fault::Unsupported(_))));
+        assert!(matches!(
+            find(&tree(MOST + 1)),
+            Err(DataError::Unsupported(_))
+        ));
     }
 
     fn found(paths: &[&str]) -> Vec<String> {

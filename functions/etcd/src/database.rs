@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::bbolt::Db;
 use crate::blocks::Blocks;
-use crate::fault::{Fault, index};
+use crate::error::{DataError, index};
 use crate::files::{File, Files, mount};
 use crate::{data_dir, store};
 
@@ -26,7 +26,7 @@ pub struct Database {
 impl Database {
     /// Opens the database of a data directory. The path is relative to the volume's root:
     /// [`ExaminedVolume::data_dir`](crate::ExaminedVolume::data_dir).
-    pub fn open(files: &dyn Files, data_dir: &str) -> Result<Self, Fault> {
+    pub fn open(files: &dyn Files, data_dir: &str) -> Result<Self, DataError> {
         let file = files.open(&format!("{data_dir}/member/snap/db"))?;
         let bytes = Db::open(file.as_ref())?.bytes();
         Ok(Self { file, bytes })
@@ -60,7 +60,7 @@ impl Database {
     }
 
     /// Passes on all its bytes, in order and in pieces, and hints at the next ones.
-    pub fn copy<E: From<Fault>>(
+    pub fn copy<E: From<DataError>>(
         &self,
         mut take: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
@@ -96,7 +96,7 @@ pub struct DbFacts {
 }
 
 /// Checks every page and every key of a database, as a deep look at its volume would.
-pub fn check_db(file: &dyn File) -> Result<DbFacts, Fault> {
+pub fn check_db(file: &dyn File) -> Result<DbFacts, DataError> {
     let db = Db::open(file)?;
     let store = store::read_known(&db)?;
     store::read_all(&db)?;

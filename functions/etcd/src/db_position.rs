@@ -1,15 +1,15 @@
 //! Finds out how far a member's database has come, in a few blocks of its volume.
 
-use etcd_backup_core::model::raft::DbPosition;
+use etcd_backup_contract::position::DbPosition;
 
 use crate::bbolt::Db;
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::files::Files;
 use crate::log::wal_directory;
 use crate::{Database, store, wal};
 
 /// The position of the database in this data directory. It judges nothing.
-pub fn db_position(files: &dyn Files, data_dir: &str) -> Result<DbPosition, Fault> {
+pub fn db_position(files: &dyn Files, data_dir: &str) -> Result<DbPosition, DataError> {
     let file = Database::open(files, data_dir)?.into_file();
     let store = store::read_known(&Db::open(file.as_ref())?)?;
     let mut position = DbPosition {
@@ -24,17 +24,17 @@ pub fn db_position(files: &dyn Files, data_dir: &str) -> Result<DbPosition, Faul
             position.cluster = Some(identity.cluster);
             position.member = Some(identity.member);
         }
-        Err(fault @ Fault::Unreadable(_)) => return Err(fault),
+        Err(fault @ DataError::Unreadable(_)) => return Err(fault),
         Err(_) => {}
     }
     Ok(position)
 }
 
-fn ids(files: &dyn Files, data_dir: &str) -> Result<wal::Identity, Fault> {
+fn ids(files: &dyn Files, data_dir: &str) -> Result<wal::MemberIds, DataError> {
     let directory = wal_directory(data_dir);
     let segments = wal::segments(&files.list(&directory)?);
     let Some(first) = segments.first() else {
-        return Err(Fault::Missing(directory));
+        return Err(DataError::Missing(directory));
     };
     let segment = files.open(&format!("{directory}/{}", first.name))?;
     wal::identity(segment.as_ref())

@@ -4,8 +4,8 @@ mod directory;
 
 use std::sync::Arc;
 
-use etcd_backup_core::contract::findings::Findings;
-use etcd_backup_core::contract::point::Verdict;
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::point::Verdict;
 
 use self::directory::ExaminedDirectory;
 use crate::blocks::{Blocks, Unreadable};

@@ -1,6 +1,6 @@
 //! The result of an examination.
 
-use etcd_backup_core::contract::findings::Findings;
+use etcd_backup_contract::findings::Findings;
 
 /// How much is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,18 +2,19 @@
 //! read more than a limit.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use proptest::prelude::*;
 
 use crate::bbolt::Db;
 use crate::bbolt::testing::{DbFile, PAGE, value};
 use crate::database::check_db;
+use crate::error::DataError;
 use crate::examined::Depth;
-use crate::fault::Fault;
 use crate::files::{File, InMemory};
 use crate::wal::testing::{self, Log};
-use crate::wal::{self, Position};
+use crate::wal::{self, WalPosition};
 use crate::{protobuf, snap, store};
 
 /// A file that counts the bytes that are read.
@@ -42,7 +43,7 @@ impl File for Counted {
         self.file.size()
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         assert!(
             offset + into.len() as u64 <= self.size(),
             "read past the end"
@@ -83,14 +84,15 @@ fn read_db(file: &Counted) {
     }
 }
 
-fn replay(bytes: &[u8], index: u64) -> Result<wal::Replay, Fault> {
+fn replay(bytes: &[u8], index: u64) -> Result<wal::WalReplay, DataError> {
     let name = "0000000000000000-0000000000000000.wal";
     let segments = testing::segments(&[(name, Vec::new())]);
-    let open =
-        |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(Counted::new(bytes.to_vec()))) };
+    let open = |_: &str| -> Result<Box<dyn File>, DataError> {
+        Ok(Box::new(Counted::new(bytes.to_vec())))
+    };
     wal::replay(
         &segments,
-        Position { index, term: 1 },
+        WalPosition { index, term: 1 },
         Depth::Deep,
         1 << 30,
         open,

@@ -5,13 +5,13 @@
 //! (etcd-io/etcd#21107). 3.8 writes none.
 
 use crate::bbolt::Db;
+use crate::error::{DataError, broken};
 use crate::examined::Depth;
-use crate::fault::{Fault, broken};
-use crate::files::{Entry, Files, Kind};
+use crate::files::{DirectoryEntry, FileKind, Files};
 use crate::problems::Problems;
 use crate::snap;
-use crate::store::{self, Store};
-use crate::wal::{self, Position, Replay, Segment};
+use crate::store::{self, DatabaseFacts};
+use crate::wal::{self, Segment, WalPosition, WalReplay};
 
 /// The most `.snap` files that are tried, and the most databases from a leader. etcd keeps five.
 const MOST_SNAPS: usize = 16;
@@ -42,42 +42,42 @@ pub(crate) fn hint(files: &dyn Files, path: &str, depth: Depth) {
     let open = |name: &str| files.open(&format!("{wal}/{name}"));
     // Without a `.snap`, the search for the newest snapshot record begins at the end of the log.
     let index = newest_snap.map_or(u64::MAX, snap::index_named);
-    let start = Position {
+    let start = WalPosition {
         index,
-        ..Position::default()
+        ..WalPosition::default()
     };
     wal::hint(&segments, start, depth, open);
 }
 
 /// A member's WAL, and the other files beside its database.
-pub(crate) struct Log<'f> {
+pub(crate) struct WalAndSnaps<'f> {
     files: &'f dyn Files,
     snap: String,
     wal: String,
     /// The files in the directory of the database.
-    entries: Vec<Entry>,
+    entries: Vec<DirectoryEntry>,
     segments: Vec<Segment>,
     depth: Depth,
     /// The size of the volume in bytes.
     volume: u64,
 }
 
-impl<'f> Log<'f> {
+impl<'f> WalAndSnaps<'f> {
     /// Lists the files of a data directory.
     pub(crate) fn of(
         files: &'f dyn Files,
         path: &str,
         depth: Depth,
         volume: u64,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, DataError> {
         let snap = snap_directory(path);
         let wal = wal_directory(path);
         let in_wal = files.list(&wal)?;
         let unknown = in_wal
             .iter()
-            .find(|entry| entry.kind == Kind::File && wal::is_unknown(&entry.name));
+            .find(|entry| entry.kind == FileKind::File && wal::is_unknown(&entry.name));
         if let Some(unknown) = unknown {
-            return Err(Fault::Unsupported(format!(
+            return Err(DataError::Unsupported(format!(
                 "/{wal}/{}: an unknown kind of segment",
                 unknown.name
             )));
@@ -99,7 +99,7 @@ impl<'f> Log<'f> {
         !snap::names(&self.entries).is_empty()
     }
 
-    fn replay(&self, start: Position) -> Result<Replay, Fault> {
+    fn replay(&self, start: WalPosition) -> Result<WalReplay, DataError> {
         let open = |name: &str| self.files.open(&format!("{}/{name}", self.wal));
         let replay = wal::replay(&self.segments, start, self.depth, self.volume, open);
         replay.map_err(|fault| fault.within(&format!("/{}", self.wal)))
@@ -110,7 +110,7 @@ impl<'f> Log<'f> {
     /// etcd selects it with `ValidSnapshotEntries` and `LoadNewestAvailable` (since 3.4.8). A crash
     /// between writing the `.snap` and recording it in the log leaves a `.snap` that is too new,
     /// and is skipped. Damaged ones are renamed.
-    pub(crate) fn read_from_snap(&self, problems: &mut Problems) -> Result<Replay, Fault> {
+    pub(crate) fn read_from_snap(&self, problems: &mut Problems) -> Result<WalReplay, DataError> {
         for name in snap::names(&self.entries).into_iter().take(MOST_SNAPS) {
             let path = format!("{}/{name}", self.snap);
             let read = self
@@ -119,7 +119,7 @@ impl<'f> Log<'f> {
                 .and_then(|file| snap::read(file.as_ref()));
             let start = match read {
                 Ok(start) => start,
-                Err(unknown @ (Fault::Unreadable(_) | Fault::Unsupported(_))) => {
+                Err(unknown @ (DataError::Unreadable(_) | DataError::Unsupported(_))) => {
                     return Err(unknown.within(&format!("/{path}")));
                 }
                 Err(fault) => {
@@ -132,13 +132,16 @@ impl<'f> Log<'f> {
                 return Ok(replay);
             }
         }
-        self.replay(Position::default())
+        self.replay(WalPosition::default())
     }
 
     /// Reads the log from its newest snapshot record that is committed. `known` is the part that
     /// was already read.
-    pub(crate) fn read_from_record(&self, known: Option<&Replay>) -> Result<Replay, Fault> {
-        let newest = match known.and_then(Replay::newest_snapshot) {
+    pub(crate) fn read_from_record(
+        &self,
+        known: Option<&WalReplay>,
+    ) -> Result<WalReplay, DataError> {
+        let newest = match known.and_then(WalReplay::newest_snapshot) {
             Some(newest) => newest,
             None => self.newest_record()?,
         };
@@ -148,14 +151,14 @@ impl<'f> Log<'f> {
         }
     }
 
-    fn newest_record(&self) -> Result<Position, Fault> {
+    fn newest_record(&self) -> Result<WalPosition, DataError> {
         let open = |name: &str| self.files.open(&format!("{}/{name}", self.wal));
         wal::newest_snapshot(&self.segments, open)
             .map_err(|fault| fault.within(&format!("/{}", self.wal)))
     }
 
     /// Reads a database that the leader sent, by its name.
-    fn sent_db(&self, name: &str) -> Result<Store, Fault> {
+    fn sent_db(&self, name: &str) -> Result<DatabaseFacts, DataError> {
         let path = format!("{}/{name}", self.snap);
         read_store(self.files, &path).map_err(|fault| fault.within(&format!("/{path}")))
     }
@@ -163,7 +166,7 @@ impl<'f> Log<'f> {
     /// Whether there is a database that the leader sent with the snapshot, and that has to replace
     /// the member's own. etcd moves it there without a check, and starts from nothing else
     /// (`OpenSnapshotBackend`). If it is empty, bbolt makes a new database from it.
-    pub(crate) fn has_sent_db(&self, start: u64) -> Result<bool, Fault> {
+    pub(crate) fn has_sent_db(&self, start: u64) -> Result<bool, DataError> {
         let name = snap::db_name(start);
         match self.sent_db(&name) {
             Ok(sent) if sent.consistent_index < start => Err(broken(format!(
@@ -171,7 +174,7 @@ impl<'f> Log<'f> {
                 self.snap, sent.consistent_index
             ))),
             Ok(_) => Ok(true),
-            Err(Fault::Missing(_)) => Ok(false),
+            Err(DataError::Missing(_)) => Ok(false),
             Err(fault) => Err(fault),
         }
     }
@@ -184,7 +187,10 @@ impl<'f> Log<'f> {
     /// (`applySnapshot`) and the moment when it has replaced the old one. If a crash then undoes
     /// the renaming, the old database stays, but with the new index, and etcd starts from it:
     /// "Skipping snapshot backend".
-    pub(crate) fn half_replaced_db(&self, own: &Store) -> Result<Option<String>, Fault> {
+    pub(crate) fn half_replaced_db(
+        &self,
+        own: &DatabaseFacts,
+    ) -> Result<Option<String>, DataError> {
         for name in snap::db_names(&self.entries).into_iter().take(MOST_SNAPS) {
             match self.sent_db(name) {
                 Ok(sent)
@@ -199,7 +205,7 @@ impl<'f> Log<'f> {
                     )));
                 }
                 // An unreadable file that etcd does not need says nothing.
-                Ok(_) | Err(Fault::Broken(_) | Fault::Missing(_)) => {}
+                Ok(_) | Err(DataError::Broken(_) | DataError::Missing(_)) => {}
                 Err(fault) => return Err(fault),
             }
         }
@@ -208,7 +214,7 @@ impl<'f> Log<'f> {
 }
 
 /// The facts in the database at this path, if the rules know its version.
-fn read_store(files: &dyn Files, path: &str) -> Result<Store, Fault> {
+fn read_store(files: &dyn Files, path: &str) -> Result<DatabaseFacts, DataError> {
     let file = files.open(path)?;
     store::read_known(&Db::open(file.as_ref())?)
 }

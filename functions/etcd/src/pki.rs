@@ -6,8 +6,8 @@
 //! and then starts no etcd.
 
 use crate::blocks::Unreadable;
-use crate::fault::Fault;
-use crate::files::{Files, Kind};
+use crate::error::DataError;
+use crate::files::{FileKind, Files};
 use crate::state::REMEDY;
 
 /// The folders in `pki/<token>/`: for the connections between members, and for those of clients.
@@ -26,7 +26,7 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
     for folder in FOLDERS {
         match empty_files(files, &format!("pki/{token}/{folder}")) {
             Ok(names) => empty.extend(names.into_iter().map(|name| format!("{folder}/{name}"))),
-            Err(Fault::Unreadable(failure)) => return Err(failure),
+            Err(DataError::Unreadable(failure)) => return Err(failure),
             // etcd-manager makes a folder that is missing.
             Err(_) => {}
         }
@@ -40,12 +40,12 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
     )))
 }
 
-fn empty_files(files: &dyn Files, folder: &str) -> Result<Vec<String>, Fault> {
+fn empty_files(files: &dyn Files, folder: &str) -> Result<Vec<String>, DataError> {
     let mut empty = Vec::new();
     for entry in files
         .list(folder)?
         .into_iter()
-        .filter(|entry| entry.kind == Kind::File)
+        .filter(|entry| entry.kind == FileKind::File)
         .take(MOST)
     {
         if files.open(&format!("{folder}/{}", entry.name))?.size() == 0 {

@@ -1,9 +1,9 @@
 //! Collects the problems of a volume, and derives the verdict.
 
-use etcd_backup_core::contract::point::Verdict;
+use etcd_backup_contract::point::Verdict;
 
 use crate::blocks::Unreadable;
-use crate::fault::Fault;
+use crate::error::DataError;
 
 /// The problems in the order in which they were found.
 #[derive(Debug, Default)]
@@ -60,12 +60,12 @@ impl Problems {
 
     /// Returns what was read. If it could not be read, the reason becomes a problem. Only a failure
     /// of the source is an error.
-    pub(crate) fn note<T>(&mut self, read: Result<T, Fault>) -> Result<Option<T>, Unreadable> {
+    pub(crate) fn note<T>(&mut self, read: Result<T, DataError>) -> Result<Option<T>, Unreadable> {
         match read {
             Ok(read) => return Ok(Some(read)),
-            Err(Fault::Unreadable(failure)) => return Err(failure),
-            Err(Fault::Unsupported(what)) => self.unsupported.push(what),
-            Err(fault @ (Fault::Broken(_) | Fault::Missing(_))) => {
+            Err(DataError::Unreadable(failure)) => return Err(failure),
+            Err(DataError::Unsupported(what)) => self.unsupported.push(what),
+            Err(fault @ (DataError::Broken(_) | DataError::Missing(_))) => {
                 self.corrupt.push(fault.to_string());
             }
         }

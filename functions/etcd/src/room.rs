@@ -3,7 +3,7 @@
 //! volume it starts.
 
 use crate::blocks::Unreadable;
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::files::{Files, Free};
 
 /// The size of a segment of the WAL (`SegmentSizeBytes` in etcd's `wal.go`, from 3.4 to 3.8).
@@ -23,7 +23,7 @@ const INODES: u64 = 16;
 pub(crate) fn lacks(files: &dyn Files, data_dir: &str) -> Result<Option<String>, Unreadable> {
     let prepared = match files.open(&format!("{data_dir}/member/wal/{NEXT_SEGMENT}")) {
         Ok(file) => file.allocated(),
-        Err(Fault::Unreadable(failure)) => return Err(failure),
+        Err(DataError::Unreadable(failure)) => return Err(failure),
         Err(_) => 0,
     };
     Ok(compare(

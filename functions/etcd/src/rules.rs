@@ -2,8 +2,8 @@
 //! own, and etcd would still not start, or would have lost data.
 
 use crate::problems::Problems;
-use crate::store::Store;
-use crate::wal::{Gap, Replay};
+use crate::store::DatabaseFacts;
+use crate::wal::{Gap, WalReplay};
 
 /// Whether etcd would find a database that the leader sent with the snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub(crate) enum SentDb {
 
 /// Whether the database is behind the snapshot, so that etcd looks for the one that the leader
 /// sent.
-pub(crate) fn needs_sent_db(store: Option<&Store>, replay: &Replay) -> bool {
+pub(crate) fn needs_sent_db(store: Option<&DatabaseFacts>, replay: &WalReplay) -> bool {
     store.is_some_and(|store| store.consistent_index < replay.start.index)
 }
 
@@ -38,8 +38,8 @@ pub(crate) fn needs_sent_db(store: Option<&Store>, replay: &Replay) -> bool {
 ///    index (otherwise raft's `loadState` panics: "out of range").
 /// 5. Only the last segment may have a torn end. The WAL's decoder checks this rule.
 pub(crate) fn judge(
-    store: Option<&Store>,
-    replay: &Replay,
+    store: Option<&DatabaseFacts>,
+    replay: &WalReplay,
     sent_db: SentDb,
     problems: &mut Problems,
 ) {
@@ -66,7 +66,7 @@ pub(crate) fn judge(
 }
 
 /// Checks that the log is whole: rules 3 and 4.
-fn judge_log(replay: &Replay, problems: &mut Problems) {
+fn judge_log(replay: &WalReplay, problems: &mut Problems) {
     let start = replay.start.index;
     if let Some(Gap { from, to }) = replay.gap {
         problems.corrupt(if from == 0 && start == 0 {
@@ -93,7 +93,7 @@ fn judge_log(replay: &Replay, problems: &mut Problems) {
 }
 
 /// Checks that the database is not ahead of the log: rule 1.
-fn judge_db_against_log(store: &Store, replay: &Replay, problems: &mut Problems) {
+fn judge_db_against_log(store: &DatabaseFacts, replay: &WalReplay, problems: &mut Problems) {
     let index = store.consistent_index;
     let last = replay.last.index;
     if index > last {

@@ -7,10 +7,10 @@
 
 use std::ops::Range;
 
-use crate::fault::{Fault, broken, index};
-use crate::files::{Entry, File, Kind};
+use crate::error::{DataError, broken, index};
+use crate::files::{DirectoryEntry, File, FileKind};
 use crate::protobuf::{self, Head};
-use crate::wal::Position;
+use crate::wal::WalPosition;
 
 /// The largest file that is read, in bytes. etcd reads the whole file into memory.
 const LARGEST: u64 = 2 << 30;
@@ -32,12 +32,12 @@ const INDEX: u64 = 2;
 const TERM: u64 = 3;
 
 /// The names of a directory's `.snap` files, newest first, in the order of etcd's `snapNames`.
-pub(crate) fn names(entries: &[Entry]) -> Vec<&str> {
+pub(crate) fn names(entries: &[DirectoryEntry]) -> Vec<&str> {
     newest_first(entries, is_snap)
 }
 
-fn newest_first(entries: &[Entry], is_wanted: fn(&str) -> bool) -> Vec<&str> {
-    let files = entries.iter().filter(|entry| entry.kind == Kind::File);
+fn newest_first(entries: &[DirectoryEntry], is_wanted: fn(&str) -> bool) -> Vec<&str> {
+    let files = entries.iter().filter(|entry| entry.kind == FileKind::File);
     let mut names: Vec<&str> = files
         .map(|entry| entry.name.as_str())
         .filter(|name| is_wanted(name))
@@ -75,7 +75,7 @@ pub(crate) fn db_name(index: u64) -> String {
 }
 
 /// The names of the databases in a directory that a leader sent, newest first.
-pub(crate) fn db_names(entries: &[Entry]) -> Vec<&str> {
+pub(crate) fn db_names(entries: &[DirectoryEntry]) -> Vec<&str> {
     newest_first(entries, is_db_name)
 }
 
@@ -87,9 +87,9 @@ fn is_db_name(name: &str) -> bool {
 }
 
 /// Reads a `.snap` file like etcd's `Read`, and returns its position in the log.
-pub(crate) fn read(file: &dyn File) -> Result<Position, Fault> {
+pub(crate) fn read(file: &dyn File) -> Result<WalPosition, DataError> {
     if file.size() > LARGEST {
-        return Err(Fault::Unsupported(format!(
+        return Err(DataError::Unsupported(format!(
             "{} bytes, more than this tool reads",
             file.size()
         )));
@@ -114,8 +114,8 @@ pub(crate) fn read(file: &dyn File) -> Result<Position, Fault> {
 }
 
 /// The index and term from the metadata of a `raftpb.Snapshot`.
-fn position(file: &dyn File, message: &Range<u64>) -> Result<Position, Fault> {
-    let mut position = Position::default();
+fn position(file: &dyn File, message: &Range<u64>) -> Result<WalPosition, DataError> {
+    let mut position = WalPosition::default();
     for field in fields(file, message)? {
         let (METADATA, metadata) = field else {
             continue;
@@ -143,7 +143,7 @@ enum Part {
 }
 
 /// The fields of a message in this range of the file, with their numbers.
-fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fault> {
+fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, DataError> {
     let mut parts = Vec::new();
     let mut at = message.start;
     while at < message.end {
@@ -169,7 +169,7 @@ fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fau
         }
         at = to;
         if parts.len() > MOST_FIELDS {
-            return Err(Fault::Unsupported(format!(
+            return Err(DataError::Unsupported(format!(
                 "more than {MOST_FIELDS} fields in a message"
             )));
         }
@@ -178,7 +178,7 @@ fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fau
 }
 
 /// The CRC32C of these bytes.
-fn checksum(file: &dyn File, bytes: &Range<u64>) -> Result<u32, Fault> {
+fn checksum(file: &dyn File, bytes: &Range<u64>) -> Result<u32, DataError> {
     let mut crc = 0;
     let mut at = bytes.start;
     let mut hinted = bytes.start;
@@ -223,7 +223,7 @@ mod tests {
         let sound = testing::snap(501, 2);
         assert_eq!(
             read(&InMemory(sound.clone())),
-            Ok(Position {
+            Ok(WalPosition {
                 index: 501,
                 term: 2
             })
@@ -245,7 +245,7 @@ mod tests {
             self.0.size()
         }
 
-        fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+        fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
             assert!(into.len() <= self.1, "{} bytes at once", into.len());
             self.0.read_at(offset, into)
         }
@@ -267,21 +267,24 @@ mod tests {
             .concat();
             assert_eq!(
                 read(&Pieces(InMemory(sealed), 1 << 20)),
-                Ok(Position {
+                Ok(WalPosition {
                     index: 501,
                     term: 2
                 })
             );
         }
         let many = number(9, 1).repeat(MOST_FIELDS + 1);
-        assert!(matches!(read(&InMemory(many)), Err(Fault::Unsupported(_))));
+        assert!(matches!(
+            read(&InMemory(many)),
+            Err(DataError::Unsupported(_))
+        ));
     }
 
     #[test]
     fn the_newest_comes_first_and_nothing_else() {
-        let entry = |name: &str| Entry {
+        let entry = |name: &str| DirectoryEntry {
             name: name.to_owned(),
-            kind: Kind::File,
+            kind: FileKind::File,
         };
         let entries = [
             "1-1.snap",

@@ -5,21 +5,21 @@
 //! cluster. [`crate::log`] says how each version starts.
 
 use crate::blocks::Unreadable;
-use crate::fault::{Fault, broken};
-use crate::log::Log;
+use crate::error::{DataError, broken};
+use crate::log::WalAndSnaps;
 use crate::problems::Problems;
 use crate::rules::{self, SentDb};
-use crate::store::Store;
+use crate::store::DatabaseFacts;
 use crate::version::{V3_5, V3_6, V3_7, V3_8};
-use crate::wal::Replay;
+use crate::wal::WalReplay;
 
 /// Reads the log from each position at which an etcd of the database's version would start, and
 /// judges the log from there on.
 pub(crate) fn judge(
-    log: &Log<'_>,
-    store: Option<&Store>,
+    log: &WalAndSnaps<'_>,
+    store: Option<&DatabaseFacts>,
     problems: &mut Problems,
-) -> Result<Option<Replay>, Unreadable> {
+) -> Result<Option<WalReplay>, Unreadable> {
     // In the first seconds of a cluster's life there is no version. Then the `.snap` files show how
     // etcd starts.
     let db_version = store.and_then(|store| store.version);
@@ -68,17 +68,17 @@ pub(crate) fn judge(
 /// What etcd would find if it started from one position.
 #[derive(Default)]
 struct Attempt {
-    replay: Option<Replay>,
+    replay: Option<WalReplay>,
     problems: Problems,
 }
 
 /// Checks the rules for one start position.
 fn check_rules(
-    log: &Log<'_>,
-    store: Option<&Store>,
-    read: Result<Replay, Fault>,
+    log: &WalAndSnaps<'_>,
+    store: Option<&DatabaseFacts>,
+    read: Result<WalReplay, DataError>,
     problems: &mut Problems,
-) -> Result<Option<Replay>, Unreadable> {
+) -> Result<Option<WalReplay>, Unreadable> {
     let Some(replay) = problems.note(read)? else {
         return Ok(None);
     };
@@ -86,7 +86,7 @@ fn check_rules(
     if rules::needs_sent_db(store, &replay) {
         let found = log.has_sent_db(replay.start.index);
         // A sent database that this crate does not understand may be sound. So it counts as present, and is reported as unsupported, not as missing.
-        if matches!(found, Ok(true) | Err(Fault::Unsupported(_))) {
+        if matches!(found, Ok(true) | Err(DataError::Unsupported(_))) {
             sent_db = SentDb::Present;
         }
         problems.note(found)?;
@@ -96,7 +96,7 @@ fn check_rules(
 }
 
 /// etcd 3.7 has no v2 store any more. It panics if the log still has unapplied requests to it.
-fn without_v2_requests(replay: Replay) -> Result<Replay, Fault> {
+fn without_v2_requests(replay: WalReplay) -> Result<WalReplay, DataError> {
     match replay.v2_request {
         Some(index) => Err(broken(format!(
             "entry {index} of the WAL is a request to the v2 store, which etcd 3.5 wrote: let \

@@ -2,7 +2,7 @@
 //! this file names the etcd cluster, and in the data directory that has this name.
 
 use crate::blocks::Unreadable;
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::files::Files;
 use crate::protobuf::{Malformed, Value, bytes, fields};
 
@@ -35,8 +35,8 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
     };
     let state = match read(files) {
         Ok(state) => state,
-        Err(Fault::Missing(_)) => return Ok(None),
-        Err(Fault::Unreadable(failure)) => return Err(failure),
+        Err(DataError::Missing(_)) => return Ok(None),
+        Err(DataError::Unreadable(failure)) => return Err(failure),
         Err(_) => Vec::new(),
     };
     let what = match token(&state) {
@@ -54,14 +54,14 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
 pub(crate) fn is_quarantined(files: &dyn Files) -> Result<bool, Unreadable> {
     let state = match read(files) {
         Ok(state) => state,
-        Err(Fault::Unreadable(failure)) => return Err(failure),
+        Err(DataError::Unreadable(failure)) => return Err(failure),
         Err(_) => return Ok(false),
     };
     let is_set = |(id, value)| id == QUARANTINED && matches!(value, Value::Number(1..));
     Ok(fields(&state).map_while(Result::ok).any(is_set))
 }
 
-fn read(files: &dyn Files) -> Result<Vec<u8>, Fault> {
+fn read(files: &dyn Files) -> Result<Vec<u8>, DataError> {
     let file = files.open(STATE)?;
     let mut state = vec![0; usize::try_from(file.size().min(LONGEST)).unwrap_or_default()];
     file.read_at(0, &mut state)?;

@@ -5,12 +5,13 @@
 
 mod membership;
 
-use crate::bbolt::{Bucket, Db};
-use crate::examined::EtcdMember;
-use crate::fault::{Fault, broken};
-use crate::protobuf::{self, Malformed, Value, fields};
-use crate::version::{V3_5, Version};
 pub(crate) use membership::ConfState;
+
+use crate::bbolt::{Bucket, Db};
+use crate::error::{DataError, broken};
+use crate::examined::EtcdMember;
+use crate::protobuf::{self, Malformed, Value, fields};
+use crate::version::{EtcdVersion, V3_5};
 
 /// The length of a revision's key in bytes: main (8), `_`, sub (8). A deletion's key has an
 /// additional `t`.
@@ -18,12 +19,12 @@ pub const SHORTEST_REVISION: usize = 17;
 
 /// The facts in a database.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Store {
+pub(crate) struct DatabaseFacts {
     /// A version that the rules do not know. Then nothing else is read.
     pub(crate) unknown_version: Option<String>,
     /// The cluster's version. In the first seconds of a cluster's life it is absent, or is that of
     /// the database itself.
-    pub(crate) version: Option<Version>,
+    pub(crate) version: Option<EtcdVersion>,
     /// The revision of the last key; 0 if there is none.
     pub(crate) revision: i64,
     /// The last raft index that the database has applied.
@@ -31,7 +32,7 @@ pub(crate) struct Store {
     /// The raft term of the entry at that index, since 3.5.
     pub(crate) term: Option<u64>,
     /// The members according to raft, since 3.5, or why this cannot be read.
-    pub(crate) conf_state: Option<Result<ConfState, String>>,
+    pub(crate) conf_state: Option<Result<ConfState, DataError>>,
     /// The cluster's version, e.g. `3.5`. It is not set in the first seconds of a cluster's life.
     pub(crate) etcd_version: Option<String>,
     pub(crate) members: Vec<EtcdMember>,
@@ -40,7 +41,7 @@ pub(crate) struct Store {
     pub(crate) alarms: Vec<Alarm>,
 }
 
-impl Store {
+impl DatabaseFacts {
     /// Whether the alarm NOSPACE is set. An alarm of any member stops the writes of all.
     pub(crate) fn is_out_of_space(&self) -> bool {
         let is_no_space = |alarm: &Alarm| matches!(alarm, Alarm::NoSpace(_));
@@ -74,16 +75,16 @@ impl Alarm {
 }
 
 /// Reads these facts. It only reads the pages that lead to them.
-pub(crate) fn read(db: &Db<'_>) -> Result<Store, Fault> {
+pub(crate) fn read(db: &Db<'_>) -> Result<DatabaseFacts, DataError> {
     let etcd_version = text(db, "cluster", "clusterVersion")?;
     let storage_version = text(db, "meta", "storageVersion")?;
-    let mut store = Store {
+    let mut store = DatabaseFacts {
         etcd_version: etcd_version.as_deref().map(shorter),
-        ..Store::default()
+        ..DatabaseFacts::default()
     };
     for (whose, version) in [("cluster", &etcd_version), ("db", &storage_version)] {
         let Some(version) = version else { continue };
-        match Version::known(version) {
+        match EtcdVersion::known(version) {
             // The cluster's version comes first, so it counts if there are both.
             Ok(known) => store.version = store.version.or(Some(known)),
             Err(unknown) => {
@@ -114,17 +115,17 @@ pub(crate) fn read(db: &Db<'_>) -> Result<Store, Fault> {
 }
 
 /// The same, but it refuses a version that the rules do not know, of which nothing else was read.
-pub(crate) fn read_known(db: &Db<'_>) -> Result<Store, Fault> {
+pub(crate) fn read_known(db: &Db<'_>) -> Result<DatabaseFacts, DataError> {
     let store = read(db)?;
     match store.unknown_version {
-        Some(unknown) => Err(Fault::Unsupported(unknown)),
+        Some(unknown) => Err(DataError::Unsupported(unknown)),
         None => Ok(store),
     }
 }
 
 /// Reads every page of every bucket. etcd reads the bucket `key` when it starts, and stops if it
 /// cannot (`mvcc/kvstore.go`, `restore`).
-pub(crate) fn read_all(db: &Db<'_>) -> Result<(), Fault> {
+pub(crate) fn read_all(db: &Db<'_>) -> Result<(), DataError> {
     db.every_key(&mut |bucket, key, value| {
         if bucket == "key" {
             check_key(key, value)
@@ -135,7 +136,7 @@ pub(crate) fn read_all(db: &Db<'_>) -> Result<(), Fault> {
 }
 
 /// Checks whether etcd can read a value in the bucket `key`.
-fn check_key(key: &[u8], value: &[u8]) -> Result<(), Fault> {
+fn check_key(key: &[u8], value: &[u8]) -> Result<(), DataError> {
     let revision = revision(key)?;
     let is_deletion = key.len() > SHORTEST_REVISION;
     if !is_deletion && !is_key_value(value) {
@@ -156,13 +157,13 @@ fn is_key_value(value: &[u8]) -> bool {
     })
 }
 
-fn bucket(db: &Db<'_>, name: &str) -> Result<Bucket, Fault> {
+fn bucket(db: &Db<'_>, name: &str) -> Result<Bucket, DataError> {
     db.bucket(name)?
         .ok_or_else(|| broken(format!("no bucket `{name}`")))
 }
 
 /// A short text, if it exists.
-fn text(db: &Db<'_>, bucket: &str, key: &str) -> Result<Option<String>, Fault> {
+fn text(db: &Db<'_>, bucket: &str, key: &str) -> Result<Option<String>, DataError> {
     let Some(bucket) = db.bucket(bucket)? else {
         return Ok(None);
     };
@@ -179,7 +180,7 @@ fn shorter(version: &str) -> String {
 /// The revision up to which the database was compacted, or will be. If the last key was a deletion
 /// that the compaction removed, no key contains the latest revision any more, and etcd uses this
 /// one (`mvcc/kvstore.go`, `restore`). It panics if the value is too short.
-pub(crate) fn compacted(db: &Db<'_>, meta: &Bucket) -> Result<i64, Fault> {
+pub(crate) fn compacted(db: &Db<'_>, meta: &Bucket) -> Result<i64, DataError> {
     let mut greatest = 0;
     for key in ["scheduledCompactRev", "finishedCompactRev"] {
         let Some(value) = db.get(meta, key)? else {
@@ -196,7 +197,7 @@ pub(crate) fn compacted(db: &Db<'_>, meta: &Bucket) -> Result<i64, Fault> {
 
 /// The revision of a key in the bucket `key`. etcd reads revisions from 1 on (`restore`), and would
 /// not see any other.
-fn revision(key: &[u8]) -> Result<i64, Fault> {
+fn revision(key: &[u8]) -> Result<i64, DataError> {
     let main = main_revision(key)
         .ok_or_else(|| broken("the bucket `key` has a key that is not a revision"))?;
     if main == 0 {
@@ -222,7 +223,7 @@ fn main_revision(key: &[u8]) -> Option<i64> {
 }
 
 /// A number in the bucket `meta`, if it is there.
-fn meta_number(db: &Db<'_>, meta: &Bucket, key: &str) -> Result<Option<u64>, Fault> {
+fn meta_number(db: &Db<'_>, meta: &Bucket, key: &str) -> Result<Option<u64>, DataError> {
     match db.get(meta, key)? {
         Some(value) => number(key, &value).map(Some),
         None => Ok(None),
@@ -231,7 +232,7 @@ fn meta_number(db: &Db<'_>, meta: &Bucket, key: &str) -> Result<Option<u64>, Fau
 
 /// Reads a number like `unsafeReadConsistentIndex`, which etcd calls when it starts. Bytes after
 /// the number are ignored, and etcd panics if there are too few.
-fn number(key: &str, value: &[u8]) -> Result<u64, Fault> {
+fn number(key: &str, value: &[u8]) -> Result<u64, DataError> {
     let number = value
         .first_chunk()
         .map(|number| u64::from_be_bytes(*number));
@@ -239,7 +240,7 @@ fn number(key: &str, value: &[u8]) -> Result<u64, Fault> {
 }
 
 /// The active alarms. Each key is an `etcdserverpb.AlarmMember` (`schema/alarm.go`).
-fn alarms(db: &Db<'_>) -> Result<Vec<Alarm>, Fault> {
+fn alarms(db: &Db<'_>) -> Result<Vec<Alarm>, DataError> {
     let Some(bucket) = db.bucket("alarm")? else {
         return Ok(Vec::new());
     };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::fault::Fault;
-use crate::files::{Entry, File, Files, Free, InMemory, Kind};
+use crate::error::DataError;
+use crate::files::{DirectoryEntry, File, FileKind, Files, Free, InMemory};
 use crate::{Blocks, Unreadable};
 
 /// A volume in memory.
@@ -43,8 +43,8 @@ impl Tree {
 }
 
 impl Files for Tree {
-    fn list(&self, path: &str) -> Result<Vec<Entry>, Fault> {
-        let mut entries: Vec<Entry> = Vec::new();
+    fn list(&self, path: &str) -> Result<Vec<DirectoryEntry>, DataError> {
+        let mut entries: Vec<DirectoryEntry> = Vec::new();
         for file in self.0.keys() {
             let Some(rest) = file
                 .strip_prefix(path)
@@ -54,8 +54,10 @@ impl Files for Tree {
             };
             let (name, kind) = rest
                 .split_once('/')
-                .map_or((rest, Kind::File), |(name, _)| (name, Kind::Directory));
-            let entry = Entry {
+                .map_or((rest, FileKind::File), |(name, _)| {
+                    (name, FileKind::Directory)
+                });
+            let entry = DirectoryEntry {
                 name: name.to_owned(),
                 kind,
             };
@@ -64,17 +66,17 @@ impl Files for Tree {
             }
         }
         if entries.is_empty() {
-            Err(Fault::Missing(path.to_owned()))
+            Err(DataError::Missing(path.to_owned()))
         } else {
             Ok(entries)
         }
     }
 
-    fn open(&self, path: &str) -> Result<Box<dyn File>, Fault> {
+    fn open(&self, path: &str) -> Result<Box<dyn File>, DataError> {
         let bytes = self
             .0
             .get(path)
-            .ok_or_else(|| Fault::Missing(path.to_owned()))?;
+            .ok_or_else(|| DataError::Missing(path.to_owned()))?;
         Ok(Box::new(InMemory(bytes.clone())))
     }
     fn free(&self) -> Free {

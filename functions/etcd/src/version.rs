@@ -3,33 +3,35 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use crate::error::DataError;
+
 /// The versions with which the rules were tested: etcd 3.4 to 3.7, and the main branch for 3.8 as
 /// of August 2026.
-const KNOWN: RangeInclusive<Version> = Version { major: 3, minor: 4 }..=V3_8;
+const KNOWN: RangeInclusive<EtcdVersion> = EtcdVersion { major: 3, minor: 4 }..=V3_8;
 
-pub(crate) const V3_5: Version = Version { major: 3, minor: 5 };
-pub(crate) const V3_6: Version = Version { major: 3, minor: 6 };
-pub(crate) const V3_7: Version = Version { major: 3, minor: 7 };
-pub(crate) const V3_8: Version = Version { major: 3, minor: 8 };
+pub(crate) const V3_5: EtcdVersion = EtcdVersion { major: 3, minor: 5 };
+pub(crate) const V3_6: EtcdVersion = EtcdVersion { major: 3, minor: 6 };
+pub(crate) const V3_7: EtcdVersion = EtcdVersion { major: 3, minor: 7 };
+pub(crate) const V3_8: EtcdVersion = EtcdVersion { major: 3, minor: 8 };
 
 /// A version without its patch level, which is always 0 in a database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Version {
+pub(crate) struct EtcdVersion {
     major: u32,
     minor: u32,
 }
 
-impl Version {
+impl EtcdVersion {
     /// Reads a version that the rules know. The error says what was found.
-    pub(crate) fn known(text: &str) -> Result<Self, String> {
+    pub(crate) fn known(text: &str) -> Result<Self, DataError> {
         match Self::parse(text) {
             Some(version) if KNOWN.contains(&version) => Ok(version),
-            _ => Err(format!(
+            _ => Err(DataError::Unsupported(format!(
                 "{}: only versions {} to {} are supported",
                 shown(text),
                 KNOWN.start(),
                 KNOWN.end()
-            )),
+            ))),
         }
     }
 
@@ -56,7 +58,7 @@ fn shown(text: &str) -> String {
     }
 }
 
-impl fmt::Display for Version {
+impl fmt::Display for EtcdVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}", self.major, self.minor)
     }
@@ -71,7 +73,11 @@ mod tests {
         let known = [
             "3.3.0", "3.4.0", "3.5", "3.8.0", "3.9.0", "3.10.0", "4.0.0", "3", "x", "",
         ];
-        let known = known.map(|text| Version::known(text).ok().map(|version| version.to_string()));
+        let known = known.map(|text| {
+            EtcdVersion::known(text)
+                .ok()
+                .map(|version| version.to_string())
+        });
         let expected = [
             None,
             Some("3.4"),
@@ -87,12 +93,12 @@ mod tests {
         assert_eq!(known, expected.map(|version| version.map(str::to_owned)));
         assert!(V3_5 < V3_6 && V3_6 < V3_7 && V3_7 < V3_8);
         assert_eq!(
-            Version::known("3.10.0"),
+            EtcdVersion::known("3.10.0").map_err(|why| why.to_string()),
             Err("the version `3.10.0`: only versions 3.4 to 3.8 are supported".to_owned())
         );
-        let other = Version::known("password: hunter2").expect_err("no version");
+        let other = EtcdVersion::known("password: hunter2").expect_err("no version");
         assert_eq!(
-            other,
+            other.to_string(),
             "a version that is not in etcd's format: only versions 3.4 to 3.8 are supported"
         );
     }

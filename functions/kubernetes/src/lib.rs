@@ -35,7 +35,7 @@ pub use decoding::encryption::Keys;
 pub use decoding::head::Head;
 pub use index::{Index, NoIndex};
 pub use kinds::identity::{Identity, Kind};
-pub use queries::diff::{Contents, Detail, diff};
+pub use queries::diff::{Detail, ObjectDigests, diff};
 pub use queries::get::{Form, Object};
 pub use selection::exclusion::Exclusion;
 pub use selection::selector::Selector;

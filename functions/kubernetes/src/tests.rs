@@ -7,9 +7,8 @@ mod reads;
 
 use std::io::Read;
 
-use etcd_backup_core::contract::objects::{Differences, Named};
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::files::InMemory;
+use etcd_backup_contract::objects::{Differences, Named};
+use etcd_backup_etcd::files::{DataError, InMemory};
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
@@ -17,8 +16,7 @@ use super::decoding::encryption::Sealed;
 use super::decoding::stored::{NoObject, Stored};
 use super::json::DEEPEST;
 use super::*;
-use crate::testing::{IN_CBOR, bytes, number};
-use crate::testing::{db, deleted, put, stored};
+use crate::testing::{IN_CBOR, bytes, db, deleted, number, put, stored};
 
 fn index(file: &[u8], wanted: &Wanted) -> Index {
     Index::of(Box::new(InMemory(file.to_vec())), wanted).expect("sound")
@@ -29,7 +27,7 @@ fn got(file: &[u8], wanted: &Wanted, form: Form) -> (Vec<Value>, Vec<String>) {
     let mut items = Vec::new();
     let warnings = index(file, wanted).get(form, |object| {
         items.push(object.into());
-        Ok::<_, Fault>(())
+        Ok::<_, DataError>(())
     });
     (
         items,

@@ -4,6 +4,7 @@
 //! The operations do the work. Lambda and the command line are two doors to them.
 
 pub mod aws;
+mod backoff;
 mod blocks;
 mod cli;
 mod kubernetes;

@@ -2,8 +2,7 @@
 
 use jiff::SignedDuration;
 use scenarios::observed::Snapshot;
-use scenarios::tags;
-use scenarios::{RawSnapshot, RawVolume};
+use scenarios::{RawSnapshot, RawVolume, tags};
 
 use super::operations::Foreign;
 use super::points::{Points, ids, slot_name};

@@ -1,9 +1,8 @@
 //! The operations, and how we generate sequences of them.
 
 use proptest::collection::vec;
-use proptest::option;
 use proptest::prelude::{Just, Strategy, any};
-use proptest::prop_oneof;
+use proptest::{option, prop_oneof};
 use scenarios::Weather;
 
 use crate::sequences::weather;

@@ -1,6 +1,6 @@
 //! Checks that each refusal has a known type and a visible cause, and changes nothing.
 
-use etcd_backup_core::contract::error::RefusalKind;
+use etcd_backup_contract::error::RefusalKind;
 use proptest::prop_assert;
 use scenarios::FunctionError;
 use serde_json::Value;

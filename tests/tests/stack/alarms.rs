@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_core::contract::alarm::Alarm;
+use etcd_backup_contract::alarm::Alarm;
 use scenarios::Stack;
 use serde_json::{Value, json};
 

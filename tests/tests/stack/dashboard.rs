@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_core::contract::metric::Metric;
+use etcd_backup_contract::metric::Metric;
 use scenarios::{Disk, Function, Kops, LocalAws, RunningFunction, Stack, events};
 use serde_json::{Value, json};
 

@@ -33,15 +33,14 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::{Method, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::serve::ListenerExt;
-use scenarios::disk::LargeDisk;
-use tokio::net::TcpListener;
-use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until};
-
 pub use fleet::{Fleet, Snapshot, Volume};
 use limits::Limits;
 pub use limits::{BUCKET, REFILL, pending_time};
 use query::Query;
+use scenarios::disk::LargeDisk;
+use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep_until};
 
 /// A call that arrived.
 #[derive(Clone, Debug)]

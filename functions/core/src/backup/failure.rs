@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::backup::{Action, MemberReport, PointReport};
+use etcd_backup_contract::{printable, text};
+
 use super::plan::{BackupPlan, MemberPlan};
-use crate::contract::advice::Text;
-use crate::contract::backup::{Action, MemberReport, PointReport};
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::outcomes::with_outcomes;
-use crate::model::ec2::printable;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::point::lost::Lost;
-use crate::text;
 
 /// The most causes, names or recoveries that the sentence lists.
 const MOST_LISTED: usize = 3;

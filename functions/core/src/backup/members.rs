@@ -1,14 +1,14 @@
 //! Decides what a run does with each member of an etcd cluster.
 
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use super::plan::{MemberPlan, Step, Taken};
+use super::plan::{MemberCall, MemberPlan, Taken};
 use super::warnings;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef};
 use crate::model::inventory::discovery::MemberVolume;
 use crate::model::inventory::member::MemberState;
-use crate::model::inventory::new_snapshot::Occasion;
+use crate::model::inventory::new_snapshot::BackupRun;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::slot_snapshots::SlotSnapshots;
 use crate::model::point::symptom::Symptom;
@@ -17,7 +17,7 @@ use crate::model::settings::BackupSettings;
 /// What the plans of one etcd cluster's members depend on.
 pub(super) struct MemberPlanner<'a> {
     pub etcd_cluster: &'a EtcdClusterId,
-    pub occasion: Occasion<'a>,
+    pub occasion: BackupRun<'a>,
     pub in_slot: SlotSnapshots<'a>,
     pub settings: &'a BackupSettings,
     pub now: Timestamp,
@@ -34,7 +34,7 @@ impl MemberPlanner<'_> {
             member: state.member.clone(),
             zone: state.volume.map(|volume| volume.zone.clone()),
             volume: state.volume.map(|volume| volume.id.clone()),
-            step: Step::Nothing,
+            step: MemberCall::Nothing,
             known: state.is_known,
             symptom: state.symptom,
             problem: state.problem.clone(),
@@ -53,7 +53,7 @@ impl MemberPlanner<'_> {
         &self,
         source: &MemberVolume<'_>,
         warnings: &mut Vec<Warning>,
-    ) -> Result<Step, MemberProblem> {
+    ) -> Result<MemberCall, MemberProblem> {
         if let Some(existing) = self.in_slot.of_member(source) {
             if self.occasion.keep && existing.request != self.occasion.id {
                 warnings.push(warnings::not_pinned(
@@ -61,13 +61,13 @@ impl MemberPlanner<'_> {
                     &existing.id,
                 ));
             }
-            return Ok(Step::Existing(Taken::from(existing)));
+            return Ok(MemberCall::Existing(Taken::from(existing)));
         }
         let prepared = self
             .occasion
             .prepare(self.etcd_cluster, source, self.settings, self.now)?;
         warnings.extend(warnings::custom_tags_left_out(&prepared));
-        Ok(Step::Create(Box::new(prepared.snapshot)))
+        Ok(MemberCall::Create(Box::new(prepared.snapshot)))
     }
 
     fn member_ref(&self, member: &Member) -> MemberRef {

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::backup::{Action, PointReport};
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::point::PointState;
 use jiff::{SignedDuration, Timestamp};
 
 use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
-use super::plan::{EtcdClusterPlan, MemberPlan, Step};
-use crate::contract::backup::{Action, PointReport};
-use crate::contract::metric::Metric;
-use crate::contract::point::PointState;
+use super::plan::{EtcdClusterPlan, MemberCall, MemberPlan};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::slot::{Period, Slot};
@@ -169,7 +169,7 @@ fn is_missing(planned: &MemberPlan) -> bool {
         planned.problem,
         Some(MemberProblem::SharedMember { .. } | MemberProblem::SeveralEtcdTags { .. })
     );
-    planned.step == Step::Nothing && !has_volume
+    planned.step == MemberCall::Nothing && !has_volume
 }
 
 fn seconds(age: SignedDuration) -> f64 {

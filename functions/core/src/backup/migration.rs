@@ -14,11 +14,12 @@ mod retag;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::backup::{MigrationResponse, Outcome, TakenOver};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use history::History;
 use retag::{Retagged, retag};
 
-use crate::contract::backup::{MigrationResponse, Outcome, TakenOver};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -27,7 +28,6 @@ use crate::model::inventory::listing::Listing;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
-use crate::text;
 
 /// What a migration will do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,13 +46,13 @@ pub struct FormerPoint {
     /// Its time.
     pub slot: Slot,
     /// Its snapshots that are not yet taken over.
-    pub snapshots: Vec<Change>,
+    pub snapshots: Vec<Retagging>,
 }
 
 /// How the tags of a snapshot change. All snapshots of a point get their new tags before one of
 /// them loses its old ones: until then, `backup` deletes nothing of the etcd cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
+pub struct Retagging {
     /// The snapshot.
     pub snapshot: SnapshotId,
     /// The tags to write.
@@ -137,7 +137,7 @@ fn take_over(
     etcd_cluster: &EtcdClusterId,
     point: &RecoveryPoint,
     history: &History<'_>,
-    changes: &mut BTreeMap<SnapshotId, Change>,
+    changes: &mut BTreeMap<SnapshotId, Retagging>,
     warnings: &mut Vec<Warning>,
 ) -> Option<FormerPoint> {
     if !point
@@ -187,11 +187,11 @@ fn pin_the_newest_sound(newest_first: &mut [FormerPoint], former: &[Snapshot]) -
         .iter()
         .map(|snapshot| (&snapshot.id, &snapshot.tags))
         .collect();
-    let old_tag = |change: &Change, key: &str| old_tags.get(&change.snapshot)?.get(key);
-    let was_sound = |change: &Change| {
+    let old_tag = |change: &Retagging, key: &str| old_tags.get(&change.snapshot)?.get(key);
+    let was_sound = |change: &Retagging| {
         old_tag(change, tags::VERIFIED).is_some_and(|verdict| verdict.starts_with("ok "))
     };
-    let is_pinned = |change: &Change| old_tag(change, tags::KEEP).is_some();
+    let is_pinned = |change: &Retagging| old_tag(change, tags::KEEP).is_some();
     let mut with_sound_point = BTreeSet::new();
     let mut warnings = Vec::new();
     for point in newest_first {

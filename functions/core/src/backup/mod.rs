@@ -25,19 +25,18 @@ mod report;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use crate::contract::backup::{
+pub use etcd_backup_contract::backup::{
     Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
 };
+pub use failure::cause;
+pub use metrics::EtcdClusterMetrics;
+pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
+pub use plan::{BackupPlan, EtcdClusterPlan, LastTaken, MemberCall, MemberPlan, Taken};
+pub use planner::plan;
+pub use report::{Report, report, report_unobserved};
+pub use request::Request;
+pub use token_bucket::{CallRate, PendingLimit, TokenBucket};
 
 pub use crate::model::inventory::new_snapshot::Trigger;
 pub use crate::model::inventory::problem::MemberProblem;
 pub use crate::model::inventory::prune::{Deletion, PlannedPoint, PrunePlan, PruneReason};
-
-pub use failure::cause;
-pub use metrics::EtcdClusterMetrics;
-pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
-pub use plan::{BackupPlan, EtcdClusterPlan, LastTaken, MemberPlan, Step, Taken};
-pub use planner::plan;
-pub use report::{Report, report, report_unobserved};
-pub use request::Request;
-pub use token_bucket::{Bucket, CallRate, PendingLimit};

@@ -1,10 +1,10 @@
 //! What became of a plan.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use super::plan::{EtcdClusterPlan, MemberPlan, Step, Taken};
-use crate::contract::advice::Text;
-use crate::contract::warning::Warning;
+use super::plan::{EtcdClusterPlan, MemberCall, MemberPlan, Taken};
 use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
@@ -59,8 +59,8 @@ impl EtcdClusterOutcome {
     #[must_use]
     pub fn untried(plan: &EtcdClusterPlan) -> Self {
         let member = |member: &MemberPlan| match &member.step {
-            Step::Existing(taken) => MemberOutcome::Existing(taken.clone()),
-            Step::Create(_) | Step::Nothing => MemberOutcome::Planned,
+            MemberCall::Existing(taken) => MemberOutcome::Existing(taken.clone()),
+            MemberCall::Create(_) | MemberCall::Nothing => MemberOutcome::Planned,
         };
         Self {
             members: plan.members.iter().map(member).collect(),

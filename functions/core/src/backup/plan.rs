@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use crate::contract::advice::Text;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::new_snapshot::NewSnapshot;
@@ -127,8 +127,8 @@ impl EtcdClusterPlan {
             .iter()
             .enumerate()
             .filter_map(|(index, member)| match &member.step {
-                Step::Create(new) => Some((index, &**new)),
-                Step::Existing(_) | Step::Nothing => None,
+                MemberCall::Create(new) => Some((index, &**new)),
+                MemberCall::Existing(_) | MemberCall::Nothing => None,
             })
     }
 }
@@ -145,7 +145,7 @@ pub struct MemberPlan {
     /// Whether a recovery point has this member. If not, only a volume's tag names it.
     pub known: bool,
     /// The call to make.
-    pub step: Step,
+    pub step: MemberCall,
     /// What the recovery points show to be wrong with its etcd. It is backed up all the same.
     pub symptom: Option<Symptom>,
     /// What is wrong with the member. It then counts as failed.
@@ -154,7 +154,7 @@ pub struct MemberPlan {
 
 /// The call to make for a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
+pub enum MemberCall {
     /// Take this snapshot.
     Create(Box<NewSnapshot>),
     /// No call: the slot already has this snapshot.

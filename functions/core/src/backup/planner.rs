@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::point::PointState;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::members::MemberPlanner;
 use super::metrics::members_not_working;
-use super::plan::{BackupPlan, EtcdClusterPlan, LastTaken, MemberPlan, Step};
+use super::plan::{BackupPlan, EtcdClusterPlan, LastTaken, MemberCall, MemberPlan};
 use super::request::Request;
 use super::warnings;
-use crate::contract::point::PointState;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::account::Inventory;
@@ -177,8 +177,8 @@ impl Planner<'_> {
             // A problem still makes the run fail, and nothing of the etcd cluster is pruned.
             members.retain(|member| member.problem.is_some());
             for member in &mut members {
-                if matches!(member.step, Step::Create(_)) {
-                    member.step = Step::Nothing;
+                if matches!(member.step, MemberCall::Create(_)) {
+                    member.step = MemberCall::Nothing;
                 }
             }
         }

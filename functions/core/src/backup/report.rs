@@ -1,24 +1,24 @@
 //! Makes the report of a run from the plan and its outcomes.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::backup::{
+    Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
+};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::{SignedDuration, Timestamp};
 
 use super::failure::failure;
 use super::metrics::EtcdClusterMetrics;
 use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
 use super::plan::{BackupPlan, EtcdClusterPlan, MemberPlan, Taken};
-use crate::contract::advice::Text;
-use crate::contract::backup::{
-    Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
-};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::prune::{Deletion, PlannedPoint, PruneReason};
-use crate::model::point::failed_backup::FailedBackup;
+use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::point::recovery_point::{PointState, millis, skew};
 use crate::model::snapshot::SnapshotState;
-use crate::text;
 
 /// A run's report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -93,8 +93,8 @@ pub fn report(
 #[must_use]
 pub fn report_unobserved(slot: Slot, why: Text) -> Report {
     let sentence = text!["slot {slot}: nothing was backed up: ", why];
-    let FailedBackup { result, failure } =
-        FailedBackup::new(slot, Vec::new(), Vec::new(), sentence);
+    let BackupFailedDetail { result, failure } =
+        BackupFailedDetail::new(slot, Vec::new(), Vec::new(), sentence);
     Report {
         result,
         failure: Some(failure),

@@ -2,17 +2,17 @@
 
 use std::time::Duration;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::backup::Event;
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use crate::contract::advice::{Text, about};
-use crate::contract::backup::Event;
-use crate::contract::fields::FieldName;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
-use crate::model::inventory::new_snapshot::{Occasion, Trigger};
+use crate::model::inventory::new_snapshot::{BackupRun, Trigger};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::provenance::fits;
-use crate::{field, text};
 
 /// The request for one run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,8 +83,8 @@ impl Request {
     }
 
     /// What this run's snapshots of this slot have in common.
-    pub(super) fn occasion(&self, slot: Slot) -> Occasion<'_> {
-        Occasion {
+    pub(super) fn occasion(&self, slot: Slot) -> BackupRun<'_> {
+        BackupRun {
             id: &self.id,
             slot,
             trigger: self.trigger,
@@ -203,7 +203,7 @@ mod tests {
             ),
         ] {
             let why = accepted(&event).expect_err(wrong);
-            assert!(why.starts_with(wrong), "{why}");
+            assert!(why.starts_with(wrong), "{why:?}");
         }
         assert!(
             accepted(&Event {

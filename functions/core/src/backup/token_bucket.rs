@@ -31,7 +31,7 @@ pub struct CallRate {
 /// One caller's estimate of EC2's bucket for one kind of call. All times count from the same
 /// moment.
 #[derive(Debug, Clone)]
-pub struct Bucket {
+pub struct TokenBucket {
     limit: CallRate,
     tokens: f64,
     /// In tokens per second.
@@ -50,7 +50,7 @@ struct LastEmpty {
     accepted: u32,
 }
 
-impl Bucket {
+impl TokenBucket {
     /// A full bucket, because most runs are an hour apart.
     #[must_use]
     pub fn full(limit: CallRate) -> Self {

@@ -1,10 +1,12 @@
 //! The words of a plan's warnings.
 
-use crate::contract::advice::Text;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{printable, text};
+
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef, SnapshotId};
 use crate::model::ec2::scope::Scope;
-use crate::model::ec2::{printable, tags};
+use crate::model::ec2::tags;
 use crate::model::inventory::account::Inventory;
 use crate::model::inventory::former::migration_warnings;
 use crate::model::inventory::member::{MemberState, ReplacedVolume};
@@ -15,7 +17,6 @@ use crate::model::point::advice::verify_newest;
 use crate::model::point::symptom::Symptom;
 use crate::model::snapshot::provenance::Doubtful;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
-use crate::text;
 
 /// How many doubtful snapshots get a warning each.
 const MOST_DOUBTFUL: usize = 10;

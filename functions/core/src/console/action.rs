@@ -1,5 +1,6 @@
 //! Buttons. CloudWatch binds a `<cwdb-action>` to the element before it.
 
+use etcd_backup_contract::{console, field, restore};
 use jiff::Timestamp;
 use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
@@ -8,9 +9,6 @@ use serde_json::{Value, json};
 use super::confirmation;
 use super::functions::Function;
 use super::view::Viewer;
-use crate::contract::console;
-use crate::contract::restore;
-use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::status::PointDetails;
 

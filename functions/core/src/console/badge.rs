@@ -1,8 +1,8 @@
 //! The state of a recovery point as a word and a shape.
 
+use etcd_backup_contract::restore::ListedPoint;
 use maud::{Markup, html};
 
-use crate::contract::restore::ListedPoint;
 use crate::model::point::recovery_point::PointState;
 use crate::model::raft::verdict::Verdict;
 

@@ -1,10 +1,10 @@
 //! What the viewer has to confirm before a button changes something.
 
+use etcd_backup_contract::restore::{Event, Mode};
 use serde_json::Value;
 
 use super::functions::Function;
 use super::words::list;
-use crate::contract::restore::{Event, Mode};
 
 /// What `verify` will do with a recovery point.
 pub(crate) const READ: &str = "Reads the snapshots of this point and stores the result in the \

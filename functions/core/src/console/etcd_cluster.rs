@@ -1,6 +1,8 @@
 //! The view of one etcd cluster: its problems, the progress of a restore, its members, and its
 //! recovery points as a timeline and as a list.
 
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::warning::Warning;
 use maud::{Markup, html};
 use serde_json::Value;
 
@@ -15,8 +17,6 @@ use super::point::kept;
 use super::timeline::timeline;
 use super::view::Viewer;
 use super::words::{ago, at, count, foreign, list, prose};
-use crate::contract::restore::Event;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::Member;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restores::finished::Finished;

@@ -8,7 +8,7 @@
 //! `…_security`).
 //!
 //! CloudWatch removes scripts, `iframe` and `use`. The views need nothing from other servers. The
-//! template library escapes all text, and [`crate::model::ec2::printable`] makes text safe that
+//! template library escapes all text, and [`etcd_backup_contract::printable`] makes text safe that
 //! others wrote.
 
 mod action;

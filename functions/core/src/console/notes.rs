@@ -1,9 +1,9 @@
 //! The lists of warnings and of doubtful snapshots, which several views have.
 
+use etcd_backup_contract::warning::{Warning, distinct};
 use maud::{Markup, html};
 
 use super::words::{at, count, prose};
-use crate::contract::warning::{Warning, distinct};
 use crate::status::DoubtfulSnapshot;
 
 /// The most warnings that are shown.

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::field;
+use etcd_backup_contract::restore::{ListedMember, ListedPoint, Mode};
+use etcd_backup_contract::verify::VerifyResult;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::action::naming;
-use super::action::{ButtonStyle, open_etcd_cluster, open_point};
+use super::action::{ButtonStyle, naming, open_etcd_cluster, open_point};
 use super::badge::Badge;
 use super::confirmation::READ;
 use super::functions::Function;
@@ -14,11 +17,6 @@ use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{ago, at, foreign, prose, set_order};
-use crate::contract::advice::Text;
-use crate::contract::restore::Mode;
-use crate::contract::restore::{ListedMember, ListedPoint};
-use crate::contract::verify::VerifyResult;
-use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::retention::KeepReason;

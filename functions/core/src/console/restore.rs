@@ -1,10 +1,15 @@
 //! The views of a restore: planned, unfinished, done or undone.
 
+use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
+use etcd_backup_contract::restore::{
+    Acceptance, Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+};
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::action::naming;
-use super::action::{ButtonStyle, sent};
+use super::action::{ButtonStyle, naming, sent};
 use super::badge::Badge;
 use super::confirmation::{READ, applied, joined, undone};
 use super::functions::Function;
@@ -12,12 +17,6 @@ use super::notes::warnings;
 use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{at, count, list, prose, prose_of};
-use crate::contract::advice::{Part, Remedy, Span, Step, Text};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::{
-    Acceptance, Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
-};
-use crate::field;
 
 /// Makes the view of a response of `plan` or `restore`.
 #[must_use]

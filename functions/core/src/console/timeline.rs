@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use etcd_backup_contract::restore::ListedPoint;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -13,7 +14,6 @@ use super::badge::Badge;
 use super::functions::Function;
 use super::view::Viewer;
 use super::words::{at, count};
-use crate::contract::restore::ListedPoint;
 use crate::status::{EtcdClusterDetails, PointDetails};
 
 const HOUR: i64 = 3_600;

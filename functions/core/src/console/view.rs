@@ -1,15 +1,15 @@
 //! The view that `console` has to show.
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::console::Event;
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::functions::Functions;
-use crate::contract::advice::{Text, about};
-use crate::contract::console::Event;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
-use crate::{field, text};
 
 /// A view.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -208,7 +208,7 @@ mod tests {
             (json!({"mode": "apply"}), "mode"),
         ] {
             let why = view(event).expect_err(field);
-            assert!(why.contains(field), "{why}");
+            assert!(why.contains(field), "{why:?}");
         }
     }
 

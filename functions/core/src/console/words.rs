@@ -2,12 +2,13 @@
 
 use std::fmt::Display;
 
+use etcd_backup_contract::advice::{Span, Text};
+use etcd_backup_contract::point::SetReport;
+pub(crate) use etcd_backup_contract::words::count;
+use etcd_backup_contract::{printable, words};
 use jiff::Timestamp;
 use maud::{Markup, PreEscaped, Render as _, html};
 
-use crate::contract::advice::{Span, Text};
-use crate::contract::point::SetReport;
-use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
 
 /// A moment in the form of the tool's other answers, but easier to read: `2026-11-23 02:00 UTC`.
@@ -17,12 +18,9 @@ pub(crate) fn at(time: Timestamp) -> String {
 
 /// How long ago it was, in the largest unit that gives at least 2.
 pub(crate) fn ago(time: Timestamp, now: Timestamp) -> String {
-    let seconds = now.duration_since(time).as_secs();
-    let units = [("days", 86_400), ("hours", 3_600), ("minutes", 60)];
-    let fitting = units.into_iter().find(|(_, length)| seconds >= 2 * length);
-    match fitting {
-        Some((unit, length)) => format!("{} {unit} ago", seconds / length),
-        None if seconds < 0 => "in the future".to_owned(),
+    match words::age(time, now) {
+        Some((number, unit)) => format!("{number} {} ago", unit.plural),
+        None if now.duration_since(time).as_secs() < 0 => "in the future".to_owned(),
         None => "a moment ago".to_owned(),
     }
 }
@@ -40,11 +38,6 @@ pub(crate) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
         Some(last) => format!("{} and {last}", items.join(", ")),
         None => String::new(),
     }
-}
-
-/// `1 volume`, `2 volumes`.
-pub(crate) fn count(number: usize, singular: &str) -> String {
-    format!("{number} {singular}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Stands in a view before each path of a document, where the address of the documents belongs.

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::export::Maker;
+
 use super::request::Exports;
-use crate::contract::export::Maker;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::store::contents::Store;
 

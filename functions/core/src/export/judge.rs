@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use crate::contract::advice::Text;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::findings::Findings;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
 use crate::model::raft::verdict::Verdict;
 use crate::model::reading::Candidate;
-use crate::{field, text};
 
 /// The least that an export reads, compresses and sends per second, in bytes of the database: a
 /// fifth of what `make bench` measured on two cores, because Lambda provides one.

@@ -3,19 +3,21 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::export::{
+    BackupData, ListResult, Listed, ListedBackup, ListedPoint, Outcome,
+};
+use etcd_backup_contract::printable;
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::export::{BackupData, ListResult, Listed, ListedBackup, ListedPoint, Outcome};
-use crate::contract::recover::Way;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::printable;
 use crate::model::ec2::scope::Scope;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
-use crate::model::reading::Observed;
+use crate::model::reading::ListedSnapshots;
 use crate::model::recovery::record::{Milestone, Record};
-use crate::model::store::contents::{Backup, Store};
+use crate::model::store::contents::{Backup, Store, UnreadableStore};
 
 /// For this long after a recovery, the newest backup is seldom the one that the operator wants.
 const RECOVERY_MATTERS_FOR: SignedDuration = SignedDuration::from_hours(24);
@@ -23,8 +25,8 @@ const RECOVERY_MATTERS_FOR: SignedDuration = SignedDuration::from_hours(24);
 /// Lists backups and recovery points: for each etcd cluster the `limit` newest of each kind.
 #[must_use]
 pub fn list(
-    observed: &Observed,
-    stores: &BTreeMap<EtcdClusterId, Result<Store, String>>,
+    observed: &ListedSnapshots,
+    stores: &BTreeMap<EtcdClusterId, Result<Store, UnreadableStore>>,
     scope: &Scope,
     limit: usize,
     now: Timestamp,

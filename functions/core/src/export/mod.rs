@@ -16,13 +16,11 @@ mod tests;
 mod versions;
 mod watch;
 
-pub use crate::contract::export::{
+pub use due::has_due;
+pub use etcd_backup_contract::export::{
     Event, ExportResult, ListResult, Listed, ListedBackup, ListedPoint, Maker, Mode, Outcome,
     RestoreResponse, WatchResult, WatchedStore,
 };
-
-pub use crate::model::ec2::fields::WhichPoint;
-pub use due::has_due;
 pub use judge::{judge, speaks_of_one_member, time_to_export};
 pub use list::list;
 pub use report::{Exported, report};
@@ -30,3 +28,5 @@ pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings};
 pub use restore::{ObservedStore, RestorePlan, Soundness, pending_command, plan_restore};
 pub use versions::{label, unrestorable};
 pub use watch::{ContentsDue, StoreToWatch, WatchReport, watch};
+
+pub use crate::model::ec2::fields::WhichPoint;

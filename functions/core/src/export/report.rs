@@ -1,16 +1,16 @@
 //! The response after an export.
 
+use etcd_backup_contract::advice::{Remedy, Step, Steps};
+use etcd_backup_contract::export::{ExportResult, Outcome};
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::{links, text};
+
 use super::request::RestoreRequest;
 use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
 use super::versions;
-use crate::contract::advice::{Remedy, Step, Steps};
-use crate::contract::export::{ExportResult, Outcome};
-use crate::contract::findings::Findings;
-use crate::contract::links;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::reading::Candidate;
-use crate::text;
 
 /// Makes the response.
 #[must_use]

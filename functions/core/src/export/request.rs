@@ -1,16 +1,16 @@
 //! The accepted requests.
 
+use etcd_backup_contract::advice::{Text, about, valued};
+use etcd_backup_contract::export::{Event, Mode};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use crate::contract::advice::{Text, about, valued};
-use crate::contract::export::{Event, Mode};
-use crate::contract::fields::FieldName;
 use crate::model::ec2::fields::{self, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::reading::WhichSnapshot;
-use crate::{field, text};
 
 /// The settings of the function.
 #[derive(Debug, Clone, PartialEq, Eq)]

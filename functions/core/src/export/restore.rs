@@ -2,21 +2,19 @@
 //! healthy etcd cluster, because etcd-manager moves the data away before it reads the backup. So
 //! this function reads the backup first.
 
+use etcd_backup_contract::advice::{Remedy, Shell, Step, Steps, Text, Tool, about};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::export::{Event, Mode, Outcome, RestoreResponse};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::request::RestoreRequest;
 use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
 use super::versions::{self, Condition};
-use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool, about};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::export::{Event, Mode, Outcome, RestoreResponse};
-use crate::contract::links;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::printable;
-use crate::model::store::contents::{Spec, Store};
-use crate::{field, text};
+use crate::model::store::contents::{Spec, Store, UnreadableStore};
 
 /// A plan can be applied for this long. The mark that it was applied stays longer: a lifecycle rule
 /// counts in days.
@@ -70,7 +68,7 @@ pub struct ObservedStore<'a> {
     /// Its listing.
     pub store: &'a Store,
     /// The etcd cluster's spec, or why it cannot be read. It becomes a part of the command.
-    pub spec: Result<Option<Spec<'a>>, String>,
+    pub spec: Result<Option<Spec<'a>>, UnreadableStore>,
     /// What was found in the backup. `None` if the store has no complete backup of that name.
     pub backup: Option<Soundness>,
 }
@@ -159,7 +157,7 @@ pub fn plan_restore(
 }
 
 /// The spec, or the refusal if the store has none that can be read.
-fn required_spec(spec: Result<Option<Spec<'_>>, String>) -> Result<Spec<'_>, Refusal> {
+fn required_spec(spec: Result<Option<Spec<'_>>, UnreadableStore>) -> Result<Spec<'_>, Refusal> {
     let why = match spec {
         Ok(Some(spec)) => return Ok(spec),
         Ok(None) => {

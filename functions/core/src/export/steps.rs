@@ -1,8 +1,9 @@
 //! What the answers of an export and of a restore both say about a restore by etcd-manager.
 
+use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::export::{Event, Mode};
+
 use super::request::RestoreRequest;
-use crate::contract::advice::Step;
-use crate::contract::export::{Event, Mode};
 use crate::model::ec2::ids::EtcdClusterId;
 
 /// What every restore by etcd-manager loses.

@@ -5,8 +5,9 @@
 //! etcd-manager runs. So where a backup needs a certain one, only the operator can say that it is
 //! there.
 
+use etcd_backup_contract::printable;
+
 use crate::model::ec2::ids::EtcdCluster;
-use crate::model::ec2::printable;
 use crate::model::store::version::{MinorVersion, Version};
 
 /// How etcd-manager restores the backups of one minor version of etcd.

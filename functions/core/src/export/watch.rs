@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use etcd_backup_contract::export::{Maker, Outcome, WatchResult, WatchedStore};
+use etcd_backup_contract::printable;
+use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use super::list::age_seconds;
-use crate::contract::export::{Maker, Outcome, WatchResult, WatchedStore};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::printable;
 use crate::model::inventory::missed::MISSED_FOR;
-use crate::model::store::contents::{Backup, Store};
+use crate::model::store::contents::{Backup, Store, UnreadableStore};
 use crate::model::trial;
 
 /// In this hour of the day (UTC), the newest backup is read completely.
@@ -26,7 +26,7 @@ const HOURS_PER_DAY: i64 = 24;
 #[derive(Debug)]
 pub struct StoreToWatch {
     /// Its store, or why that could not be listed.
-    pub store: Result<Store, String>,
+    pub store: Result<Store, UnreadableStore>,
     /// The times of its oldest and its newest recovery point.
     pub points: RangeInclusive<Timestamp>,
 }

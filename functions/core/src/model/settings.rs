@@ -1,8 +1,8 @@
 //! The settings that more than one feature follows.
 
+use etcd_backup_contract::advice::Part;
 use jiff::SignedDuration;
 
-use crate::contract::advice::Part;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Period;
 use crate::model::ec2::tags::Tags;

@@ -1,8 +1,8 @@
 //! Why the objects in a member's database may not be the latest ones.
 
-use crate::contract::advice::Text;
-use crate::contract::findings::Findings;
-use crate::text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::text;
 
 /// The doubt about a data directory from which etcd could not be restored.
 #[must_use]

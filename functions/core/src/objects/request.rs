@@ -3,19 +3,18 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::objects::{Event, Mode};
+use etcd_backup_contract::{defaults, field, text};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use crate::contract::advice::{Text, about};
-use crate::contract::defaults;
-use crate::contract::fields::FieldName;
-use crate::contract::objects::{Event, Mode};
 use crate::model::ec2::fields::{self, parsed, recovery_point};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::reading::WhichSnapshot;
-use crate::{field, text};
 
 const OF_EVERY_MODE: [FieldName; 10] = [
     field!(objects.mode),

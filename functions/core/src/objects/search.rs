@@ -1,13 +1,13 @@
 //! What the operator is told at the end of a search for an object, backwards through the recovery
 //! points.
 
+use etcd_backup_contract::advice::{Remedy, Step, Steps, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::objects::{Event, Mode, Named, Source};
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use crate::contract::advice::{Remedy, Step, Steps, Text};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::objects::{Event, Mode, Named, Source};
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::{field, text};
 
 /// No recovery point has what was looked for. `read`: how many could be read. `skipped`: why the
 /// others could not.

@@ -1,7 +1,8 @@
 //! What the shell is told to do.
 
-use crate::contract::advice::Text;
-use crate::contract::error::Refusal;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::Refusal;
+
 use crate::model::ec2::ids::{InstanceId, SnapshotId, VolumeId};
 use crate::model::ec2::tags::Tags;
 use crate::model::recovery::record::Size;
@@ -48,11 +49,11 @@ pub enum Action {
     /// Make calls.
     Call {
         /// First, AWS must say that it would allow these.
-        asked: Vec<Call>,
+        asked: Vec<AwsCall>,
         /// Then these are tried. The recovery can do without them.
-        optional: Vec<Call>,
+        optional: Vec<AwsCall>,
         /// Then these are made, all at once.
-        needed: Vec<Call>,
+        needed: Vec<AwsCall>,
     },
     /// Wait for a moment.
     Wait {
@@ -83,7 +84,7 @@ pub enum Action {
 
 /// A call that changes something. Each is safe to repeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Call {
+pub enum AwsCall {
     /// Writes a part of the record.
     Record(RecordTags),
     /// Makes a volume.
@@ -129,10 +130,10 @@ pub(super) type Due<T = ()> = Result<T, Action>;
 impl Action {
     /// Writes a part of the record.
     pub(super) fn record(tags: RecordTags) -> Self {
-        Self::needing(vec![Call::Record(tags)])
+        Self::needing(vec![AwsCall::Record(tags)])
     }
 
-    fn needing(needed: Vec<Call>) -> Self {
+    fn needing(needed: Vec<AwsCall>) -> Self {
         Self::Call {
             asked: Vec::new(),
             optional: Vec::new(),
@@ -165,8 +166,8 @@ impl Action {
 }
 
 /// These calls are due. The step is done when there are none.
-pub(super) fn call_all(calls: impl IntoIterator<Item = Call>) -> Due {
-    let needed: Vec<Call> = calls.into_iter().collect();
+pub(super) fn call_all(calls: impl IntoIterator<Item = AwsCall>) -> Due {
+    let needed: Vec<AwsCall> = calls.into_iter().collect();
     if needed.is_empty() {
         return Ok(());
     }
@@ -177,12 +178,12 @@ pub(super) fn call_all(calls: impl IntoIterator<Item = Call>) -> Due {
 /// [`Observed::not_snapshotted`](super::Observed::not_snapshotted). The caller must leave those
 /// out, or the step would never be done.
 pub(super) fn try_all(snapshots: impl IntoIterator<Item = NewSnapshot>) -> Due {
-    try_calls(snapshots.into_iter().map(Call::Snapshot))
+    try_calls(snapshots.into_iter().map(AwsCall::Snapshot))
 }
 
 /// These calls are due, and the recovery can do without them.
-pub(super) fn try_calls(calls: impl IntoIterator<Item = Call>) -> Due {
-    let optional: Vec<Call> = calls.into_iter().collect();
+pub(super) fn try_calls(calls: impl IntoIterator<Item = AwsCall>) -> Due {
+    let optional: Vec<AwsCall> = calls.into_iter().collect();
     if optional.is_empty() {
         return Ok(());
     }

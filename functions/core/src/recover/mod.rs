@@ -30,13 +30,12 @@ mod run;
 #[cfg(test)]
 mod tests;
 
-pub use crate::contract::recover::{
+pub use action::{Action, AwsCall, NewSnapshot, Next, Phase};
+pub use etcd_backup_contract::recover::{
     Change, EtcdClusterReport, GroupReport, Outcome, Recover, Response, Way,
 };
-pub use crate::model::groups::{FailedLaunch, Group, GroupMember, Launch, Lifecycle, group_names};
-pub use action::{Action, Call, NewSnapshot, Next, Phase};
 pub use observed::instances::{Instance, InstanceState};
-pub use observed::stores::{Store, StoreSpec};
+pub use observed::stores::{ControlFiles, StoreSpec};
 pub use observed::{Observed, Settings};
 pub use proposal::by_hand::by_hand;
 pub use proposal::propose::propose;
@@ -45,9 +44,11 @@ pub use proposal::request::Request;
 pub use report::ended::{ended, repeated};
 pub use report::planned::warning_of_expiry;
 pub use report::response::refused;
-pub use report::stopped::{Stop, stopped};
+pub use report::stopped::{StopReason, stopped};
 pub use run::giving_up::after_giving_up;
 pub use run::job::{CurrentPhase, HELP_AFTER, Job};
 pub use run::next::next;
 pub use survivors::probing::{Unjudged, all as probes_of_survivors, await_probes};
 pub use survivors::snapshots::to_compare as survivors_to_compare;
+
+pub use crate::model::groups::{FailedLaunch, Group, GroupMember, Launch, Lifecycle, group_names};

@@ -4,12 +4,14 @@
 //! and then wait for as long as the outage lasts. So none begins. An undo is never refused for
 //! this: it may be the only way to get the nodes back.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::text;
+
 use super::observed::Observed;
-use crate::contract::advice::{Shell, Text};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::InstanceId;
 use crate::model::ec2::status_checks::Impairment;
 use crate::model::ec2::volume::Volume;
-use crate::text;
 
 /// A member's volume that is impaired together with the host of its node.
 pub(super) struct Outage<'a> {
@@ -37,7 +39,7 @@ impl<'a> Outage<'a> {
             "{zone} may be down: EC2 finds {id} and the host of {node} impaired. A recovery would \
              stop the other nodes, and then wait for this node. If only its host is bad, \
              terminate the node, and try again when it has ended: ",
-            Shell::terminate([node]),
+            commands::terminate([node]),
         ]
     }
 }

@@ -3,12 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::recover::Way;
 use jiff::{SignedDuration, Timestamp};
 
-use super::action::{Action, Call, Due, NewSnapshot, try_calls};
+use super::action::{Action, AwsCall, Due, NewSnapshot, try_calls};
 use super::observed::{Observed, Settings};
 use super::survivors::probing;
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::recovery::record::Record;
@@ -175,5 +175,5 @@ pub(super) fn delete(observed: &Observed, probes: Vec<SnapshotId>) -> Due {
     let unsettled = probes
         .into_iter()
         .filter(|probe| !observed.settled_probes.contains(probe));
-    try_calls(unsettled.map(Call::Delete))
+    try_calls(unsettled.map(AwsCall::Delete))
 }

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use crate::contract::error::Refusal;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;

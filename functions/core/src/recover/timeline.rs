@@ -1,10 +1,11 @@
 //! Tells the data that an etcd cluster had last from those that a restore has abandoned.
 
+use etcd_backup_contract::recover::{Recover, Way};
 use jiff::Timestamp;
 
 use super::observed::Observed;
 use super::points::{MAIN, Points};
-use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -110,7 +111,7 @@ pub(super) fn command_to_go_back<'n>(
     Some(Recover {
         etcd_cluster: Some(names.join(",")),
         at: wanted.iter().map(|(_, time)| *time).max(),
-        ..Recover::of(&observed.cluster)
+        ..commands::recover(&observed.cluster)
     })
 }
 

@@ -22,18 +22,14 @@ mod steps;
 mod tests;
 mod undo;
 
-pub use crate::contract::error::{Refusal, RefusalKind};
-pub use crate::contract::restore::{
+pub use apply::availability::Unlisted;
+pub use apply::done::Done;
+pub use apply::step_check::{ApplyPhase, StepDecision};
+pub use etcd_backup_contract::error::{Refusal, RefusalKind};
+pub use etcd_backup_contract::restore::{
     Acceptance, Event, ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
     MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings,
 };
-pub use crate::model::restoration::member_plan::{
-    EmptiedPlan, MemberPlan, MemberState, NewVolumes,
-};
-
-pub use apply::availability::Unlisted;
-pub use apply::done::Done;
-pub use apply::step_check::{ApplyPhase, StepCheck};
 pub use observed::{Master, Observed};
 pub use plan::planner::plan;
 pub use plan::restore_plan::RestorePlan;
@@ -42,9 +38,13 @@ pub use request::accepted::{
     Allow, Apply, Described, NamedSet, Pins, Request, RestoreRequest, UndoRequest, WhichPoint,
     WhichSnapshots,
 };
-pub use response::report::UndoOutcome;
-pub use response::report::{report_applied, report_interrupted, report_plan, report_undo};
+pub use response::report::{
+    UndoOutcome, report_applied, report_interrupted, report_plan, report_undo,
+};
 pub use selection::select::subject;
 pub use undo::planner::plan_undo;
-pub use undo::undo_plan::MadeFrom;
-pub use undo::undo_plan::{UndoMember, UndoPlan};
+pub use undo::undo_plan::{MadeFrom, UndoMember, UndoPlan};
+
+pub use crate::model::restoration::member_plan::{
+    EmptiedPlan, MemberPlan, MemberState, NewVolumes,
+};

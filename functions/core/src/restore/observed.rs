@@ -1,6 +1,7 @@
 //! What EC2 lists and says, as far as a restore needs it.
 
-use crate::contract::warning::Warning;
+use etcd_backup_contract::warning::Warning;
+
 use crate::model::ec2::ids::{InstanceId, Zone};
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::encryption::DefaultEncryption;

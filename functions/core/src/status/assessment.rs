@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::restore::ListedPoint;
+use etcd_backup_contract::status::Status;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::health::{Examiner, Health};
 use super::report::statuses;
-use crate::contract::advice::{Text, join};
-use crate::contract::restore::ListedPoint;
-use crate::contract::status::Status;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;

@@ -3,14 +3,14 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::point::PointState;
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::warning::distinct;
 use jiff::{SignedDuration, Timestamp};
 
 use super::need::Symptoms;
 use super::restores::{Restores, UnfinishedRestore};
-use crate::contract::advice::Text;
-use crate::contract::point::PointState;
-use crate::contract::status::Need;
-use crate::contract::warning::distinct;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId, Zone};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};
@@ -176,7 +176,7 @@ impl<'a> Examiner<'a> {
             replaced_data: replaced_data.as_ref().map(|warning| &warning.message),
             damage: damage.as_ref(),
         };
-        let need = Need::of(state, &symptoms, self.period, self.now);
+        let need = super::need::need(state, &symptoms, self.period, self.now);
         let explanation = match need {
             Need::Migrate => symptoms.migration.cloned(),
             Need::Compare => symptoms.replaced_data.cloned(),

@@ -20,8 +20,8 @@ mod report;
 #[cfg(test)]
 mod tests;
 
-pub use crate::contract::status::{EtcdClusterStatus, Need, Status};
 pub use assessment::{Assessment, DoubtfulSnapshot, EtcdClusterDetails, PointDetails, assess};
+pub use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 pub use health::{Health, MemberHealth};
 pub use report::of_list;
 pub use restores::UnfinishedRestore;

@@ -1,9 +1,9 @@
 //! What has to be done about an etcd cluster, the most urgent first.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::status::Need;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::advice::Text;
-use crate::contract::status::Need;
 use crate::model::ec2::slot::Period;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::trouble::Troubles;
@@ -30,91 +30,53 @@ pub(super) struct Symptoms<'a> {
     pub damage: Option<&'a Text>,
 }
 
-impl Need {
-    pub(super) fn of(
-        state: &EtcdClusterState<'_>,
-        symptoms: &Symptoms<'_>,
-        period: Period,
-        now: Timestamp,
-    ) -> Self {
-        if symptoms.is_being_restored {
-            Self::FinishRestore
-        } else if state.only_uncounted().is_some() {
-            Self::Recount
-        } else if state.is_deleted() {
-            Self::Deleted
-        } else if state
-            .lost
-            .as_ref()
-            .is_some_and(|lost| !lost.leaves_quorum())
-        {
-            Self::Restore
-        } else if let Some(need) = symptoms.troubles.need() {
-            need
-        } else if symptoms.has_member_problem {
-            Self::Mend
-        } else if let Some(overdue) = Self::overdue(state, period, now) {
-            overdue
-        } else if symptoms.migration.is_some() {
-            Self::Migrate
-        } else if symptoms.replaced_data.is_some() {
-            Self::Compare
-        } else if symptoms.damage.is_some() {
-            Self::Correct
-        } else {
-            Self::Nothing
-        }
+/// The most urgent thing to do.
+pub(super) fn need(
+    state: &EtcdClusterState<'_>,
+    symptoms: &Symptoms<'_>,
+    period: Period,
+    now: Timestamp,
+) -> Need {
+    if symptoms.is_being_restored {
+        Need::FinishRestore
+    } else if state.only_uncounted().is_some() {
+        Need::Recount
+    } else if state.is_deleted() {
+        Need::Deleted
+    } else if state
+        .lost
+        .as_ref()
+        .is_some_and(|lost| !lost.leaves_quorum())
+    {
+        Need::Restore
+    } else if let Some(need) = symptoms.troubles.need() {
+        need
+    } else if symptoms.has_member_problem {
+        Need::Mend
+    } else if let Some(overdue) = overdue(state, period, now) {
+        overdue
+    } else if symptoms.migration.is_some() {
+        Need::Migrate
+    } else if symptoms.replaced_data.is_some() {
+        Need::Compare
+    } else if symptoms.damage.is_some() {
+        Need::Correct
+    } else {
+        Need::Nothing
     }
+}
 
-    /// A backup if there is no recent point, or else its verification if none was verified lately.
-    fn overdue(state: &EtcdClusterState<'_>, period: Period, now: Timestamp) -> Option<Self> {
-        let recent = period.length() * RECENT_PERIODS;
-        let Some(newest) = state.newest_complete() else {
-            return Some(Self::Backup);
-        };
-        if now.duration_since(newest.time()) > recent {
-            return Some(Self::Backup);
-        }
-        match state.newest_verified() {
-            Some(verified) if newest.since(verified) <= recent + READ_WITHIN => None,
-            _ => Some(Self::Verify),
-        }
+/// A backup if there is no recent point, or else its verification if none was verified lately.
+fn overdue(state: &EtcdClusterState<'_>, period: Period, now: Timestamp) -> Option<Need> {
+    let recent = period.length() * RECENT_PERIODS;
+    let Some(newest) = state.newest_complete() else {
+        return Some(Need::Backup);
+    };
+    if now.duration_since(newest.time()) > recent {
+        return Some(Need::Backup);
     }
-
-    /// What is wrong, in a few words.
-    #[must_use]
-    pub fn in_words(self) -> &'static str {
-        match self {
-            Self::FinishRestore => "Restore not finished",
-            Self::Restore => "Volumes lost",
-            Self::Start => "Nodes stopped",
-            Self::Outage => "No quorum",
-            Self::Rejoin => "Member lost",
-            Self::Enlarge => "Volume full",
-            Self::Compact => "Database full",
-            Self::Impaired => "Member impaired",
-            Self::Repair => "Member not working",
-            Self::Mend => "Backup incomplete",
-            Self::Backup => "No recent point",
-            Self::Verify => "Not verified lately",
-            Self::Migrate => "Old points do not count",
-            Self::Compare => "Other data than before",
-            Self::Correct => "Damage found",
-            Self::Recount => "Snapshots do not count",
-            Self::Nothing => "Backed up",
-            Self::Deleted => "No volumes for a week",
-        }
-    }
-
-    /// Whether an etcd may be down, or could not start again, until somebody does it.
-    #[must_use]
-    pub fn is_urgent(self) -> bool {
-        self <= Self::Repair
-    }
-
-    /// Whether there is anything to do.
-    #[must_use]
-    pub fn is_any(self) -> bool {
-        self < Self::Nothing
+    match state.newest_verified() {
+        Some(verified) if newest.since(verified) <= recent + READ_WITHIN => None,
+        _ => Some(Need::Verify),
     }
 }

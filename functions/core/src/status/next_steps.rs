@@ -1,17 +1,16 @@
 //! The operator's next steps for each need.
 
+use etcd_backup_contract::advice::{Remedy, Step, Text, join};
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::{backup, printable, text};
+
 use super::health::Health;
-use crate::contract::advice::{Remedy, Step, Text, join};
-use crate::contract::backup;
-use crate::contract::recover::Recover;
-use crate::contract::restore::Mode;
-use crate::contract::status::Need;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::ec2::printable;
 use crate::model::point::advice::verify_newest;
 use crate::model::point::lost::Lost;
 use crate::model::trouble::read_a_new_point;
-use crate::text;
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
 pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) -> Vec<Step> {
@@ -105,7 +104,7 @@ fn restore(health: &Health) -> Step {
     let step = Step::new(text![
         "Do not run `kops update cluster`: it would make blank volumes. To see what a recovery \
          would do, and to confirm it, ",
-        Recover::of(&health.etcd_cluster.cluster),
+        commands::recover(&health.etcd_cluster.cluster),
     ]);
     step.with(text!["To restore it by hand instead, ", Remedy::send(plan)])
 }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use jiff::Timestamp;
 
 use super::health::{Examiner, Health, MemberHealth};
 use super::next_steps::next_steps;
-use crate::contract::status::{EtcdClusterStatus, Need};
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};

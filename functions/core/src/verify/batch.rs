@@ -3,26 +3,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use super::findings::ExaminationOutcome;
-use super::notice::{Message, Notice};
+use super::notice::{Notice, QueueMessage};
 use super::notified::{BatchContext, PointToRead, our_snapshots};
+use super::outcome::ExaminationOutcome;
 use super::plan::{Examination, Examinations, Observed};
 use super::planner::in_order;
 use super::request::{Reads, Settings, ToObserve};
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
-use crate::model::point::failed_backup::FailedBackup;
+use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// The messages that Lambda takes from the queue together, in any order. Several can be about one
 /// snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Batch(pub Vec<Message>);
+pub struct MessageBatch(pub Vec<QueueMessage>);
 
 /// The snapshots of one recovery point that are complete now, and the messages that say so.
 #[derive(Default)]
@@ -39,13 +40,13 @@ struct Notified<'a> {
     messages: Vec<String>,
 }
 
-impl Batch {
+impl MessageBatch {
     /// Why some messages cannot be read. These messages are dropped, because they would be the same
     /// the next time.
-    pub fn unreadable(&self) -> impl Iterator<Item = &str> {
+    pub fn unreadable(&self) -> impl Iterator<Item = &InvalidInput> {
         self.0
             .iter()
-            .filter_map(|message| message.notice.as_ref().err().map(String::as_str))
+            .filter_map(|message| message.notice.as_ref().err())
     }
 
     /// What to observe first: which of the snapshots belong to this account.
@@ -98,7 +99,7 @@ impl Batch {
             match notice {
                 Notice::Failed { cause, .. } => match context.failed(ours, cause.as_deref()) {
                     Ok(report) => plan.failed.push(Announcement { report, messages }),
-                    Err(why) => plan.passed_over.push(why),
+                    Err(why) => plan.passed_over.push(why.to_string()),
                 },
                 Notice::Completed(_) => {
                     let etcd_cluster = ours.member_ref.etcd_cluster.clone();
@@ -115,7 +116,7 @@ impl Batch {
                     messages: point.messages,
                     warnings,
                 }),
-                Err(why) => plan.passed_over.push(why),
+                Err(why) => plan.passed_over.push(why.to_string()),
             }
         }
         plan
@@ -172,7 +173,7 @@ pub struct BatchPlan {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Announcement {
     /// The detail of the event `Etcd Backup Failed`.
-    pub report: FailedBackup,
+    pub report: BackupFailedDetail,
     /// The messages that reported it.
     pub messages: Vec<String>,
 }

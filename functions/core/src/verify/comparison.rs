@@ -3,15 +3,16 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::text;
+use etcd_backup_contract::verify::Spread;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::plan::Examination;
-use crate::contract::findings::{EtcdId, Findings};
-use crate::contract::verify::Spread;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::Member;
 use crate::model::point::advice::ways_out;
 use crate::model::raft::Rank;
 use crate::model::raft::set::Set;
-use crate::text;
 
 /// A member whose snapshot was read.
 #[derive(Clone, Copy)]
@@ -22,7 +23,7 @@ pub(super) struct Judged<'a> {
 
 /// The result of the comparison.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(super) struct Comparison {
+pub(super) struct PointComparison {
     pub spread: Option<Spread>,
     pub best_member: Option<Member>,
     pub warnings: Vec<Warning>,
@@ -31,7 +32,11 @@ pub(super) struct Comparison {
 /// Compares the findings of one recovery point. Only restorable members are compared by revision
 /// and index. If members contradict each other, the best one is that of the set. `examination` is
 /// any one of the point.
-pub(super) fn compare(examination: &Examination, judged: &[Judged<'_>], set: &Set) -> Comparison {
+pub(super) fn compare(
+    examination: &Examination,
+    judged: &[Judged<'_>],
+    set: &Set,
+) -> PointComparison {
     let restorable: Vec<Judged<'_>> = judged
         .iter()
         .copied()
@@ -39,7 +44,7 @@ pub(super) fn compare(examination: &Examination, judged: &[Judged<'_>], set: &Se
         .collect();
     let spread = spread(&restorable);
     let Some(contradiction) = set.contradiction() else {
-        return Comparison {
+        return PointComparison {
             spread,
             best_member: best(&restorable).cloned(),
             warnings: Vec::new(),
@@ -53,7 +58,7 @@ pub(super) fn compare(examination: &Examination, judged: &[Judged<'_>], set: &Se
         "the members must not be restored together: {contradiction}. ",
         ways
     ];
-    Comparison {
+    PointComparison {
         spread,
         best_member: contradiction.agreement.best.clone(),
         warnings: vec![etcd_cluster.warning(WarningType::MembersContradict, message)],

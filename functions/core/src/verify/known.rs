@@ -3,11 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::findings::Findings;
 use jiff::Timestamp;
 
-use super::findings::ExaminationOutcome;
+use super::outcome::ExaminationOutcome;
 use super::plan::{Examination, Observed};
-use crate::contract::findings::Findings;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
@@ -99,7 +99,7 @@ fn note_findings(
     };
     // EC2's list may lag behind, but a snapshot that was read is complete.
     snapshot.state = SnapshotState::Completed;
-    if let Some(verified) = examination.tag(findings, now) {
+    if let Some(verified) = examination.tag_after_reading(findings, now) {
         snapshot.verified = Some(verified.to_string());
     }
 }

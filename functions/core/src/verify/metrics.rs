@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::findings::ExaminationOutcome;
+use etcd_backup_contract::metric::Metric;
+
+use super::outcome::ExaminationOutcome;
 use super::plan::Examination;
-use crate::contract::metric::Metric;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::raft::verdict::Verdict;

@@ -5,33 +5,35 @@
 
 mod batch;
 mod comparison;
-mod findings;
 mod known;
 mod metrics;
 mod notice;
 mod notified;
+mod outcome;
 mod periodic;
 mod plan;
 mod planner;
 mod report;
 mod request;
+mod tag;
 #[cfg(test)]
 mod tests;
 
-pub use crate::contract::findings::{EtcdId, Findings};
-pub use crate::contract::verify::{
+pub use batch::{Announcement, BatchPlan, MessageBatch, Reading, Unread};
+pub use etcd_backup_contract::findings::{EtcdId, Findings};
+pub use etcd_backup_contract::verify::{
     Delivery, Event, MemberReport, Notification, NotificationDetail, Outcome, Record, Response,
     Spread, SweepResult, VerifyResult,
 };
-
-pub use crate::model::ec2::fields::WhichPoint;
-pub use batch::{Announcement, Batch, BatchPlan, Reading, Unread};
-pub use findings::ExaminationOutcome;
 pub use known::{KnownPoints, NewReplacement};
 pub use metrics::VerifyMetrics;
-pub use notice::{Message, Notice};
+pub use notice::{Notice, QueueMessage};
+pub use outcome::ExaminationOutcome;
 pub use periodic::Periodic;
 pub use plan::{Examination, Examinations, Observed, VerifyPlan};
 pub use planner::plan;
 pub use report::{VerifyReport, detail_type, report};
 pub use request::{Reads, Request, Settings, ToObserve};
+pub use tag::Untaggable;
+
+pub use crate::model::ec2::fields::WhichPoint;

@@ -1,15 +1,17 @@
 //! Reads EC2's notifications about snapshots.
 
-use crate::contract::verify::{Notification, NotificationDetail};
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::verify::{Notification, NotificationDetail};
+
 use crate::model::ec2::ids::SnapshotId;
 
 /// A message of the queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Message {
+pub struct QueueMessage {
     /// The id by which the queue is asked to deliver it again.
     pub id: String,
     /// Its notice, or why it cannot be read. Another delivery of an unreadable message cannot help.
-    pub notice: Result<Notice, String>,
+    pub notice: Result<Notice, InvalidInput>,
 }
 
 /// A notice of EC2.
@@ -28,7 +30,7 @@ pub enum Notice {
 
 impl Notice {
     /// Reads a notification. The error names the field.
-    pub fn read(notification: &Notification) -> Result<Self, String> {
+    pub fn read(notification: &Notification) -> Result<Self, InvalidInput> {
         let detail = &notification.detail;
         match (detail.event.as_str(), detail.result.as_str()) {
             ("createSnapshot", "succeeded") => Ok(Self::Completed(snapshot_id(detail)?)),
@@ -38,7 +40,8 @@ impl Notice {
             }),
             (event, result) => Err(format!(
                 "detail: `{event}` with `{result}` is not the notification of a snapshot"
-            )),
+            )
+            .into()),
         }
     }
 
@@ -52,12 +55,12 @@ impl Notice {
 }
 
 /// The snapshot that a notification is about. EC2 names it by its ARN, which ends with the id.
-fn snapshot_id(detail: &NotificationDetail) -> Result<SnapshotId, String> {
+fn snapshot_id(detail: &NotificationDetail) -> Result<SnapshotId, InvalidInput> {
     let Some(arn) = detail.snapshot_id.as_deref() else {
-        return Err("detail.snapshot_id: is missing".to_owned());
+        return Err("detail.snapshot_id: is missing".to_owned().into());
     };
     let id = arn.rsplit_once('/').map_or(arn, |(_, id)| id);
-    SnapshotId::parse(id).map_err(|why| format!("detail.snapshot_id: {why}"))
+    SnapshotId::parse(id).map_err(|why| format!("detail.snapshot_id: {why}").into())
 }
 
 /// Why a snapshot failed, if EC2 says so.

@@ -4,17 +4,18 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::backup::{Action, MemberReport, PointReport};
+use etcd_backup_contract::printable;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::{SignedDuration, Timestamp};
 
 use super::periodic::Periodic;
 use super::plan::{Examination, Observed};
 use super::planner::{MemberExaminations, examination, member_examinations};
 use super::request::{Reads, Settings};
-use crate::contract::backup::{Action, MemberReport, PointReport};
-use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::SnapshotId;
-use crate::model::ec2::printable;
-use crate::model::point::failed_backup::FailedBackup;
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
 use crate::model::raft::verdict;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
@@ -22,6 +23,42 @@ use crate::model::snapshot::{OurSnapshot, Snapshot};
 /// For this long after its reading began, a snapshot is assumed to be read by another run. Reading
 /// a point takes seconds, and a message comes again after a quarter of an hour.
 const STILL_READ: SignedDuration = SignedDuration::from_mins(5);
+
+/// Why a notification requires nothing.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NothingToDo {
+    #[error("{failed} failed, and {slot} has {other} of {member_ref}")]
+    Replaced {
+        failed: SnapshotId,
+        slot: Slot,
+        other: SnapshotId,
+        member_ref: String,
+    },
+    #[error("{}: has failed since, or is in the Recycle Bin or the archive tier", .0.join(", "))]
+    Unreadable(Vec<String>),
+    #[error("{0}, {1}, is not read now: {2}")]
+    NotNow(Slot, EtcdClusterId, NotDue),
+}
+
+/// Why a recovery point is not read now.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum NotDue {
+    #[error("it is read when all its snapshots are complete; still pending: {}", .0.join(", "))]
+    Pending(Vec<String>),
+    #[error("another run has been reading it since {0}")]
+    BeingRead(Timestamp),
+    #[error("`VERIFY=off` only reports failed snapshots")]
+    Off,
+    #[error(
+        "`verify` reads one recovery point every {hours} hours, and this time it reads the point \
+         of {due}"
+    )]
+    OtherIsDue { hours: i64, due: Slot },
+    #[error("`verify` reads one recovery point every {hours} hours, and none is complete yet")]
+    NoneIsDue { hours: i64 },
+    #[error("it already has a verdict")]
+    HasVerdict,
+}
 
 /// What is to be read of a recovery point.
 pub(super) struct PointToRead {
@@ -71,30 +108,27 @@ impl<'a> BatchContext<'a> {
         &self,
         ours: &OurSnapshot,
         cause: Option<&str>,
-    ) -> Result<FailedBackup, String> {
+    ) -> Result<BackupFailedDetail, NothingToDo> {
         backup_failed(ours, &self.point_of(ours), cause, &self.observed.unreadable)
     }
 
     /// The examinations that completed snapshots of one point require, with warnings, or why there
     /// are none. A notification can come twice: if all its snapshots already have a verdict, none
     /// is read again.
-    pub(super) fn completed(&self, notified: &[&OurSnapshot]) -> Result<PointToRead, String> {
+    pub(super) fn completed(&self, notified: &[&OurSnapshot]) -> Result<PointToRead, NothingToDo> {
         let readable: Vec<&OurSnapshot> = notified
             .iter()
             .copied()
             .filter(|ours| self.is_readable(ours))
             .collect();
         let Some(first) = readable.first() else {
-            let ids: Vec<&str> = notified.iter().map(|ours| ours.id.as_str()).collect();
-            return Err(format!(
-                "{}: has failed since, or is in the Recycle Bin or the archive tier",
-                ids.join(", ")
-            ));
+            let ids = notified.iter().map(|ours| ours.id.to_string());
+            return Err(NothingToDo::Unreadable(ids.collect()));
         };
         let point = self.point_of(first);
         let etcd_cluster = &first.member_ref.etcd_cluster;
-        let not_now = |why: &str| format!("{}, {etcd_cluster}, is not read now: {why}", first.slot);
-        self.check_due(&point).map_err(|why| not_now(&why))?;
+        let not_now = |why| NothingToDo::NotNow(first.slot, etcd_cluster.clone(), why);
+        self.check_due(&point).map_err(not_now)?;
 
         let MemberExaminations { mut list, refusals } = member_examinations(self.observed, &point);
         // A notified snapshot is judged even if the point has a better one of its member.
@@ -105,7 +139,7 @@ impl<'a> BatchContext<'a> {
             }
         }
         if list.iter().all(|listed| listed.earlier_verdict.is_some()) {
-            return Err(not_now("it already has a verdict"));
+            return Err(not_now(NotDue::HasVerdict));
         }
 
         let mut warnings = self.observed.unreadable.clone();
@@ -123,20 +157,16 @@ impl<'a> BatchContext<'a> {
                 .is_some_and(|snapshot| !snapshot.archived)
     }
 
-    /// An error says why the point is not read now.
-    fn check_due(&self, point: &RecoveryPoint) -> Result<(), String> {
+    fn check_due(&self, point: &RecoveryPoint) -> Result<(), NotDue> {
         let complete = point.chosen();
         let taken = point.taken();
-        let pending: Vec<&str> = taken
+        let pending: Vec<String> = taken
             .keys()
             .filter(|member| !complete.contains_key(*member))
-            .map(|member| member.as_str())
+            .map(ToString::to_string)
             .collect();
         if !pending.is_empty() {
-            return Err(format!(
-                "it is read when all its snapshots are complete; still pending: {}",
-                pending.join(", ")
-            ));
+            return Err(NotDue::Pending(pending));
         }
         let last_begun = point
             .snapshots
@@ -146,17 +176,17 @@ impl<'a> BatchContext<'a> {
         if let Some(begun) = last_begun
             && self.now.duration_since(begun) < STILL_READ
         {
-            return Err(format!("another run has been reading it since {begun}"));
+            return Err(NotDue::BeingRead(begun));
         }
         match self.settings.reads {
             Reads::Periodic(periodic) => self.check_due_in_period(periodic, point),
             Reads::All => Ok(()),
-            Reads::Off => Err("`VERIFY=off` only reports failed snapshots".to_owned()),
+            Reads::Off => Err(NotDue::Off),
         }
     }
 
     /// An error says that another point of the period is read, or that none is complete yet.
-    fn check_due_in_period(&self, periodic: Periodic, point: &RecoveryPoint) -> Result<(), String> {
+    fn check_due_in_period(&self, periodic: Periodic, point: &RecoveryPoint) -> Result<(), NotDue> {
         let etcd_cluster = point
             .snapshots
             .first()
@@ -169,15 +199,15 @@ impl<'a> BatchContext<'a> {
             .collect();
         // All are of one etcd cluster, so there is at most one group.
         let points = group(snapshots).into_values().next().unwrap_or_default();
-        let instead = match periodic.due(&points, point.slot, self.now) {
-            Some(due) if due.slot == point.slot => return Ok(()),
-            Some(due) => format!("this time it reads the point of {}", due.slot),
-            None => "none is complete yet".to_owned(),
-        };
         let hours = periodic.every.length().as_hours();
-        Err(format!(
-            "`verify` reads one recovery point every {hours} hours, and {instead}"
-        ))
+        match periodic.due(&points, point.slot, self.now) {
+            Some(due) if due.slot == point.slot => Ok(()),
+            Some(due) => Err(NotDue::OtherIsDue {
+                hours,
+                due: due.slot,
+            }),
+            None => Err(NotDue::NoneIsDue { hours }),
+        }
     }
 
     /// The snapshot's point, as far as it was observed.
@@ -196,7 +226,7 @@ pub(super) fn backup_failed(
     point: &RecoveryPoint,
     cause: Option<&str>,
     unreadable: &[Warning],
-) -> Result<FailedBackup, String> {
+) -> Result<BackupFailedDetail, NothingToDo> {
     let OurSnapshot {
         id,
         slot,
@@ -204,17 +234,19 @@ pub(super) fn backup_failed(
         ..
     } = failed;
     if let Some(other) = point.taken().get(&member_ref.member) {
-        return Err(format!(
-            "{id} failed, and {slot} has {} of {member_ref}",
-            other.id
-        ));
+        return Err(NothingToDo::Replaced {
+            failed: id.clone(),
+            slot: *slot,
+            other: other.id.clone(),
+            member_ref: member_ref.to_string(),
+        });
     }
     let why = cause
         .or(failed.state_message.as_deref())
         .unwrap_or("EC2 does not say why");
     let error = format!("snapshot {id} failed: {}", printable::sentence(why));
     let failure = format!("slot {slot}: {member_ref}: {error}");
-    Ok(FailedBackup::new(
+    Ok(BackupFailedDetail::new(
         *slot,
         vec![point_report(point, failed, error)],
         unreadable.to_vec(),

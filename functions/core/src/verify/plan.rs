@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::warning::Warning;
+use etcd_backup_contract::warning::Warning;
+
 use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Position;

@@ -3,14 +3,15 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::{SignedDuration, Timestamp};
 
 use super::plan::{Examination, Examinations, Observed, VerifyPlan};
 use super::request::{Reads, Request, Settings};
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::Mode;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::fields::WhichPoint;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
@@ -22,7 +23,6 @@ use crate::model::raft::set::PositionUnknown;
 use crate::model::raft::verdict;
 use crate::model::snapshot::provenance::{Provenance, provenance};
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
-use crate::text;
 
 /// For this long after a point, a sweep fails if it cannot read the point's snapshots. Some can
 /// never be read again, for example because their key is gone. They would keep the alarm on, so

@@ -1,21 +1,21 @@
 //! Makes the report of a run from the plan and the findings.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::point::SetReport;
+use etcd_backup_contract::verify::{MemberReport, Outcome, Response, SweepResult, VerifyResult};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, printable, text};
+
 use super::comparison::{Judged, compare};
-use super::findings::ExaminationOutcome;
 use super::metrics::VerifyMetrics;
+use super::outcome::ExaminationOutcome;
 use super::plan::{Examination, Examinations};
-use crate::contract::advice::Text;
-use crate::contract::findings::Findings;
-use crate::contract::notification::DetailType;
-use crate::contract::point::SetReport;
-use crate::contract::verify::{MemberReport, Outcome, Response, SweepResult, VerifyResult};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::outcomes::with_outcomes;
-use crate::model::ec2::printable;
 use crate::model::raft::findings::position;
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
-use crate::{field, text};
 
 /// How many causes the sentence about a failure names.
 const MOST_CAUSES: usize = 3;

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::verify::Event;
+use etcd_backup_contract::{field, text};
+
 use super::periodic::Periodic;
 use super::plan::Observed;
-use crate::contract::advice::{Text, about};
-use crate::contract::verify::Event;
 use crate::model::ec2::fields::{WhichPoint, etcd_cluster_id, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::snapshot::Snapshot;
-use crate::{field, text};
 
 /// One invocation.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,15 +11,15 @@ use super::level::Level;
 use super::meta::SMALLEST_PAGE;
 use super::node::{Content, Node};
 use super::{Bucket, DEEPEST, Db};
-use crate::fault::{Fault, broken, index};
+use crate::error::{DataError, broken, index};
 
 /// Is called with each key of a bucket, its contents, and their offset for [`Bucket::read_at`]. The
 /// keys of a page come in their order, and the pages in the walk's [`Order`].
-pub(super) type Visit<'v> = &'v mut dyn FnMut(&[u8], Content<'_>, u64) -> Result<(), Fault>;
+pub(super) type Visit<'v> = &'v mut dyn FnMut(&[u8], Content<'_>, u64) -> Result<(), DataError>;
 
 /// Is called with a bucket's name (in a form that is safe to show), each of its keys, and the
 /// value.
-pub(crate) type VisitKey<'v> = &'v mut dyn FnMut(&str, &[u8], &[u8]) -> Result<(), Fault>;
+pub(crate) type VisitKey<'v> = &'v mut dyn FnMut(&str, &[u8], &[u8]) -> Result<(), DataError>;
 
 /// The most top-level buckets. etcd has a dozen.
 const MOST_BUCKETS: usize = 64;
@@ -66,7 +66,7 @@ impl Db<'_> {
         bucket: &Bucket,
         order: Order,
         visit: Visit<'_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DataError> {
         self.walk_once(bucket, &mut Walk::new(order), visit)
     }
 
@@ -74,8 +74,8 @@ impl Db<'_> {
     pub fn each(
         &self,
         bucket: &Bucket,
-        visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         self.each_in(Order::OfFile, bucket, visit)
     }
 
@@ -84,8 +84,8 @@ impl Db<'_> {
         &self,
         order: Order,
         bucket: &Bucket,
-        mut visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        mut visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         self.walk(bucket, order, &mut |key, content, offset| match content {
             Content::Value(value) => visit(key, value, offset),
             Content::Bucket(_) => Ok(()),
@@ -94,7 +94,7 @@ impl Db<'_> {
 
     /// Visits every key of every top-level bucket, by the bucket's name. A page that belongs to two
     /// trees, or twice to one, is broken; bbolt's own `Check` reports it too.
-    pub(crate) fn every_key(&self, visit: VisitKey<'_>) -> Result<(), Fault> {
+    pub(crate) fn every_key(&self, visit: VisitKey<'_>) -> Result<(), DataError> {
         let mut walk = Walk::new(Order::OfFile);
         let mut buckets = Vec::new();
         self.walk_once(&self.root(), &mut walk, &mut |name, content, _| {
@@ -102,7 +102,7 @@ impl Db<'_> {
                 buckets.push((bucket_name(name), bucket));
             }
             if buckets.len() > MOST_BUCKETS {
-                return Err(Fault::Unsupported(format!(
+                return Err(DataError::Unsupported(format!(
                     "more than {MOST_BUCKETS} buckets"
                 )));
             }
@@ -111,7 +111,7 @@ impl Db<'_> {
         for (name, bucket) in buckets {
             let walked = self.walk_once(&bucket, &mut walk, &mut |key, content, _| match content {
                 Content::Value(value) => visit(name, key, value),
-                Content::Bucket(_) => Err(Fault::Unsupported(
+                Content::Bucket(_) => Err(DataError::Unsupported(
                     "a bucket within a bucket: etcd has none".to_owned(),
                 )),
             });
@@ -120,7 +120,12 @@ impl Db<'_> {
         Ok(())
     }
 
-    fn walk_once(&self, bucket: &Bucket, walk: &mut Walk, visit: Visit<'_>) -> Result<(), Fault> {
+    fn walk_once(
+        &self,
+        bucket: &Bucket,
+        walk: &mut Walk,
+        visit: Visit<'_>,
+    ) -> Result<(), DataError> {
         match bucket {
             Bucket::Paged(root) => self.level(Level::root(*root), 0, 0, walk, visit),
             Bucket::Inline(_) => leaf(&self.load(bucket)?, 0, visit),
@@ -136,7 +141,7 @@ impl Db<'_> {
         held: usize,
         walk: &mut Walk,
         visit: Visit<'_>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DataError> {
         if depth > DEEPEST {
             return Err(broken(format!("a tree deeper than {DEEPEST} pages")));
         }
@@ -155,7 +160,7 @@ impl Db<'_> {
             for overflow in 1..node.bytes() / self.meta.page_size {
                 walk.visited.mark(place.page + overflow)?;
             }
-            let within = |fault: Fault| fault.within(&format!("page {}", place.page));
+            let within = |fault: DataError| fault.within(&format!("page {}", place.page));
             if !place.has(&node) {
                 return Err(within(broken("keys that belong elsewhere in the tree")));
             }
@@ -166,7 +171,7 @@ impl Db<'_> {
             next.add(&node, place.below);
             let weight = held + next.weight();
             if weight > MOST_PENDING {
-                return Err(within(Fault::Unsupported(
+                return Err(within(DataError::Unsupported(
                     "branches of more keys than are kept in memory".to_owned(),
                 )));
             }
@@ -225,7 +230,7 @@ struct Ahead {
 }
 
 /// Visits the keys of a leaf that begins at this offset.
-fn leaf(leaf: &Node, offset: u64, visit: Visit<'_>) -> Result<(), Fault> {
+fn leaf(leaf: &Node, offset: u64, visit: Visit<'_>) -> Result<(), DataError> {
     for at in 0..leaf.len() {
         visit(
             leaf.key(at),
@@ -264,7 +269,7 @@ struct VisitedPages(Vec<u64>);
 
 impl VisitedPages {
     /// Pages beyond the last one also arrive here. They are refused when they are read.
-    fn mark(&mut self, page: u64) -> Result<(), Fault> {
+    fn mark(&mut self, page: u64) -> Result<(), DataError> {
         if page > super::LARGEST / SMALLEST_PAGE {
             return Err(broken(format!("page {page}: beyond the size of any db")));
         }

@@ -1,7 +1,7 @@
 //! The two meta pages, which contain the root of everything.
 
 use super::node::{HEADER, u32_at, u64_at};
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 use crate::files::File;
 
 /// The length of a page's header, and of a meta, in bytes.
@@ -38,7 +38,7 @@ pub(crate) struct Meta {
 }
 
 /// The valid meta of the newest transaction, and what is wrong with the other one.
-pub(crate) fn newest(file: &dyn File) -> Result<(Meta, Option<String>), Fault> {
+pub(crate) fn newest(file: &dyn File) -> Result<(Meta, Option<String>), DataError> {
     file.prefetch(std::slice::from_ref(&(0..2 * USUAL_PAGE_SIZE)));
     let first = at(file, 0)?;
     // Only the first meta knows where the second one is. Without it, every page size is tried.
@@ -49,7 +49,7 @@ pub(crate) fn newest(file: &dyn File) -> Result<(Meta, Option<String>), Fault> {
     match (first, second) {
         // Its checksum is right, so a version of bbolt wrote it that this crate does not know.
         (Err(InvalidMeta::Version(version)), _) | (_, Err(InvalidMeta::Version(version))) => {
-            Err(Fault::Unsupported(format!(
+            Err(DataError::Unsupported(format!(
                 "bbolt's version is {version}, but only {VERSION} is supported"
             )))
         }
@@ -73,7 +73,7 @@ pub(crate) fn has_magic(beginning: &[u8]) -> bool {
 }
 
 /// Finds the second meta if the first one is invalid, in the same way as bbolt's `getPageSize`.
-fn second_alone(file: &dyn File) -> Result<Result<Meta, InvalidMeta>, Fault> {
+fn second_alone(file: &dyn File) -> Result<Result<Meta, InvalidMeta>, DataError> {
     let sizes = std::iter::successors(Some(*PAGE_SIZES.start()), |size| Some(size * 2));
     for size in sizes.take_while(|size| PAGE_SIZES.contains(size)) {
         if let Ok(meta) = at(file, size)?
@@ -86,7 +86,7 @@ fn second_alone(file: &dyn File) -> Result<Result<Meta, InvalidMeta>, Fault> {
 }
 
 /// The meta of the page at this offset, or why it is invalid.
-fn at(file: &dyn File, offset: u64) -> Result<Result<Meta, InvalidMeta>, Fault> {
+fn at(file: &dyn File, offset: u64) -> Result<Result<Meta, InvalidMeta>, DataError> {
     let from = offset + AT;
     if from + LENGTH as u64 > file.size() {
         return Ok(Err(InvalidMeta::Broken("past the end of the file")));

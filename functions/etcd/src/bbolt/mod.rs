@@ -13,11 +13,11 @@ pub(crate) mod testing;
 
 pub(crate) use deep::Order;
 pub(crate) use meta::Meta;
-
-use crate::fault::{Fault, broken, index};
-use crate::files::{File, InMemory};
 pub use node::Bucket;
 use node::{Content, Node};
+
+use crate::error::{DataError, broken, index};
+use crate::files::{File, InMemory};
 
 /// The largest database that is read, in bytes. etcd itself suggests at most 8 GiB.
 const LARGEST: u64 = 256 << 30;
@@ -44,7 +44,7 @@ pub struct Db<'a> {
 pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 
 /// The length of the pages of the database that begins with these bytes. `None` if none does.
-pub(crate) fn announced_bytes(beginning: &[u8]) -> Option<Result<u64, Fault>> {
+pub(crate) fn announced_bytes(beginning: &[u8]) -> Option<Result<u64, DataError>> {
     match meta::newest(&InMemory(beginning)) {
         Ok((meta, _)) => Some(Ok(meta.high_water.saturating_mul(meta.page_size))),
         Err(fault) if meta::has_magic(beginning) => Some(Err(fault)),
@@ -54,9 +54,9 @@ pub(crate) fn announced_bytes(beginning: &[u8]) -> Option<Result<u64, Fault>> {
 
 impl<'a> Db<'a> {
     /// Opens a database by its newest valid meta, as bbolt does (`db.meta`).
-    pub fn open(file: &'a dyn File) -> Result<Self, Fault> {
+    pub fn open(file: &'a dyn File) -> Result<Self, DataError> {
         if file.size() > LARGEST {
-            return Err(Fault::Unsupported(format!(
+            return Err(DataError::Unsupported(format!(
                 "{} bytes, more than this tool reads",
                 file.size()
             )));
@@ -105,7 +105,7 @@ impl<'a> Db<'a> {
     }
 
     /// Finds a top-level bucket by its name.
-    pub fn bucket(&self, name: &str) -> Result<Option<Bucket>, Fault> {
+    pub fn bucket(&self, name: &str) -> Result<Option<Bucket>, DataError> {
         self.find(&self.root(), name.as_bytes(), |found| match found {
             Content::Bucket(bucket) => Ok(bucket),
             Content::Value(_) => Err(broken(format!("{name} is a value, not a bucket"))),
@@ -113,9 +113,9 @@ impl<'a> Db<'a> {
     }
 
     /// A value by its key.
-    pub(crate) fn get(&self, bucket: &Bucket, key: &str) -> Result<Option<Vec<u8>>, Fault> {
+    pub(crate) fn get(&self, bucket: &Bucket, key: &str) -> Result<Option<Vec<u8>>, DataError> {
         self.find(bucket, key.as_bytes(), |found| match found {
-            Content::Value(value) if value.len() > LONGEST_VALUE => Err(Fault::Unsupported(
+            Content::Value(value) if value.len() > LONGEST_VALUE => Err(DataError::Unsupported(
                 format!("{key}: {} bytes, more than this tool reads", value.len()),
             )),
             Content::Value(value) => Ok(value.to_vec()),
@@ -124,7 +124,7 @@ impl<'a> Db<'a> {
     }
 
     /// The last key of a bucket.
-    pub(crate) fn last_key(&self, bucket: &Bucket) -> Result<Option<Vec<u8>>, Fault> {
+    pub(crate) fn last_key(&self, bucket: &Bucket) -> Result<Option<Vec<u8>>, DataError> {
         let leaf = self.descend(bucket, |branch| branch.len() - 1)?;
         Ok(leaf
             .len()
@@ -133,7 +133,7 @@ impl<'a> Db<'a> {
     }
 
     /// All keys and values of a small bucket.
-    pub(crate) fn entries(&self, bucket: &Bucket) -> Result<Vec<Pair>, Fault> {
+    pub(crate) fn entries(&self, bucket: &Bucket) -> Result<Vec<Pair>, DataError> {
         let mut entries = Vec::new();
         let mut total = 0;
         self.walk(bucket, Order::OfFile, &mut |key, content, _| {
@@ -142,7 +142,7 @@ impl<'a> Db<'a> {
             };
             total += size_of::<Pair>() + key.len() + value.len();
             if total > MOST_OF_A_BUCKET {
-                return Err(Fault::Unsupported(format!(
+                return Err(DataError::Unsupported(format!(
                     "a bucket of more than {MOST_OF_A_BUCKET} bytes"
                 )));
             }
@@ -160,8 +160,8 @@ impl<'a> Db<'a> {
         &self,
         bucket: &Bucket,
         key: &[u8],
-        take: impl Fn(Content<'_>) -> Result<T, Fault>,
-    ) -> Result<Option<T>, Fault> {
+        take: impl Fn(Content<'_>) -> Result<T, DataError>,
+    ) -> Result<Option<T>, DataError> {
         let leaf = self.descend(bucket, |branch| branch.child_for(key))?;
         let Some(at) = leaf.position(key) else {
             return Ok(None);
@@ -170,7 +170,7 @@ impl<'a> Db<'a> {
     }
 
     /// Walks from a bucket's root to a leaf. `choose` selects the child of each branch.
-    fn descend(&self, bucket: &Bucket, choose: impl Fn(&Node) -> usize) -> Result<Node, Fault> {
+    fn descend(&self, bucket: &Bucket, choose: impl Fn(&Node) -> usize) -> Result<Node, DataError> {
         let mut node = self.load(bucket)?;
         for _ in 0..DEEPEST {
             if node.is_leaf {
@@ -182,7 +182,7 @@ impl<'a> Db<'a> {
     }
 
     /// Reads the root of a bucket.
-    fn load(&self, bucket: &Bucket) -> Result<Node, Fault> {
+    fn load(&self, bucket: &Bucket) -> Result<Node, DataError> {
         match bucket {
             Bucket::Paged(page) => self.page(*page),
             Bucket::Inline(bytes) => {
@@ -192,8 +192,8 @@ impl<'a> Db<'a> {
     }
 
     /// Reads a page of a tree with its overflow, and checks every element.
-    fn page(&self, id: u64) -> Result<Node, Fault> {
-        let place = |fault: Fault| fault.within(&format!("page {id}"));
+    fn page(&self, id: u64) -> Result<Node, DataError> {
+        let place = |fault: DataError| fault.within(&format!("page {id}"));
         let pages = self.meta.high_water;
         if !(2..pages).contains(&id) {
             return Err(broken(format!("page {id}: not one of the {pages} pages")));
@@ -209,7 +209,7 @@ impl<'a> Db<'a> {
         }
         let length = (1 + overflow) * size;
         if length > LONGEST_PAGE {
-            return Err(place(Fault::Unsupported(format!(
+            return Err(place(DataError::Unsupported(format!(
                 "{length} bytes long, more than this tool reads"
             ))));
         }
@@ -228,7 +228,7 @@ mod tests {
     use super::testing::{DbFile, PAGE, Page, value};
     use super::*;
 
-    fn members(file: &[u8]) -> Result<Vec<Pair>, Fault> {
+    fn members(file: &[u8]) -> Result<Vec<Pair>, DataError> {
         let held = InMemory(file.to_vec());
         let db = Db::open(&held)?;
         let bucket = db.bucket("members")?.expect("a bucket");
@@ -265,7 +265,8 @@ mod tests {
         );
         let checksum = meta::fnv(&file[PAGE + 16..PAGE + 72]);
         file[PAGE + 72..PAGE + 80].copy_from_slice(&checksum.to_le_bytes());
-        let told = Fault::Unsupported("bbolt's version is 3, but only 2 is supported".to_owned());
+        let told =
+            DataError::Unsupported("bbolt's version is 3, but only 2 is supported".to_owned());
         assert_eq!(members(&file), Err(told));
     }
 
@@ -313,7 +314,7 @@ mod tests {
     fn a_bucket_larger_than_is_kept_is_not_read_whole() {
         let read = |pages| members(&DbFile::of_many_members(pages, 9).bytes());
         assert_eq!(read(100).expect("small").len(), 100);
-        assert!(matches!(read(200), Err(Fault::Unsupported(_))));
+        assert!(matches!(read(200), Err(DataError::Unsupported(_))));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 use crate::files::{File, InMemory};
 
 /// The length of a page's header in bytes: id (8), flags (2), count (2), overflow (4).
@@ -34,7 +34,7 @@ pub enum Bucket {
 
 impl Bucket {
     /// Reads a value again, at the offset that a walk through this bucket has told.
-    pub fn read_at(&self, file: &dyn File, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    pub fn read_at(&self, file: &dyn File, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         match self {
             Self::Paged(_) => file.read_at(offset, into),
             Self::Inline(page) => InMemory(page).read_at(offset, into),
@@ -68,7 +68,7 @@ struct Element {
 }
 
 /// How many more pages belong to the page with this header. The header must contain `id`.
-pub(crate) fn overflow(page: &[u8], id: u64) -> Result<u64, Fault> {
+pub(crate) fn overflow(page: &[u8], id: u64) -> Result<u64, DataError> {
     let called = u64_at(page, 0);
     if called != id {
         return Err(broken(format!("calls itself {called}")));
@@ -78,7 +78,7 @@ pub(crate) fn overflow(page: &[u8], id: u64) -> Result<u64, Fault> {
 
 impl Node {
     /// Checks a page and takes it over. bbolt itself would trust everything in it.
-    pub(crate) fn parse(bytes: Vec<u8>) -> Result<Self, Fault> {
+    pub(crate) fn parse(bytes: Vec<u8>) -> Result<Self, DataError> {
         let (Some(flags), Some(count)) = (bytes.get(8..10), bytes.get(10..12)) else {
             return Err(broken("shorter than a page's header"));
         };
@@ -161,7 +161,7 @@ impl Node {
     }
 
     /// For a leaf: the value at a position.
-    pub(crate) fn content(&self, at: usize) -> Result<Content<'_>, Fault> {
+    pub(crate) fn content(&self, at: usize) -> Result<Content<'_>, DataError> {
         let element = &self.elements[at];
         let value = &self.bytes[element.value.clone()];
         if !element.is_bucket {
@@ -171,7 +171,7 @@ impl Node {
             return Err(broken("a bucket shorter than its header"));
         }
         if value.len() > BUCKET + LONGEST_INLINE {
-            return Err(Fault::Unsupported(
+            return Err(DataError::Unsupported(
                 "an inline bucket longer than bbolt makes them".to_owned(),
             ));
         }
@@ -228,7 +228,7 @@ mod tests {
         Page::Leaf(elements).bytes(3)
     }
 
-    fn said(bytes: Vec<u8>) -> Option<Fault> {
+    fn said(bytes: Vec<u8>) -> Option<DataError> {
         Node::parse(bytes).err()
     }
 
@@ -273,7 +273,7 @@ mod tests {
         assert_eq!(bucket(LONGEST_INLINE), Ok(()));
         assert!(matches!(
             bucket(LONGEST_INLINE + 1),
-            Err(Fault::Unsupported(_))
+            Err(DataError::Unsupported(_))
         ));
     }
 }

@@ -79,7 +79,7 @@ impl StoreLocation {
 
 /// The contents of a store.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Listing {
+pub struct StoreListing {
     /// The folders of backups, by name.
     pub backups: Vec<BackupFolder>,
     /// Whether the marker of a created etcd cluster exists. If it is empty, etcd-manager does
@@ -108,7 +108,7 @@ struct FileSizes {
     meta: u64,
 }
 
-impl Listing {
+impl StoreListing {
     /// Reads a listing of all keys of a store, each with its object's size. Keys that are not
     /// etcd-manager's are ignored.
     #[must_use]
@@ -220,7 +220,7 @@ mod tests {
         ];
         let keys = keys.map(|(key, bytes)| (format!("k8s.example.com/main/{key}"), bytes));
         let elsewhere = [("k8s.example.com/main-2/a/etcd.backup.gz", 5)];
-        let listing = Listing::of(
+        let listing = StoreListing::of(
             &place(),
             keys.iter()
                 .map(|(key, bytes)| (key.as_str(), *bytes))
@@ -239,7 +239,7 @@ mod tests {
         ];
         assert_eq!(found, [&[("a", 10, true)][..], &not_whole].concat());
         assert!(!listing.has_created, "it is empty");
-        assert!(Listing::of(&place(), [(place().created().as_str(), 1)]).has_created);
+        assert!(StoreListing::of(&place(), [(place().created().as_str(), 1)]).has_created);
         let commands = [
             "2026-11-23T03:00:00Z-000000/_command.json",
             "_command.json",

@@ -13,7 +13,7 @@ mod name;
 mod protobuf_json;
 
 pub use file::{DbDigest, ReadError, Writer, read};
-pub use layout::{BackupFolder, Listing, is_data};
+pub use layout::{BackupFolder, StoreListing, is_data};
 pub use location::{FolderSearch, InvalidLocation, StoreLocation, StoreNames, Template};
 pub use name::{InvalidName, Name};
 pub use protobuf_json::{ClusterSpec, MOST_BYTES, Malformed, Meta, restore_command};

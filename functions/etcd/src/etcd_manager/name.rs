@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use etcd_backup_core::contract::export::Maker;
+use etcd_backup_contract::export::Maker;
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 

@@ -1,17 +1,17 @@
 //! Reads one data directory and judges it: the database, the log, and the rules between them.
 
-use etcd_backup_core::contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::findings::{EtcdId, Findings};
 
 use crate::bbolt::Db;
 use crate::blocks::Unreadable;
+use crate::error::DataError;
 use crate::examined::{Depth, ExaminedVolume};
-use crate::fault::Fault;
 use crate::files::Files;
-use crate::log::{self, Log};
+use crate::log::{self, WalAndSnaps};
 use crate::problems::Problems;
-use crate::store::{self, Store};
+use crate::store::{self, DatabaseFacts};
 use crate::version::V3_7;
-use crate::wal::Replay;
+use crate::wal::WalReplay;
 use crate::{after_start, start};
 
 /// The problems in one data directory, and as much of it as could be read.
@@ -21,8 +21,8 @@ pub(super) struct ExaminedDirectory {
     path: Option<String>,
     /// The size of the database's file.
     db_bytes: Option<u64>,
-    store: Option<Store>,
-    replay: Option<Replay>,
+    store: Option<DatabaseFacts>,
+    replay: Option<WalReplay>,
 }
 
 impl ExaminedDirectory {
@@ -55,9 +55,10 @@ impl ExaminedDirectory {
             directory.problems.unsupported(unknown);
             return Ok(directory);
         }
-        if let Some(log) = directory
-            .problems
-            .note(Log::of(files, path, depth, volume_bytes))?
+        if let Some(log) =
+            directory
+                .problems
+                .note(WalAndSnaps::of(files, path, depth, volume_bytes))?
         {
             directory.judge(&log)?;
         }
@@ -67,7 +68,7 @@ impl ExaminedDirectory {
     /// Reads the size of the database at this path, and the facts in it.
     fn read_db(&mut self, files: &dyn Files, path: &str, depth: Depth) -> Result<(), Unreadable> {
         let problems = &mut self.problems;
-        let within_db = |fault: Fault| fault.within(&format!("/{path}"));
+        let within_db = |fault: DataError| fault.within(&format!("/{path}"));
 
         let Some(file) = problems.note(files.open(path))? else {
             return Ok(());
@@ -98,7 +99,7 @@ impl ExaminedDirectory {
     }
 
     /// Reads the log, and judges whether etcd would start and then serve.
-    fn judge(&mut self, log: &Log<'_>) -> Result<(), Unreadable> {
+    fn judge(&mut self, log: &WalAndSnaps<'_>) -> Result<(), Unreadable> {
         self.replay = start::judge(log, self.store.as_ref(), &mut self.problems)?;
         let Some(store) = &self.store else {
             return Ok(());
@@ -162,7 +163,7 @@ impl ExaminedDirectory {
             commit_term: replay.map(|replay| replay.state.commit_term),
             db_bytes: self.db_bytes,
             full: false,
-            database_full: store.is_some_and(Store::is_out_of_space),
+            database_full: store.is_some_and(DatabaseFacts::is_out_of_space),
             unstartable: false,
             quarantined: false,
             has_alarm: store.is_some_and(|store| !store.alarms.is_empty()),
@@ -184,7 +185,7 @@ impl ExaminedDirectory {
 /// cluster's list in it. `members` is rebuilt by that command, but can contain members that were
 /// removed (etcd-io/etcd#20967). So `confState` counts if it contains this member. Since 3.7, etcd
 /// rebuilds it from `members` when it starts.
-pub(super) fn voters(store: &Store, member: u64) -> Option<Vec<u64>> {
+pub(super) fn voters(store: &DatabaseFacts, member: u64) -> Option<Vec<u64>> {
     if is_before_3_7(store)
         && let Some(Ok(raft)) = &store.conf_state
         && raft.voters().contains(&member)
@@ -206,7 +207,7 @@ pub(super) fn voters(store: &Store, member: u64) -> Option<Vec<u64>> {
 
 /// Says why `confState` cannot be read, if that matters. etcd up to 3.5 never reads it. etcd 3.6.0
 /// to 3.6.4 panics if it cannot read it (`UnsafeConfStateFromBackend`).
-fn unreadable_conf_state(store: &Store) -> Option<String> {
+fn unreadable_conf_state(store: &DatabaseFacts) -> Option<String> {
     match &store.conf_state {
         Some(Err(why)) if is_before_3_7(store) => Some(format!(
             "confState in `meta`: {why}; etcd 3.6 before 3.6.5 would not accept it"
@@ -216,6 +217,6 @@ fn unreadable_conf_state(store: &Store) -> Option<String> {
 }
 
 /// A database without a version counts as an old one.
-fn is_before_3_7(store: &Store) -> bool {
+fn is_before_3_7(store: &DatabaseFacts) -> bool {
     store.version.is_none_or(|version| version < V3_7)
 }

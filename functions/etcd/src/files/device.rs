@@ -1,7 +1,8 @@
 //! The device for the ext4 reader: it passes on the blocks, and counts them.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use fs_ext4::Error;
@@ -9,7 +10,7 @@ use fs_ext4::block_io::BlockDevice;
 
 use super::read_ahead::ReadAhead;
 use crate::blocks::{Blocks, Unreadable};
-use crate::fault::Fault;
+use crate::error::DataError;
 
 /// The blocks as the ext4 reader sees them: read-only, within the volume's size, and up to an
 /// allowed number of bytes.
@@ -77,7 +78,7 @@ impl Device {
         &self,
         allowance: u64,
         step: impl FnOnce() -> fs_ext4::Result<T>,
-    ) -> Result<T, Fault> {
+    ) -> Result<T, DataError> {
         let _running = self
             .running_step
             .lock()
@@ -90,11 +91,11 @@ impl Device {
             .unwrap_or_else(PoisonError::into_inner)
             .take()
         {
-            return Err(Fault::Unreadable(failure));
+            return Err(DataError::Unreadable(failure));
         }
         match result {
             Ok(result) => result.map_err(|error| fault(&error)),
-            Err(_) => Err(Fault::Unsupported(
+            Err(_) => Err(DataError::Unsupported(
                 "the ext4 reader failed on it".to_owned(),
             )),
         }
@@ -133,12 +134,12 @@ impl BlockDevice for Device {
 }
 
 /// What the reader's error says about the disk.
-fn fault(error: &Error) -> Fault {
+fn fault(error: &Error) -> DataError {
     match error {
         Error::UnsupportedIncompat(_) | Error::UnsupportedRoCompat(_) | Error::Unsupported(_) => {
-            Fault::Unsupported(format!("ext4: {error}"))
+            DataError::Unsupported(format!("ext4: {error}"))
         }
-        _ => Fault::Broken(format!("ext4: {error}")),
+        _ => DataError::Broken(format!("ext4: {error}")),
     }
 }
 
@@ -170,11 +171,11 @@ mod tests {
         assert_eq!(read(0), Ok(()));
         assert_eq!(
             read(8192),
-            Err(Fault::Unreadable(Unreadable::for_now("throttled")))
+            Err(DataError::Unreadable(Unreadable::for_now("throttled")))
         );
         assert_eq!(read(0), Ok(()), "the failure belongs to one step");
         assert!(
-            matches!(read(1 << 20), Err(Fault::Broken(_))),
+            matches!(read(1 << 20), Err(DataError::Broken(_))),
             "beyond the volume"
         );
     }
@@ -187,7 +188,10 @@ mod tests {
                 device.read_at(0, &mut [0; 512])?;
             }
         });
-        assert!(matches!(endless, Err(Fault::Unsupported(_))), "{endless:?}");
+        assert!(
+            matches!(endless, Err(DataError::Unsupported(_))),
+            "{endless:?}"
+        );
     }
 
     #[test]
@@ -196,6 +200,6 @@ mod tests {
         let gone = device.guard(0, || -> fs_ext4::Result<()> {
             panic!("expected by this test")
         });
-        assert!(matches!(gone, Err(Fault::Unsupported(_))));
+        assert!(matches!(gone, Err(DataError::Unsupported(_))));
     }
 }

@@ -5,7 +5,7 @@ use fs_ext4::error::{Error, Result};
 use fs_ext4::inode::Inode;
 
 use super::extents::{self, Geometry};
-use super::interface::Kind;
+use super::interface::FileKind;
 
 /// The root directory's inode.
 pub(super) const ROOT: u32 = 2;
@@ -21,7 +21,7 @@ pub(super) struct Link {
     pub(super) name: String,
     pub(super) ino: u32,
     /// `None` if the file system does not store it in directories.
-    pub(super) kind: Option<Kind>,
+    pub(super) kind: Option<FileKind>,
 }
 
 /// All names in a directory with extents, except `.` and `..`.
@@ -78,9 +78,9 @@ fn is_of_index(inode: &Inode, logical: u64, block: &[u8]) -> bool {
 pub(super) fn link(entry: &DirEntry) -> Link {
     let kind = match entry.file_type {
         DirEntryType::Unknown => None,
-        DirEntryType::RegFile => Some(Kind::File),
-        DirEntryType::Directory => Some(Kind::Directory),
-        _ => Some(Kind::Other),
+        DirEntryType::RegFile => Some(FileKind::File),
+        DirEntryType::Directory => Some(FileKind::Directory),
+        _ => Some(FileKind::Other),
     };
     Link {
         name: String::from_utf8_lossy(&entry.name).into_owned(),

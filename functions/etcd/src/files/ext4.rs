@@ -13,13 +13,13 @@ use fs_ext4::superblock::{SUPERBLOCK_OFFSET, Superblock};
 
 use super::device::Device;
 use super::directory::{self, Link, ROOT};
-use super::extents::{self, Geometry, Run};
+use super::extents::{self, AdjacentBlocks, Geometry};
 use super::in_memory::{InMemory, within};
-use super::interface::{Entry, File, Files, Free, Kind};
+use super::interface::{DirectoryEntry, File, FileKind, Files, Free};
 use super::journal::{self, Journal};
 use super::recognise;
 use crate::blocks::Blocks;
-use crate::fault::{Fault, broken, index};
+use crate::error::{DataError, broken, index};
 
 /// The most bytes that a replay reads. The largest journal that mkfs makes has 1 GiB. Its blocks
 /// are read once to check them and to find transactions, and some of them again for the replay.
@@ -36,7 +36,7 @@ pub(super) struct Ext4 {
 }
 
 impl Ext4 {
-    pub(super) fn mount(blocks: Arc<dyn Blocks>) -> Result<Self, Fault> {
+    pub(super) fn mount(blocks: Arc<dyn Blocks>) -> Result<Self, DataError> {
         let superblock = recognise::superblock(blocks.as_ref())?;
         let device = Arc::new(Device::new(blocks));
         let journal = device.guard(STEP_READS, || journal::find(device.as_ref(), &superblock))?;
@@ -67,12 +67,12 @@ impl Ext4 {
         }
     }
 
-    fn inode(&self, ino: u32) -> Result<Inode, Fault> {
+    fn inode(&self, ino: u32) -> Result<Inode, DataError> {
         self.device
             .guard(STEP_READS, || Ok(self.mounted.read_inode_verified(ino)?.0))
     }
 
-    fn names(&self, ino: u32, path: &str) -> Result<Vec<Link>, Fault> {
+    fn names(&self, ino: u32, path: &str) -> Result<Vec<Link>, DataError> {
         let inode = self.inode(ino)?;
         if !inode.is_dir() {
             return Err(broken(format!("/{path} is not a directory")));
@@ -93,13 +93,15 @@ impl Ext4 {
             .map_err(|fault| fault.within(&format!("/{path}")))
     }
 
-    fn find(&self, path: &str) -> Result<u32, Fault> {
+    fn find(&self, path: &str) -> Result<u32, DataError> {
         let mut ino = ROOT;
         let mut walked = String::new();
         for part in path.split('/').filter(|part| !part.is_empty()) {
             let names = self.names(ino, &walked)?;
             let found = names.iter().find(|name| name.name == part);
-            ino = found.ok_or_else(|| Fault::Missing(format!("/{path}")))?.ino;
+            ino = found
+                .ok_or_else(|| DataError::Missing(format!("/{path}")))?
+                .ino;
             walked = if walked.is_empty() {
                 part.to_owned()
             } else {
@@ -109,26 +111,26 @@ impl Ext4 {
         Ok(ino)
     }
 
-    fn kind(&self, name: &Link) -> Result<Kind, Fault> {
+    fn kind(&self, name: &Link) -> Result<FileKind, DataError> {
         if let Some(kind) = name.kind {
             return Ok(kind);
         }
         let inode = self.inode(name.ino)?;
         Ok(match (inode.is_dir(), inode.is_file()) {
-            (true, _) => Kind::Directory,
-            (_, true) => Kind::File,
-            _ => Kind::Other,
+            (true, _) => FileKind::Directory,
+            (_, true) => FileKind::File,
+            _ => FileKind::Other,
         })
     }
 }
 
 impl Files for Ext4 {
-    fn list(&self, path: &str) -> Result<Vec<Entry>, Fault> {
+    fn list(&self, path: &str) -> Result<Vec<DirectoryEntry>, DataError> {
         let names = self.names(self.find(path)?, path)?;
         names
             .into_iter()
             .map(|name| {
-                Ok(Entry {
+                Ok(DirectoryEntry {
                     kind: self.kind(&name)?,
                     name: name.name,
                 })
@@ -136,10 +138,10 @@ impl Files for Ext4 {
             .collect()
     }
 
-    fn open(&self, path: &str) -> Result<Box<dyn File>, Fault> {
+    fn open(&self, path: &str) -> Result<Box<dyn File>, DataError> {
         let ino = self.find(path)?;
         let inode = self.inode(ino)?;
-        let place = |fault: Fault| fault.within(&format!("/{path}"));
+        let place = |fault: DataError| fault.within(&format!("/{path}"));
         if !inode.is_file() || inode.links_count == 0 {
             return Err(broken(format!("/{path} is not a file")));
         }
@@ -151,7 +153,7 @@ impl Files for Ext4 {
             return Ok(Box::new(InMemory(bytes)));
         }
         if !inode.has_extents() {
-            return Err(Fault::Unsupported(format!(
+            return Err(DataError::Unsupported(format!(
                 "/{path}: a file without extents, from an ext3"
             )));
         }
@@ -194,7 +196,7 @@ impl Files for Ext4 {
 
 impl Ext4 {
     /// Reads a file that is so small that it is stored in its inode.
-    fn inline(&self, ino: u32, inode: &Inode) -> Result<Vec<u8>, Fault> {
+    fn inline(&self, ino: u32, inode: &Inode) -> Result<Vec<u8>, DataError> {
         if inode.size > u64::from(self.mounted.sb.block_size()) {
             return Err(broken("larger than the inode that holds it"));
         }
@@ -213,7 +215,7 @@ struct Mapped {
     mounted: Arc<Filesystem>,
     path: String,
     size: u64,
-    runs: Vec<Run>,
+    runs: Vec<AdjacentBlocks>,
 }
 
 /// Bytes of a file that are adjacent on the volume.
@@ -259,7 +261,7 @@ impl File for Mapped {
         blocks * u64::from(self.mounted.sb.block_size())
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         let wanted = within(offset, into.len(), self.size)?;
         // Holes are read without the device, and a file can be a hole of any size that ext4 can
         // represent.
@@ -302,7 +304,7 @@ fn needs_recovery(superblock: &Superblock) -> bool {
 
 /// Reads the superblock and the group descriptors again, because they were mounted before the
 /// replay.
-fn reload(device: &Device, mounted: &mut Filesystem) -> Result<(), Fault> {
+fn reload(device: &Device, mounted: &mut Filesystem) -> Result<(), DataError> {
     let mut raw = vec![0; 1024];
     device.guard(STEP_READS, || {
         mounted.dev.read_at(SUPERBLOCK_OFFSET, &mut raw)

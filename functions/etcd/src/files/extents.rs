@@ -28,7 +28,7 @@ pub(super) struct Geometry<'a> {
 
 /// Blocks of a file that are adjacent on the volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Run {
+pub(super) struct AdjacentBlocks {
     /// The blocks of the file.
     pub(super) logical: Range<u64>,
     /// The first of these blocks on the volume.
@@ -39,7 +39,11 @@ pub(super) struct Run {
 }
 
 /// All extents of a file, in order and without overlap.
-pub(super) fn runs(geometry: &Geometry<'_>, ino: u32, inode: &Inode) -> Result<Vec<Run>> {
+pub(super) fn runs(
+    geometry: &Geometry<'_>,
+    ino: u32,
+    inode: &Inode,
+) -> Result<Vec<AdjacentBlocks>> {
     let root = ExtentHeader::parse(&inode.block)?;
     if root.depth > EXT4_EXT_MAX_DEPTH {
         return Err(Error::CorruptExtentTree("deeper than ext4 allows"));
@@ -94,7 +98,7 @@ struct PendingNode {
 struct Walk {
     /// The number of blocks in the whole file system.
     blocks: u64,
-    runs: Vec<Run>,
+    runs: Vec<AdjacentBlocks>,
     /// The next one is the last element.
     pending: Vec<PendingNode>,
 }
@@ -152,7 +156,7 @@ impl Walk {
                 "a file in more pieces than this tool reads",
             ));
         }
-        self.runs.push(Run {
+        self.runs.push(AdjacentBlocks {
             logical,
             physical: extent.physical_block,
             unwritten: extent.uninitialized,
@@ -183,7 +187,7 @@ mod tests {
         entry
     }
 
-    fn walk(entries: &[[u8; 12]]) -> Result<Vec<Run>> {
+    fn walk(entries: &[[u8; 12]]) -> Result<Vec<AdjacentBlocks>> {
         let mut walk = Walk {
             blocks: 1000,
             runs: Vec::new(),
@@ -197,12 +201,12 @@ mod tests {
     fn an_unwritten_extent_is_told_apart() {
         let runs = walk(&[leaf(0, 2, 10), leaf(5, 0x8003, 20)]).expect("sound");
         let expected = [
-            Run {
+            AdjacentBlocks {
                 logical: 0..2,
                 physical: 10,
                 unwritten: false,
             },
-            Run {
+            AdjacentBlocks {
                 logical: 5..8,
                 physical: 20,
                 unwritten: true,

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::interface::File;
-use crate::fault::{Fault, broken, index};
+use crate::error::{DataError, broken, index};
 
 /// The whole file, or its beginning.
 pub struct InMemory<B>(pub B);
@@ -13,7 +13,7 @@ impl<B: AsRef<[u8]> + Send + Sync> File for InMemory<B> {
         self.0.as_ref().len() as u64
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         let wanted = within(offset, into.len(), self.size())?;
         into.copy_from_slice(&self.0.as_ref()[index(wanted.start)?..index(wanted.end)?]);
         Ok(())
@@ -23,7 +23,7 @@ impl<B: AsRef<[u8]> + Send + Sync> File for InMemory<B> {
 }
 
 /// This range of bytes, if the file has it.
-pub(super) fn within(offset: u64, length: usize, size: u64) -> Result<Range<u64>, Fault> {
+pub(super) fn within(offset: u64, length: usize, size: u64) -> Result<Range<u64>, DataError> {
     match offset.checked_add(length as u64) {
         Some(end) if end <= size => Ok(offset..end),
         _ => Err(broken(format!(

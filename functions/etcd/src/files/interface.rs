@@ -2,16 +2,16 @@
 
 use std::ops::Range;
 
-use crate::fault::Fault;
+use crate::error::DataError;
 
 /// A mounted file system, read-only.
 pub trait Files: Send + Sync {
     /// The contents of a directory, except `.` and `..`. Paths are relative to the volume's root,
     /// e.g. `data/token/member`. The empty path is the root itself.
-    fn list(&self, path: &str) -> Result<Vec<Entry>, Fault>;
+    fn list(&self, path: &str) -> Result<Vec<DirectoryEntry>, DataError>;
 
     /// Opens a regular file.
-    fn open(&self, path: &str) -> Result<Box<dyn File>, Fault>;
+    fn open(&self, path: &str) -> Result<Box<dyn File>, DataError>;
 
     /// What is left for the files of root. kops runs etcd as root.
     fn free(&self) -> Free;
@@ -36,9 +36,9 @@ pub trait File: Send + Sync {
         self.size()
     }
 
-    /// Fills `into` with the bytes from `offset` on. Reading beyond the end is [`Fault::Broken`].
-    /// Holes and unwritten blocks are zeros, and need no read.
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault>;
+    /// Fills `into` with the bytes from `offset` on. Reading beyond the end is
+    /// [`DataError::Broken`]. Holes and unwritten blocks are zeros, and need no read.
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError>;
 
     /// A hint that these ranges of the file, in bytes, will be read next.
     fn prefetch(&self, ranges: &[Range<u64>]);
@@ -46,16 +46,16 @@ pub trait File: Send + Sync {
 
 /// One name in a directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
+pub struct DirectoryEntry {
     /// The name. Characters that are not UTF-8 are replaced; no file of etcd has such a name.
     pub name: String,
     /// The kind of the file.
-    pub kind: Kind,
+    pub kind: FileKind,
 }
 
 /// The kind of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum FileKind {
     /// A directory.
     Directory,
     /// A regular file.

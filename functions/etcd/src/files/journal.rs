@@ -16,7 +16,7 @@ use fs_ext4::{Filesystem, Superblock};
 
 use super::device::{Device, SubstituteBlock};
 use super::directory::ROOT;
-use super::extents::{self, Geometry, Run};
+use super::extents::{self, AdjacentBlocks, Geometry};
 use super::read_ahead::ReadAhead;
 use super::transactions;
 
@@ -34,7 +34,7 @@ pub(super) struct Journal {
     /// Its first block, and the place of that block on the volume in bytes.
     head: Vec<u8>,
     head_at: u64,
-    runs: Vec<Run>,
+    runs: Vec<AdjacentBlocks>,
     block_size: u64,
 }
 
@@ -88,7 +88,7 @@ fn runs(
     superblock: &Superblock,
     groups: &[BlockGroupDescriptor],
     ino: u32,
-) -> Result<Vec<Run>> {
+) -> Result<Vec<AdjacentBlocks>> {
     let (block, offset) = bgd::locate_inode(superblock, groups, ino)?;
     let mut raw = vec![0; usize::from(superblock.inode_size)];
     geometry.device.read_at(

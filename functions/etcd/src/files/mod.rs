@@ -18,16 +18,16 @@ mod transactions;
 
 use std::sync::Arc;
 
-use crate::blocks::Blocks;
 pub use in_memory::InMemory;
+pub use interface::{DirectoryEntry, File, FileKind, Files, Free};
 
-pub use crate::fault::Fault;
-pub use interface::{Entry, File, Files, Free, Kind};
+use crate::blocks::Blocks;
+pub use crate::error::DataError;
 
 /// Mounts the file system on `blocks`, with its journal replayed in memory.
 ///
 /// An unknown file system, or an ext4 with a feature that the reader lacks, is
-/// [`Fault::Unsupported`].
-pub fn mount(blocks: Arc<dyn Blocks>) -> Result<Box<dyn Files>, Fault> {
+/// [`DataError::Unsupported`].
+pub fn mount(blocks: Arc<dyn Blocks>) -> Result<Box<dyn Files>, DataError> {
     Ok(Box::new(ext4::Ext4::mount(blocks)?))
 }

@@ -1,7 +1,8 @@
 //! Fetches the journal ahead of its replay.
 
 use std::ops::Range;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use crate::blocks::Blocks;
 

@@ -6,7 +6,7 @@ use fs_ext4::Superblock;
 use fs_ext4::features::{Compat, Incompat, RoCompat, check_mountable};
 
 use crate::blocks::Blocks;
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 
 /// The beginning and the length of the superblock, in bytes.
 const SUPERBLOCK_AT: u64 = 1024;
@@ -37,7 +37,7 @@ const OTHERS: [(u64, &[u8], &str); 8] = [
 const MOST_GROUPS: u64 = 1 << 19;
 
 /// Reads the superblock, if it is an ext4 that this crate can read.
-pub(super) fn superblock(blocks: &dyn Blocks) -> Result<Superblock, Fault> {
+pub(super) fn superblock(blocks: &dyn Blocks) -> Result<Superblock, DataError> {
     let raw = bytes(blocks, SUPERBLOCK_AT, SUPERBLOCK_BYTES)?
         .ok_or_else(|| broken("too small for a file system"))?;
     if raw[MAGIC_AT] != MAGIC {
@@ -47,7 +47,7 @@ pub(super) fn superblock(blocks: &dyn Blocks) -> Result<Superblock, Fault> {
 }
 
 /// Checks the superblock of a volume of this size.
-pub(super) fn checked(raw: Vec<u8>, volume: u64) -> Result<Superblock, Fault> {
+pub(super) fn checked(raw: Vec<u8>, volume: u64) -> Result<Superblock, DataError> {
     let parsed = Superblock::parse(raw).map_err(|error| broken(format!("ext4: {error}")))?;
     // This comes before the features, because a flipped bit in them would look like another
     // feature.
@@ -69,8 +69,8 @@ fn checksum_matches(raw: &[u8]) -> bool {
     raw[CHECKSUM_AT] == computed.to_le_bytes()
 }
 
-fn supported(superblock: &Superblock) -> Result<(), Fault> {
-    let unsupported = |what: String| Err(Fault::Unsupported(what));
+fn supported(superblock: &Superblock) -> Result<(), DataError> {
+    let unsupported = |what: String| Err(DataError::Unsupported(what));
     if superblock.feature_incompat & Incompat::JOURNAL_DEV.bits() != 0 {
         return unsupported("an ext4 journal device, not a file system".to_owned());
     }
@@ -92,10 +92,10 @@ fn supported(superblock: &Superblock) -> Result<(), Fault> {
 
 /// Says what a volume without an ext4 superblock contains. If it has no signature at all, it counts
 /// as a damaged ext4, because kops' tags promise an ext4.
-fn stranger(blocks: &dyn Blocks) -> Result<Fault, Fault> {
+fn stranger(blocks: &dyn Blocks) -> Result<DataError, DataError> {
     for (offset, signature, name) in OTHERS {
         if bytes(blocks, offset, signature.len())?.as_deref() == Some(signature) {
-            return Ok(Fault::Unsupported(format!("not ext4 but {name}")));
+            return Ok(DataError::Unsupported(format!("not ext4 but {name}")));
         }
     }
     Ok(broken(
@@ -104,7 +104,7 @@ fn stranger(blocks: &dyn Blocks) -> Result<Fault, Fault> {
 }
 
 /// This range of bytes, if the volume is large enough.
-fn bytes(blocks: &dyn Blocks, offset: u64, length: usize) -> Result<Option<Vec<u8>>, Fault> {
+fn bytes(blocks: &dyn Blocks, offset: u64, length: usize) -> Result<Option<Vec<u8>>, DataError> {
     if offset + length as u64 > blocks.size() {
         return Ok(None);
     }
@@ -118,7 +118,7 @@ mod tests {
     use super::*;
     use crate::tests::Bytes;
 
-    fn judged(change: impl FnOnce(&mut Vec<u8>)) -> Fault {
+    fn judged(change: impl FnOnce(&mut Vec<u8>)) -> DataError {
         let mut volume = vec![0; 128 << 10];
         change(&mut volume);
         superblock(&Bytes(volume)).map(|_| ()).expect_err("no ext4")
@@ -130,15 +130,18 @@ mod tests {
             let at = usize::try_from(offset).expect("small");
             let fault =
                 judged(|volume| volume[at..at + signature.len()].copy_from_slice(signature));
-            assert_eq!(fault, Fault::Unsupported(format!("not ext4 but {name}")));
+            assert_eq!(
+                fault,
+                DataError::Unsupported(format!("not ext4 but {name}"))
+            );
         }
-        assert!(matches!(judged(|_| ()), Fault::Broken(_)), "blank");
+        assert!(matches!(judged(|_| ()), DataError::Broken(_)), "blank");
         assert!(
-            matches!(judged(|volume| volume.truncate(1500)), Fault::Broken(_)),
+            matches!(judged(|volume| volume.truncate(1500)), DataError::Broken(_)),
             "cut"
         );
         assert!(
-            matches!(judged(|volume| volume.truncate(4096)), Fault::Broken(_)),
+            matches!(judged(|volume| volume.truncate(4096)), DataError::Broken(_)),
             "blank and small"
         );
     }
@@ -147,6 +150,6 @@ mod tests {
     fn an_ext4_magic_alone_is_a_broken_ext4() {
         let fault =
             judged(|volume| volume[1024 + 0x38..1024 + 0x3a].copy_from_slice(&[0x53, 0xef]));
-        assert!(matches!(fault, Fault::Broken(_)), "{fault}");
+        assert!(matches!(fault, DataError::Broken(_)), "{fault}");
     }
 }

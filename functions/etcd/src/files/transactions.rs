@@ -36,14 +36,14 @@ pub(super) struct Logged {
 }
 
 /// Blocks of the file system, by their numbers.
-pub(super) type Replay = BTreeMap<u64, Logged>;
+pub(super) type JournalReplay = BTreeMap<u64, Logged>;
 
 /// The blocks that the committed transactions leave behind. `read` reads a block of the journal.
 pub(super) fn committed(
     superblock: &JournalSuperblock,
     block_size: u32,
     read: impl Fn(u64, &mut [u8]) -> Result<()>,
-) -> Result<Replay> {
+) -> Result<JournalReplay> {
     check(superblock, block_size)?;
     let seed = if superblock.uses_csum_v2_or_v3() {
         Some(superblock.csum_seed())
@@ -54,7 +54,7 @@ pub(super) fn committed(
         superblock,
         seed,
         at: superblock.start.into(),
-        replay: Replay::new(),
+        replay: JournalReplay::new(),
         open: Transaction::default(),
     };
     let mut block = vec![0; block_size as usize];
@@ -129,7 +129,7 @@ fn check(superblock: &JournalSuperblock, block_size: u32) -> Result<()> {
 /// A transaction whose commit block has not been read yet.
 #[derive(Default)]
 struct Transaction {
-    writes: Replay,
+    writes: JournalReplay,
     revoked: HashSet<u64>,
     /// A part with a wrong checksum. Without a commit block, this is just the end of the log. With
     /// one, the log is damaged.
@@ -148,7 +148,7 @@ struct Walk<'a> {
     seed: Option<u32>,
     /// The current block of the journal.
     at: u64,
-    replay: Replay,
+    replay: JournalReplay,
     open: Transaction,
 }
 

@@ -6,12 +6,12 @@
 //! contents of the entries show that, because each request has an id that no other has
 //! (`pkg/idutil` in etcd).
 
-use etcd_backup_core::contract::findings::Findings;
-use etcd_backup_core::model::continuation::Ancestry;
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::position::Ancestry;
 
 use super::log::{Excerpt, MemberLog};
 use crate::blocks::Unreadable;
-use crate::wal::Contents;
+use crate::wal::KeptContents;
 
 /// How many of the earlier copy's last entries are compared.
 const COMPARED: u64 = 1_000;
@@ -41,8 +41,8 @@ pub fn ancestry(
 
     let after = earlier_end.saturating_sub(COMPARED);
     let end = earlier_end.min(later_end);
-    let earlier = earlier.excerpt(after, None, Contents::All)?;
-    let later = later.excerpt(after, Some(end), Contents::All)?;
+    let earlier = earlier.excerpt(after, None, KeptContents::All)?;
+    let later = later.excerpt(after, Some(end), KeptContents::All)?;
     let compared = match earlier.zip(later) {
         Some((earlier, later)) => compare(&earlier, &later, end, committed)?,
         None => Ancestry::Unproven,

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use super::refusal::NoReplay;
-use crate::wal::Position;
+use crate::wal::WalPosition;
 
 /// The most entries. Each takes 32 bytes of memory. 256 MB of Kubernetes' log have about 300,000.
 const MOST_ENTRIES: usize = 8 << 20;
@@ -29,7 +29,7 @@ pub(super) struct Entries {
 
 /// An entry, and where its request stands in the spool.
 pub(super) struct Entry {
-    pub(super) position: Position,
+    pub(super) position: WalPosition,
     pub(super) offset: u64,
     pub(super) length: usize,
 }
@@ -38,7 +38,7 @@ pub(super) struct Entry {
 #[derive(Clone, Copy)]
 struct Received {
     from: u64,
-    snapshot: Position,
+    snapshot: WalPosition,
 }
 
 impl Entries {
@@ -90,7 +90,7 @@ impl Entries {
 
     /// A member makes a snapshot only of entries that it has logged. Any other is the leader's, and
     /// replaces the entries that were not committed, even if their indexes leave no gap.
-    pub(super) fn snapshot(&mut self, snapshot: Position) {
+    pub(super) fn snapshot(&mut self, snapshot: WalPosition) {
         if snapshot.index > self.confirmed && !self.has(snapshot) {
             self.received = Some(Received {
                 from: self.confirmed + 1,
@@ -161,7 +161,7 @@ impl Entries {
             .partition_point(|entry| entry.position.index < index)
     }
 
-    fn has(&self, position: Position) -> bool {
+    fn has(&self, position: WalPosition) -> bool {
         self.get(position.index)
             .is_some_and(|entry| entry.position == position)
     }

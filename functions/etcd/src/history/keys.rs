@@ -6,8 +6,8 @@ use std::ops::Bound;
 use super::place::{Numbers, Place, Revision, Written};
 use super::refusal::NoReplay;
 use super::request::KeyRange;
-use super::stored::Found;
-use crate::fault::Fault;
+use super::stored::StoredVersion;
+use crate::error::DataError;
 
 /// The most memory for keys and changes, in bytes. That is enough for five million of them.
 const MOST_MEMORY: usize = 1 << 30;
@@ -36,7 +36,7 @@ pub(super) struct Newest {
 }
 
 impl Newest {
-    pub(super) fn note(&mut self, found: &Found<'_>) -> Result<(), Fault> {
+    pub(super) fn note(&mut self, found: &StoredVersion<'_>) -> Result<(), DataError> {
         if let Some(known) = self.versions.get_mut(found.key) {
             if known.revision < found.written.revision {
                 *known = found.written;
@@ -44,7 +44,7 @@ impl Newest {
             return Ok(());
         }
         let taken = self.memory.take(PER_KEY + found.key.len());
-        taken.map_err(|why| Fault::Unsupported(why.to_string()))?;
+        taken.map_err(|why| DataError::Unsupported(why.to_string()))?;
         self.versions.insert(found.key.into(), found.written);
         Ok(())
     }
@@ -57,7 +57,7 @@ impl Newest {
 }
 
 /// A version that a request of the log has written.
-pub(super) struct Change {
+pub(super) struct KeyChange {
     pub(super) written: Written,
     /// The key of a deletion. Reading it from its place could take a block of a snapshot each time.
     pub(super) deleted_key: Option<Box<[u8]>>,
@@ -69,7 +69,7 @@ pub(super) struct Keys {
     /// The keys of each lease that exists.
     leases: BTreeMap<i64, BTreeSet<Box<[u8]>>>,
     /// Oldest first.
-    pub(super) changes: Vec<Change>,
+    pub(super) changes: Vec<KeyChange>,
     /// The last revision that is complete.
     pub(super) revision: i64,
     /// How many changes the next revision has so far.
@@ -171,7 +171,7 @@ impl Keys {
         if let Some(keys) = self.leases.get_mut(&lease) {
             keys.insert(key.into());
         }
-        self.changes.push(Change {
+        self.changes.push(KeyChange {
             written,
             deleted_key: None,
         });
@@ -199,7 +199,7 @@ impl Keys {
             numbers: Numbers::default(),
             place,
         };
-        self.changes.push(Change {
+        self.changes.push(KeyChange {
             written,
             deleted_key: Some(key),
         });
@@ -213,7 +213,7 @@ impl Keys {
     }
 
     fn next_change(&mut self) -> Result<Revision, NoReplay> {
-        self.memory.take(size_of::<Change>())?;
+        self.memory.take(size_of::<KeyChange>())?;
         let main = self.revision.checked_add(1).ok_or(NoReplay::TooLarge)?;
         let sub = self.pending;
         self.pending += 1;
@@ -229,7 +229,7 @@ impl Keys {
     }
 
     /// The changes of the requests that were finished.
-    pub(super) fn take_changes(&mut self) -> Vec<Change> {
+    pub(super) fn take_changes(&mut self) -> Vec<KeyChange> {
         let finished = self
             .changes
             .partition_point(|change| change.written.revision.main <= self.revision);

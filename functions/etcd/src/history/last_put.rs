@@ -3,7 +3,7 @@
 use super::log::MemberLog;
 use super::request::{Operation, Request};
 use crate::blocks::Unreadable;
-use crate::wal::Contents;
+use crate::wal::KeptContents;
 
 /// How many entries are searched. A cluster of 100 nodes writes as many in about five minutes.
 const SEARCHED: u64 = 10_000;
@@ -16,7 +16,7 @@ pub fn find_last_put<T>(
     read: impl Fn(&[u8], &[u8]) -> Option<T>,
 ) -> Result<Option<T>, Unreadable> {
     let after = last_index.saturating_sub(SEARCHED);
-    let Some(excerpt) = log.excerpt(after, None, Contents::Requests)? else {
+    let Some(excerpt) = log.excerpt(after, None, KeptContents::Requests)? else {
         return Ok(None);
     };
     for index in (after..=last_index).rev() {

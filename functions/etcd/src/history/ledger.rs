@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::stored::Stored;
+use super::stored::StoredDatabase;
 use crate::bbolt::Db;
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 use crate::files::File;
 use crate::store::{self, Alarm};
 
@@ -24,7 +24,7 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    pub(super) fn of(stored: &Stored) -> Result<Self, Fault> {
+    pub(super) fn of(stored: &StoredDatabase) -> Result<Self, DataError> {
         stored.with_db(|db| {
             let store = store::read_known(db)?;
             let mut alarms = BTreeSet::from_iter(store.alarms);
@@ -43,12 +43,12 @@ impl Ledger {
 }
 
 /// The raft index up to which a database has applied the log. It reads only a few pages.
-pub fn consistent_index(db: &dyn File) -> Result<u64, Fault> {
+pub fn consistent_index(db: &dyn File) -> Result<u64, DataError> {
     Ok(store::read_known(&Db::open(db)?)?.consistent_index)
 }
 
 /// Each key in the bucket `lease` is an id (`schema/lease.go`).
-fn leases(db: &Db<'_>) -> Result<BTreeSet<i64>, Fault> {
+fn leases(db: &Db<'_>) -> Result<BTreeSet<i64>, DataError> {
     let mut leases = BTreeSet::new();
     let Some(bucket) = db.bucket("lease")? else {
         return Ok(leases);
@@ -59,7 +59,7 @@ fn leases(db: &Db<'_>) -> Result<BTreeSet<i64>, Fault> {
             .map_err(|_| broken("an invalid key in `lease`"))?;
         leases.insert(i64::from_be_bytes(id));
         if leases.len() > MOST_LEASES {
-            return Err(Fault::Unsupported(format!(
+            return Err(DataError::Unsupported(format!(
                 "more than {MOST_LEASES} leases"
             )));
         }
@@ -69,7 +69,7 @@ fn leases(db: &Db<'_>) -> Result<BTreeSet<i64>, Fault> {
 }
 
 /// As in etcd's `schema/auth.go`.
-fn has_authentication(db: &Db<'_>) -> Result<bool, Fault> {
+fn has_authentication(db: &Db<'_>) -> Result<bool, DataError> {
     let Some(bucket) = db.bucket("auth")? else {
         return Ok(false);
     };

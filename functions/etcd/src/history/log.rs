@@ -5,10 +5,10 @@ use std::sync::Arc;
 use super::entries::{Entries, Entry};
 use super::refusal::NoReplay;
 use crate::blocks::Unreadable;
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 use crate::files::{File, Files, InMemory};
 use crate::log::wal_directory;
-use crate::wal::{self, Contents, Logged, Segment};
+use crate::wal::{self, KeptContents, Logged, Segment};
 
 /// The most bytes that are read of a log. Files can claim to be larger than their volume.
 const MOST_BYTES: u64 = 32 << 30;
@@ -18,18 +18,18 @@ const CHUNK: usize = 1 << 20;
 /// A file to which entries of the log are copied, so that they take no memory.
 pub trait Spool: File {
     /// Writes these bytes at its end.
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Fault>;
+    fn append(&mut self, bytes: &[u8]) -> Result<(), DataError>;
 }
 
 impl Spool for InMemory<Vec<u8>> {
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+    fn append(&mut self, bytes: &[u8]) -> Result<(), DataError> {
         self.0.extend_from_slice(bytes);
         Ok(())
     }
 }
 
 /// The entries after some index, without a hole, and how many of them are committed.
-pub struct Log {
+pub struct LogEntries {
     pub(super) spool: Arc<dyn File>,
     entries: Entries,
 }
@@ -41,10 +41,10 @@ pub struct PartialLog {
     entries: Entries,
 }
 
-impl Log {
+impl LogEntries {
     /// Whether the log of this data directory still has the entry after this index. It reads only
     /// the names of the log's files.
-    pub fn reaches(files: &dyn Files, data_dir: &str, index: u64) -> Result<bool, Fault> {
+    pub fn reaches(files: &dyn Files, data_dir: &str, index: u64) -> Result<bool, DataError> {
         let segments = wal::segments(&files.list(&wal_directory(data_dir))?);
         Ok(wal::from_entry(&segments, index.saturating_add(1)).is_some())
     }
@@ -83,7 +83,7 @@ impl Log {
     }
 
     /// Reads an entry's request into the buffer, and returns its offset in the spool.
-    pub(super) fn request(&self, index: u64, buffer: &mut Vec<u8>) -> Result<u64, Fault> {
+    pub(super) fn request(&self, index: u64, buffer: &mut Vec<u8>) -> Result<u64, DataError> {
         let Some(entry) = self.entries.get(index) else {
             return Err(broken(format!("the log has no entry {index}")));
         };
@@ -105,7 +105,7 @@ impl PartialLog {
             files,
             data_dir,
             (after_index, None),
-            Contents::Requests,
+            KeptContents::Requests,
             spool.as_mut(),
         )?;
         Ok(Self { spool, entries })
@@ -129,20 +129,20 @@ impl PartialLog {
             files,
             data_dir,
             needed,
-            Contents::Requests,
+            KeptContents::Requests,
             self.spool.as_mut(),
         )?;
         self.entries.fill_from(other)
     }
 
     /// Fails if a hole is left.
-    pub fn whole(self) -> Result<Log, NoReplay> {
+    pub fn whole(self) -> Result<LogEntries, NoReplay> {
         if let Some(hole) = self.entries.holes().next() {
             let (from, to) = hole.into_inner();
             return Err(NoReplay::Hole { from, to });
         }
         let spool: Box<dyn File> = self.spool;
-        Ok(Log {
+        Ok(LogEntries {
             spool: spool.into(),
             entries: self.entries,
         })
@@ -175,7 +175,7 @@ impl MemberLog<'_> {
         self,
         after_index: u64,
         up_to: Option<u64>,
-        contents: Contents,
+        contents: KeptContents,
     ) -> Result<Option<Excerpt>, Unreadable> {
         let Self {
             files,
@@ -190,7 +190,7 @@ impl MemberLog<'_> {
             spool.as_mut(),
         ) {
             Ok(entries) => Ok(Some(Excerpt(PartialLog { spool, entries }))),
-            Err(NoReplay::Fault(Fault::Unreadable(unreadable))) => Err(unreadable),
+            Err(NoReplay::Fault(DataError::Unreadable(unreadable))) => Err(unreadable),
             Err(_) => Ok(None),
         }
     }
@@ -231,7 +231,7 @@ fn copy(
     files: &dyn Files,
     data_dir: &str,
     (after_index, up_to): (u64, Option<u64>),
-    contents: Contents,
+    contents: KeptContents,
     spool: &mut dyn Spool,
 ) -> Result<Entries, NoReplay> {
     let directory = wal_directory(data_dir);

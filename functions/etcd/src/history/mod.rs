@@ -25,25 +25,25 @@ mod values;
 use std::sync::Arc;
 
 pub use self::ancestry::ancestry;
-use self::keys::{Change, Keys, Newest};
+use self::keys::{KeyChange, Keys, Newest};
 pub use self::last_put::find_last_put;
 use self::ledger::Ledger;
 pub use self::ledger::consistent_index;
-pub use self::log::{Log, MemberLog, PartialLog, Spool};
+pub use self::log::{LogEntries, MemberLog, PartialLog, Spool};
 pub use self::place::Place;
 use self::proof::Proof;
 pub use self::refusal::{Difference, NoReplay};
 use self::replay::{IfUncertain, NestedPuts, Replay};
-use self::stored::{Found, Stored};
+use self::stored::{StoredDatabase, StoredVersion};
 pub use self::values::KeyAndValue;
 use self::values::Values;
 use crate::bbolt::Order;
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::files::File;
 
 /// What a key was from one revision on.
 #[derive(Debug, Clone, Copy)]
-pub struct Version<'a> {
+pub struct KeyVersion<'a> {
     /// The revision that wrote it.
     pub revision: i64,
     /// Its number among the changes of that revision. A transaction can change a key twice.
@@ -56,9 +56,9 @@ pub struct Version<'a> {
     pub place: Place,
 }
 
-impl<'a> From<Found<'a>> for Version<'a> {
-    fn from(found: Found<'a>) -> Self {
-        let Found {
+impl<'a> From<StoredVersion<'a>> for KeyVersion<'a> {
+    fn from(found: StoredVersion<'a>) -> Self {
+        let StoredVersion {
             key,
             value,
             written,
@@ -92,14 +92,14 @@ pub struct Reach {
 pub struct History {
     values: Values,
     /// The versions after those of the database, oldest first.
-    changes: Vec<Change>,
+    changes: Vec<KeyChange>,
     reach: Reach,
     doubts: Vec<String>,
 }
 
 /// What a replay has found after its base.
 struct Outcome {
-    changes: Vec<Change>,
+    changes: Vec<KeyChange>,
     last: i64,
     /// Why the tail was not applied to its end.
     doubt: Option<String>,
@@ -114,8 +114,8 @@ enum Proven {
 
 impl History {
     /// The versions that a database has itself. It reads only a few pages.
-    pub fn of_database(db: Arc<dyn File>) -> Result<Self, Fault> {
-        let base = Stored::open(db)?;
+    pub fn of_database(db: Arc<dyn File>) -> Result<Self, DataError> {
+        let base = StoredDatabase::open(db)?;
         Ok(Self {
             reach: Reach {
                 first: base.first,
@@ -130,7 +130,7 @@ impl History {
 
     /// The same with the committed tail of its own log. If the tail cannot be applied to its end,
     /// the history ends before that entry, and [`Self::doubts`] says why.
-    pub fn with_tail(db: Arc<dyn File>, log: &Log) -> Result<Self, NoReplay> {
+    pub fn with_tail(db: Arc<dyn File>, log: &LogEntries) -> Result<Self, NoReplay> {
         let mut history = Self::of_database(db)?;
         let ledger = Ledger::of(&history.values.base)?;
         log.must_follow(ledger.index)?;
@@ -154,9 +154,9 @@ impl History {
     pub fn replayed(
         earlier: Arc<dyn File>,
         later: Arc<dyn File>,
-        log: &Log,
+        log: &LogEntries,
     ) -> Result<Self, NoReplay> {
-        let later = Stored::open(later)?;
+        let later = StoredDatabase::open(later)?;
         let mut history = Self::of_database(Arc::clone(&earlier))?;
         let proven = history.replay_up_to(&later, log, NestedPuts::Applied)?;
         // Nothing says which patch release of etcd has written the log, so the proof does.
@@ -170,8 +170,8 @@ impl History {
     /// Adds the log to the history of the earlier database, if that leads to the later one.
     fn replay_up_to(
         &mut self,
-        later: &Stored,
-        log: &Log,
+        later: &StoredDatabase,
+        log: &LogEntries,
         nested_puts: NestedPuts,
     ) -> Result<Proven, NoReplay> {
         let start = Ledger::of(&self.values.base)?;
@@ -214,8 +214,8 @@ impl History {
     fn begin_replay<'a>(
         &'a mut self,
         ledger: Ledger,
-        log: &'a Log,
-        mut note: impl FnMut(&Found<'_>),
+        log: &'a LogEntries,
+        mut note: impl FnMut(&StoredVersion<'_>),
     ) -> Result<Replay<'a>, NoReplay> {
         if ledger.has_authentication {
             return Err(NoReplay::Authentication);
@@ -256,8 +256,8 @@ impl History {
     pub fn each_version(
         &self,
         up_to: i64,
-        visit: &mut dyn FnMut(Version<'_>) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        visit: &mut dyn FnMut(KeyVersion<'_>) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         self.each_in(Order::OfKeys, up_to, visit)
     }
 
@@ -266,8 +266,8 @@ impl History {
     pub fn each_version_unordered(
         &self,
         up_to: i64,
-        visit: &mut dyn FnMut(Version<'_>) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        visit: &mut dyn FnMut(KeyVersion<'_>) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         self.each_in(Order::OfFile, up_to, visit)
     }
 
@@ -275,8 +275,8 @@ impl History {
         &self,
         order: Order,
         up_to: i64,
-        visit: &mut dyn FnMut(Version<'_>) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        visit: &mut dyn FnMut(KeyVersion<'_>) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         self.values.base.each(order, |found| {
             if found.written.revision.main > up_to {
                 return Ok(());
@@ -290,7 +290,7 @@ impl History {
             }
             if let Some(key) = &change.deleted_key {
                 visit(
-                    Found {
+                    StoredVersion {
                         key,
                         value: &[],
                         written,
@@ -300,7 +300,7 @@ impl History {
             } else {
                 let KeyAndValue { key, value } = &self.values.read(written.place)?;
                 visit(
-                    Found {
+                    StoredVersion {
                         key,
                         value,
                         written,
@@ -313,13 +313,13 @@ impl History {
     }
 
     /// Reads a version again. It fails if the file has changed meanwhile.
-    pub fn read(&self, place: Place) -> Result<KeyAndValue, Fault> {
+    pub fn read(&self, place: Place) -> Result<KeyAndValue, DataError> {
         self.values.read(place)
     }
 }
 
 /// Applies the committed entries that are left, as far as that is certain.
-fn apply_tail(replay: &mut Replay<'_>, log: &Log) -> Result<Outcome, NoReplay> {
+fn apply_tail(replay: &mut Replay<'_>, log: &LogEntries) -> Result<Outcome, NoReplay> {
     let applied = replay.advance(log.committed(), IfUncertain::Refuse);
     let last = replay.keys.revision;
     let doubt = match applied {

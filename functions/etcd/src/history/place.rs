@@ -1,6 +1,6 @@
 //! Where a version stands on disk, and what is kept of it in memory.
 
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 
 /// The length of an offset in bytes. It is enough for 256 TiB.
 const OFFSET: usize = 6;
@@ -9,7 +9,7 @@ const OFFSET: usize = 6;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Place {
     offset: [u8; OFFSET],
-    pub(super) source: Source,
+    pub(super) source: VersionFile,
     /// A deletion in the log has no bytes of its own. Its place is that of the version before.
     pub(super) is_deletion: bool,
     pub(super) length: u32,
@@ -19,7 +19,7 @@ pub struct Place {
 
 /// The file in which a version stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) enum Source {
+pub(super) enum VersionFile {
     /// As an `mvccpb.KeyValue`.
     Database,
     /// As an `etcdserverpb.PutRequest`.
@@ -29,11 +29,11 @@ pub(super) enum Source {
 impl Place {
     /// The place of a message with this [`checksum`].
     pub(super) fn new(
-        source: Source,
+        source: VersionFile,
         offset: u64,
         length: usize,
         checksum: u32,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, DataError> {
         let [offset @ .., 0, 0] = offset.to_le_bytes() else {
             return Err(broken("a version beyond the end of any file"));
         };

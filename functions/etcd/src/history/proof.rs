@@ -5,13 +5,13 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::RangeInclusive;
 
-use super::keys::{Change, Keys, Newest};
+use super::keys::{KeyChange, Keys, Newest};
 use super::ledger::Ledger;
-use super::log::Log;
+use super::log::LogEntries;
 use super::place::{Written, checksum};
 use super::refusal::{Difference, NoReplay};
 use super::replay::{IfUncertain, Replay};
-use super::stored::{Found, Stored};
+use super::stored::{StoredDatabase, StoredVersion};
 use crate::bbolt::Order;
 
 /// A sum of the versions of some revisions, which does not depend on their order.
@@ -35,11 +35,11 @@ impl Digest {
         self.sum = self.sum.wrapping_add(hasher.finish());
     }
 
-    fn add_stored(&mut self, found: &Found<'_>) {
+    fn add_stored(&mut self, found: &StoredVersion<'_>) {
         self.add(&found.written, found.written.place.checksum);
     }
 
-    fn add_change(&mut self, change: &Change) {
+    fn add_change(&mut self, change: &KeyChange) {
         let checksum = match &change.deleted_key {
             Some(key) => checksum(key, &[]),
             None => change.written.place.checksum,
@@ -50,7 +50,7 @@ impl Digest {
 
 /// The later database, and what has to be compared with it.
 pub(super) struct Proof<'a> {
-    later: &'a Stored,
+    later: &'a StoredDatabase,
     ledger: &'a Ledger,
     /// The versions of the history that neither database has compacted.
     replayed: Digest,
@@ -58,7 +58,11 @@ pub(super) struct Proof<'a> {
 
 impl<'a> Proof<'a> {
     /// `ledger` is that of the later database.
-    pub(super) fn new(earlier: &Stored, later: &'a Stored, ledger: &'a Ledger) -> Self {
+    pub(super) fn new(
+        earlier: &StoredDatabase,
+        later: &'a StoredDatabase,
+        ledger: &'a Ledger,
+    ) -> Self {
         let compacted = earlier.first.max(later.first);
         let revisions = compacted.saturating_add(1)..=i64::MAX;
         Self {
@@ -69,12 +73,16 @@ impl<'a> Proof<'a> {
     }
 
     /// Must be shown each version of the earlier database.
-    pub(super) fn note_earlier(&mut self, found: &Found<'_>) {
+    pub(super) fn note_earlier(&mut self, found: &StoredVersion<'_>) {
         self.replayed.add_stored(found);
     }
 
     /// Checks a replay that has reached the later database's index.
-    pub(super) fn check(mut self, replay: &mut Replay<'_>, log: &Log) -> Result<(), NoReplay> {
+    pub(super) fn check(
+        mut self,
+        replay: &mut Replay<'_>,
+        log: &LogEntries,
+    ) -> Result<(), NoReplay> {
         if replay.keys.revision != self.later.last {
             return Err(Difference::Revision {
                 replayed: replay.keys.revision,
@@ -117,7 +125,7 @@ impl<'a> Proof<'a> {
 
     /// etcd 3.4 stores its index only with a change of a key (`saveIndex` in `mvcc/kvstore.go`). So
     /// its leases and alarms may be those of any entry before the next such change.
-    fn check_ledger(&self, replay: &mut Replay<'_>, log: &Log) -> Result<(), NoReplay> {
+    fn check_ledger(&self, replay: &mut Replay<'_>, log: &LogEntries) -> Result<(), NoReplay> {
         let Some(difference) = self.ledger_difference(replay) else {
             return Ok(());
         };

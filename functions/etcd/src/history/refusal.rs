@@ -1,14 +1,14 @@
 //! Why a log is not replayed, in words for an operator.
 
 use crate::blocks::Unreadable;
-use crate::fault::Fault;
+use crate::error::DataError;
 
 /// Why a log cannot be replayed. Its words fit after a colon, in a warning for an operator.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoReplay {
     /// A file is damaged, or could not be read.
     #[error(transparent)]
-    Fault(#[from] Fault),
+    Fault(#[from] DataError),
     /// etcd has removed the files with the first entries that are needed.
     #[error("etcd's log does not reach back to entry {needed} any more")]
     DoesNotReachBack {

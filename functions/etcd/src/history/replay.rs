@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 
 use super::keys::Keys;
 use super::ledger::Ledger;
-use super::log::Log;
-use super::place::{Numbers, Place, Source, Written, checksum};
+use super::log::LogEntries;
+use super::place::{Numbers, Place, VersionFile, Written, checksum};
 use super::refusal::NoReplay;
-use super::request::{Compare, Operation, Put, Request, Target, Unknown};
+use super::request::{Compare, CompareTarget, Operation, Put, Request, Unknown};
 use super::values::Values;
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::store::Alarm;
 
 /// The longest life of a lease in seconds: etcd's `MaxLeaseTTL`.
@@ -37,7 +37,7 @@ pub(super) enum NestedPuts {
 /// An etcd that applies a log.
 pub(super) struct Replay<'a> {
     values: &'a Values,
-    log: &'a Log,
+    log: &'a LogEntries,
     /// The last entry that was applied.
     pub(super) index: u64,
     pub(super) keys: Keys,
@@ -71,11 +71,11 @@ impl Entry<'_> {
     }
 
     /// The place of a put, whose message is a part of the request.
-    fn place_of(self, put: &Put<'_>) -> Result<Place, Fault> {
+    fn place_of(self, put: &Put<'_>) -> Result<Place, DataError> {
         let within = put.message.as_ptr().addr() - self.request.as_ptr().addr();
         let offset = self.offset + within as u64;
         Place::new(
-            Source::Spool,
+            VersionFile::Spool,
             offset,
             put.message.len(),
             checksum(put.key, put.value),
@@ -85,7 +85,7 @@ impl Entry<'_> {
 
 impl<'a> Replay<'a> {
     /// Begins at the base of `values`, which has this ledger and these keys.
-    pub(super) fn new(values: &'a Values, ledger: Ledger, keys: Keys, log: &'a Log) -> Self {
+    pub(super) fn new(values: &'a Values, ledger: Ledger, keys: Keys, log: &'a LogEntries) -> Self {
         Self {
             values,
             log,
@@ -199,7 +199,7 @@ impl<'a> Replay<'a> {
         &self,
         operation: &'o Operation<'r>,
         steps: &mut Vec<&'o Operation<'r>>,
-    ) -> Result<(), Fault> {
+    ) -> Result<(), DataError> {
         let Operation::Transaction(transaction) = operation else {
             steps.push(operation);
             return Ok(());
@@ -218,7 +218,7 @@ impl<'a> Replay<'a> {
     }
 
     /// A compare must hold for each key of its range.
-    fn holds(&self, compare: &Compare<'_>) -> Result<bool, Fault> {
+    fn holds(&self, compare: &Compare<'_>) -> Result<bool, DataError> {
         let mut is_empty = true;
         for (_, written) in self.keys.range(compare.keys) {
             is_empty = false;
@@ -233,15 +233,15 @@ impl<'a> Replay<'a> {
     }
 
     /// A missing key has zeros for its numbers, but no value, not even an empty one.
-    fn holds_for(&self, compare: &Compare<'_>, key: Option<&Written>) -> Result<bool, Fault> {
+    fn holds_for(&self, compare: &Compare<'_>, key: Option<&Written>) -> Result<bool, DataError> {
         let numbers = key.map_or(Numbers::default(), |written| written.numbers);
         let modified = key.map_or(0, |written| written.revision.main);
         let order = match compare.target {
-            Target::Version(target) => numbers.version.cmp(&target),
-            Target::Created(target) => numbers.created.cmp(&target),
-            Target::Modified(target) => modified.cmp(&target),
-            Target::Lease(target) => numbers.lease.cmp(&target),
-            Target::Value(target) => match key {
+            CompareTarget::Version(target) => numbers.version.cmp(&target),
+            CompareTarget::Created(target) => numbers.created.cmp(&target),
+            CompareTarget::Modified(target) => modified.cmp(&target),
+            CompareTarget::Lease(target) => numbers.lease.cmp(&target),
+            CompareTarget::Value(target) => match key {
                 Some(written) => self
                     .values
                     .read(written.place)?

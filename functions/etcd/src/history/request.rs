@@ -81,14 +81,14 @@ pub(super) struct Transaction<'a> {
 
 pub(super) struct Compare<'a> {
     pub(super) keys: KeyRange<'a>,
-    pub(super) target: Target<'a>,
+    pub(super) target: CompareTarget<'a>,
     /// Whether the compare holds, if what the key has is in this order with the target.
     pub(super) holds: fn(Ordering) -> bool,
 }
 
 /// What of a key is compared, and with what.
 #[derive(Clone, Copy)]
-pub(super) enum Target<'a> {
+pub(super) enum CompareTarget<'a> {
     Version(i64),
     Created(i64),
     Modified(i64),
@@ -295,11 +295,11 @@ fn compare(message: &[u8]) -> Result<Compare<'_>, Unknown> {
         .map(|(_, value)| value);
     let as_number = || operand.map_or(Ok(0), signed);
     let target = match field_of_target {
-        VERSION => Target::Version(as_number()?),
-        CREATED => Target::Created(as_number()?),
-        MODIFIED => Target::Modified(as_number()?),
-        VALUE => Target::Value(operand.map(bytes).transpose()?.unwrap_or_default()),
-        LEASE => Target::Lease(as_number()?),
+        VERSION => CompareTarget::Version(as_number()?),
+        CREATED => CompareTarget::Created(as_number()?),
+        MODIFIED => CompareTarget::Modified(as_number()?),
+        VALUE => CompareTarget::Value(operand.map(bytes).transpose()?.unwrap_or_default()),
+        LEASE => CompareTarget::Lease(as_number()?),
         _ => return Err(Unknown),
     };
     let holds = match result {

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use super::place::{Numbers, Place, Revision, Source, Written, checksum};
+use super::place::{Numbers, Place, Revision, VersionFile, Written, checksum};
 use crate::bbolt::{Bucket, Db, Meta, Order};
 use crate::blocks::Unreadable;
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 use crate::files::File;
 use crate::protobuf::{Value, fields};
 use crate::store::{self, SHORTEST_REVISION};
@@ -14,7 +14,7 @@ use crate::store::{self, SHORTEST_REVISION};
 const FIRST_REVISION: i64 = 1;
 
 /// A database, as one transaction has left it.
-pub(super) struct Stored {
+pub(super) struct StoredDatabase {
     file: Arc<dyn File>,
     meta: Meta,
     keys: Bucket,
@@ -27,20 +27,20 @@ pub(super) struct Stored {
 }
 
 /// A version with its key and its value. The value of a deletion is empty.
-pub(super) struct Found<'a> {
+pub(super) struct StoredVersion<'a> {
     pub(super) key: &'a [u8],
     pub(super) value: &'a [u8],
     pub(super) written: Written,
 }
 
-impl Stored {
+impl StoredDatabase {
     /// Reads only a few pages.
-    pub(super) fn open(file: Arc<dyn File>) -> Result<Self, Fault> {
+    pub(super) fn open(file: Arc<dyn File>) -> Result<Self, DataError> {
         let db = Db::open(file.as_ref())?;
         let (keys, first, last) = unless_changed(&db, |db| {
             let Some(keys) = db.bucket("key")? else {
                 let why = "it is a database of bbolt, but not of etcd: it has no bucket `key`";
-                return Err(Fault::Unsupported(why.into()));
+                return Err(DataError::Unsupported(why.into()));
             };
             let first = match db.bucket("meta")? {
                 Some(meta) => store::compacted(db, &meta)?.max(FIRST_REVISION),
@@ -69,8 +69,8 @@ impl Stored {
     /// Reads something from the database, and fails if somebody has written to it meanwhile.
     pub(super) fn with_db<T>(
         &self,
-        read: impl FnOnce(&Db<'_>) -> Result<T, Fault>,
-    ) -> Result<T, Fault> {
+        read: impl FnOnce(&Db<'_>) -> Result<T, DataError>,
+    ) -> Result<T, DataError> {
         unless_changed(&Db::reopen(self.file.as_ref(), self.meta.clone()), read)
     }
 
@@ -78,8 +78,8 @@ impl Stored {
     pub(super) fn each(
         &self,
         order: Order,
-        mut visit: impl FnMut(Found<'_>) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        mut visit: impl FnMut(StoredVersion<'_>) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         let mut previous = None;
         self.with_db(|db| {
             db.each_in(order, &self.keys, |revision_key, message, offset| {
@@ -95,7 +95,7 @@ impl Stored {
                     numbers,
                 } = KeyValue::read(message)?;
                 let mut place = Place::new(
-                    Source::Database,
+                    VersionFile::Database,
                     offset,
                     message.len(),
                     checksum(key, value),
@@ -106,7 +106,7 @@ impl Stored {
                     numbers,
                     place,
                 };
-                visit(Found {
+                visit(StoredVersion {
                     key,
                     value,
                     written,
@@ -116,18 +116,18 @@ impl Stored {
     }
 
     /// Reads bytes again, at an offset that [`Self::each`] has told.
-    pub(super) fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    pub(super) fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         self.keys.read_at(self.file.as_ref(), offset, into)
     }
 }
 
 fn unless_changed<T>(
     db: &Db<'_>,
-    read: impl FnOnce(&Db<'_>) -> Result<T, Fault>,
-) -> Result<T, Fault> {
+    read: impl FnOnce(&Db<'_>) -> Result<T, DataError>,
+) -> Result<T, DataError> {
     let result = read(db);
     // A source that has failed cannot say whether the database has changed.
-    if matches!(result, Err(Fault::Unreadable(_))) {
+    if matches!(result, Err(DataError::Unreadable(_))) {
         return result;
     }
     // This comes before the reader's own fault: a database that is being written looks damaged.
@@ -137,14 +137,14 @@ fn unless_changed<T>(
     result
 }
 
-pub(super) fn database_changed() -> Fault {
+pub(super) fn database_changed() -> DataError {
     let why = "the database changed while it was read, as that of a running etcd does. Read a \
                file of `etcdctl snapshot save` instead";
     Unreadable::for_now(why).into()
 }
 
 /// Reads a key of the bucket `key`.
-fn revision(key: &[u8]) -> Result<Revision, Fault> {
+fn revision(key: &[u8]) -> Result<Revision, DataError> {
     let numbers = key
         .get(..SHORTEST_REVISION)
         .and_then(|key| key.first_chunk().zip(key.last_chunk()));
@@ -165,7 +165,7 @@ pub(super) struct KeyValue<'a> {
 }
 
 impl<'a> KeyValue<'a> {
-    pub(super) fn read(message: &'a [u8]) -> Result<Self, Fault> {
+    pub(super) fn read(message: &'a [u8]) -> Result<Self, DataError> {
         const KEY: u64 = 1;
         const CREATED: u64 = 2;
         const VERSION: u64 = 4;

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::place::{Place, Source, checksum};
+use super::place::{Place, VersionFile, checksum};
 use super::request::Put;
-use super::stored::{KeyValue, Stored, database_changed};
+use super::stored::{KeyValue, StoredDatabase, database_changed};
 use crate::blocks::Unreadable;
-use crate::fault::{Fault, broken};
+use crate::error::{DataError, broken};
 use crate::files::File;
 
 /// A version that was read again.
@@ -21,15 +21,15 @@ pub struct KeyAndValue {
 /// The files in which the versions of a history stand.
 pub(super) struct Values {
     /// The database at which the history begins.
-    pub(super) base: Stored,
+    pub(super) base: StoredDatabase,
     pub(super) spool: Option<Arc<dyn File>>,
 }
 
 impl Values {
-    pub(super) fn read(&self, place: Place) -> Result<KeyAndValue, Fault> {
+    pub(super) fn read(&self, place: Place) -> Result<KeyAndValue, DataError> {
         let mut message = vec![0; place.length as usize];
         let (key, value) = match place.source {
-            Source::Database => {
+            VersionFile::Database => {
                 self.base.read_at(place.offset(), &mut message)?;
                 match KeyValue::read(&message) {
                     Ok(KeyValue { key, value, .. }) if checksum(key, value) == place.checksum => {
@@ -38,7 +38,7 @@ impl Values {
                     _ => return Err(database_changed()),
                 }
             }
-            Source::Spool => {
+            VersionFile::Spool => {
                 let Some(spool) = &self.spool else {
                     return Err(broken("a version of another history"));
                 };
@@ -59,6 +59,6 @@ impl Values {
     }
 }
 
-fn spool_changed() -> Fault {
+fn spool_changed() -> DataError {
     Unreadable::for_now("the temporary copy of etcd's log changed while it was read").into()
 }

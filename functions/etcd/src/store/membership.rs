@@ -1,8 +1,8 @@
 //! The members, according to etcd's own list and to raft's.
 
 use crate::bbolt::Db;
+use crate::error::{DataError, broken};
 use crate::examined::EtcdMember;
-use crate::fault::{Fault, broken};
 
 /// `raftpb.ConfState` as JSON: the ids of members with a vote, and the ids of learners. Missing
 /// lists are empty: `etcdutl migrate` makes a `ConfState` without members.
@@ -30,15 +30,19 @@ impl ConfState {
 }
 
 /// Reads `confState`, or says why it cannot be read.
-pub(super) fn conf_state(value: &[u8]) -> Result<ConfState, String> {
+pub(super) fn conf_state(value: &[u8]) -> Result<ConfState, DataError> {
     json(value)
 }
 
 /// The error only names the position. serde's own message would quote the data, and on a damaged
 /// page these may be anything.
-fn json<T: serde::de::DeserializeOwned>(value: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(value)
-        .map_err(|error| format!("its JSON cannot be read at byte {}", error.column()))
+fn json<T: serde::de::DeserializeOwned>(value: &[u8]) -> Result<T, DataError> {
+    serde_json::from_slice(value).map_err(|error| {
+        broken(format!(
+            "its JSON cannot be read at byte {}",
+            error.column()
+        ))
+    })
 }
 
 /// A value in `members`: etcd's `membership.Member`.
@@ -54,10 +58,11 @@ struct Member {
 }
 
 /// Reads the bucket `members`.
-pub(super) fn members(db: &Db<'_>) -> Result<Vec<EtcdMember>, Fault> {
+pub(super) fn members(db: &Db<'_>) -> Result<Vec<EtcdMember>, DataError> {
     let mut members = Vec::new();
     for (id, value) in by_id(db, "members")? {
-        let member: Member = json(&value).map_err(|why| broken(format!("member {id:x}: {why}")))?;
+        let member: Member =
+            json(&value).map_err(|fault| fault.within(&format!("member {id:x}")))?;
         members.push(EtcdMember {
             id: member.id,
             name: member.name,
@@ -69,7 +74,7 @@ pub(super) fn members(db: &Db<'_>) -> Result<Vec<EtcdMember>, Fault> {
 }
 
 /// Reads the bucket `members_removed`.
-pub(super) fn removed(db: &Db<'_>) -> Result<Vec<u64>, Fault> {
+pub(super) fn removed(db: &Db<'_>) -> Result<Vec<u64>, DataError> {
     Ok(by_id(db, "members_removed")?
         .into_iter()
         .map(|(id, _)| id)
@@ -78,7 +83,7 @@ pub(super) fn removed(db: &Db<'_>) -> Result<Vec<u64>, Fault> {
 
 /// The values of a bucket whose keys are ids in hexadecimal. Since 3.6, etcd panics if a key is
 /// none (`schema/membership.go`).
-fn by_id(db: &Db<'_>, name: &str) -> Result<Vec<(u64, Vec<u8>)>, Fault> {
+fn by_id(db: &Db<'_>, name: &str) -> Result<Vec<(u64, Vec<u8>)>, DataError> {
     let Some(bucket) = db.bucket(name)? else {
         return Ok(Vec::new());
     };

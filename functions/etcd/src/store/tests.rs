@@ -5,7 +5,7 @@ use crate::bbolt::testing::{DbFile, revision as revision_key, value};
 use crate::files::InMemory;
 use crate::protobuf::testing::{bytes, number};
 
-fn store(file: &DbFile) -> Result<Store, Fault> {
+fn store(file: &DbFile) -> Result<DatabaseFacts, DataError> {
     read(&Db::open(&InMemory(file.bytes()))?)
 }
 
@@ -18,13 +18,13 @@ fn a_store_tells_what_it_is() {
         peer_urls,
         is_learner: false,
     };
-    let expected = Store {
+    let expected = DatabaseFacts {
         revision: 7,
         consistent_index: 12,
-        version: Some(Version::known("3.4").expect("known")),
+        version: Some(EtcdVersion::known("3.4").expect("known")),
         etcd_version: Some("3.4".to_owned()),
         members: vec![member],
-        ..Store::default()
+        ..DatabaseFacts::default()
     };
     assert_eq!(store(&DbFile::etcd_at(7, 12)), Ok(expected));
 }
@@ -32,11 +32,12 @@ fn a_store_tells_what_it_is() {
 /// The term, and raft's voters and learners.
 type RaftState = (Option<u64>, Option<Result<(Vec<u64>, Vec<u64>), String>>);
 
-fn raft_state(file: &DbFile) -> Result<RaftState, Fault> {
+fn raft_state(file: &DbFile) -> Result<RaftState, DataError> {
     let store = store(file)?;
-    let raft = store
-        .conf_state
-        .map(|raft| raft.map(|raft| (raft.voters().to_vec(), raft.learners().to_vec())));
+    let raft = store.conf_state.map(|raft| match raft {
+        Ok(raft) => Ok((raft.voters().to_vec(), raft.learners().to_vec())),
+        Err(why) => Err(why.to_string()),
+    });
     Ok((store.term, raft))
 }
 

@@ -4,8 +4,8 @@
 //! (`etcdserver/storage.go`) calls `Repair` (`repair.go`) once, and only after
 //! `io.ErrUnexpectedEOF`. `Repair` only cuts the last segment.
 
-use super::record::{CRC, Record};
-use crate::fault::{Fault, broken, index};
+use super::record::{CRC, WalRecord};
+use crate::error::{DataError, broken, index};
 use crate::files::File;
 use crate::protobuf::Malformed;
 
@@ -28,7 +28,7 @@ const HINT: u64 = 16 << 20;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Next<'a> {
     /// A record whose checksum is right.
-    Record(Record<'a>),
+    Record(WalRecord<'a>),
     /// The end of the file, or zeros that were allocated in advance.
     End,
     /// The disk stopped while the last record was being written. etcd cuts the record off
@@ -83,9 +83,9 @@ impl<'a> Decoder<'a> {
     }
 
     /// Passes on all records up to the segment's end, except those that only carry a checksum.
-    pub(super) fn each<E: From<Fault>>(
+    pub(super) fn each<E: From<DataError>>(
         &mut self,
-        mut take: impl FnMut(Record<'_>) -> Result<(), E>,
+        mut take: impl FnMut(WalRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         loop {
             let expected = self.crc;
@@ -106,7 +106,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Does the same as `decodeRecord`. An error names the byte at which the frame begins.
-    pub(super) fn next(&mut self) -> Result<Next<'_>, Fault> {
+    pub(super) fn next(&mut self) -> Result<Next<'_>, DataError> {
         let start = self.at;
         let left = self.file.size() - start;
         if left == 0 {
@@ -130,7 +130,7 @@ impl<'a> Decoder<'a> {
         if record > LONGEST {
             let what =
                 format!("at byte {start}: a record of {record} bytes, more than this tool reads");
-            return Err(Fault::Unsupported(what));
+            return Err(DataError::Unsupported(what));
         }
         let record = index(record)?;
         let frame = index(frame)?;
@@ -146,9 +146,9 @@ impl<'a> Decoder<'a> {
 
     /// Checks the frame that was just read. `record` is its length in bytes without padding,
     /// `length` with it.
-    fn checked(&mut self, start: u64, record: usize, length: usize) -> Result<Next<'_>, Fault> {
+    fn checked(&mut self, start: u64, record: usize, length: usize) -> Result<Next<'_>, DataError> {
         let frame = &self.buffer[..length];
-        let why = match Record::parse(&frame[..record]) {
+        let why = match WalRecord::parse(&frame[..record]) {
             Err(Malformed) => "no record",
             Ok(record) => {
                 let crc = if record.kind == CRC {
@@ -171,7 +171,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Handles a file that ends within a frame's length field.
-    fn cut_short(&self) -> Result<Next<'_>, Fault> {
+    fn cut_short(&self) -> Result<Next<'_>, DataError> {
         if self.next.is_none() {
             return Ok(Next::Torn);
         }
@@ -185,7 +185,7 @@ impl<'a> Decoder<'a> {
     /// `ErrUnexpectedEOF`, and since 3.5.7 for any length (`maxEntryLimit`). Only 3.5.5 and 3.5.6
     /// did not start from such a file. A length that no record can have counts as damage anyway:
     /// etcd up to 3.5.6 refuses it too, and later versions would cut off everything after it.
-    fn past_the_end(&self, record: u64) -> Result<Next<'_>, Fault> {
+    fn past_the_end(&self, record: u64) -> Result<Next<'_>, DataError> {
         if self.next.is_none() && record <= SEGMENT {
             return Ok(Next::Torn);
         }
@@ -196,7 +196,7 @@ impl<'a> Decoder<'a> {
     }
 
     /// Reads from the file in chunks, because records are small.
-    fn read(&mut self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read(&mut self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         let size = self.file.size();
         let end = offset + into.len() as u64;
         if self.hinted < size && end + HINT / 2 > self.hinted {
@@ -262,7 +262,7 @@ mod tests {
     use crate::files::InMemory;
 
     /// Reads a segment. Returns the number of records, and whether the end is torn.
-    fn read(bytes: Vec<u8>, is_last: bool) -> Result<(usize, bool), Fault> {
+    fn read(bytes: Vec<u8>, is_last: bool) -> Result<(usize, bool), DataError> {
         let held = InMemory(bytes);
         let another = InMemory(Vec::new());
         let next: Option<&dyn File> = if is_last { None } else { Some(&another) };

@@ -2,9 +2,9 @@
 
 use super::decoder::Decoder;
 use super::names::Segment;
-use super::position::Position;
-use super::record::{self, ENTRY, METADATA, Record, SNAPSHOT, STATE};
-use crate::fault::Fault;
+use super::position::WalPosition;
+use super::record::{self, ENTRY, METADATA, SNAPSHOT, STATE, WalRecord};
+use crate::error::DataError;
 use crate::files::File;
 use crate::protobuf::Malformed;
 
@@ -12,18 +12,18 @@ use crate::protobuf::Malformed;
 pub(crate) enum Logged<'a> {
     /// It replaces the entry with the same index, and all later ones.
     Entry {
-        position: Position,
+        position: WalPosition,
         contents: &'a [u8],
     },
     /// The entries up to this index are committed.
     Commit(u64),
     /// The member has made a snapshot, or has received one from the leader.
-    Snapshot(Position),
+    Snapshot(WalPosition),
 }
 
 /// Whose contents are passed on. The other entries seem to be empty.
 #[derive(Clone, Copy)]
-pub(crate) enum Contents {
+pub(crate) enum KeptContents {
     /// Those of requests to the v3 store.
     Requests,
     /// Also those of changes of the members, and of requests to the v2 store.
@@ -31,10 +31,10 @@ pub(crate) enum Contents {
 }
 
 /// Reads these segments once, in order. `take` is also told the length of each record in bytes.
-pub(crate) fn each_logged<E: From<Fault>>(
+pub(crate) fn each_logged<E: From<DataError>>(
     segments: &[Segment],
-    contents: Contents,
-    open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
+    contents: KeptContents,
+    open: impl Fn(&str) -> Result<Box<dyn File>, DataError>,
     mut take: impl FnMut(Logged<'_>, u64) -> Result<(), E>,
 ) -> Result<(), E> {
     let mut crc = 0;
@@ -64,18 +64,18 @@ pub(crate) fn each_logged<E: From<Fault>>(
 
 /// Who has stopped the reading. Only a segment's own fault gets its name.
 enum Stop<E> {
-    Segment(Fault),
+    Segment(DataError),
     Caller(E),
 }
 
-impl<E> From<Fault> for Stop<E> {
-    fn from(fault: Fault) -> Self {
+impl<E> From<DataError> for Stop<E> {
+    fn from(fault: DataError) -> Self {
         Self::Segment(fault)
     }
 }
 
-fn logged(record: Record<'_>, contents: Contents) -> Result<Option<Logged<'_>>, Fault> {
-    let Record { kind, data, .. } = record;
+fn logged(record: WalRecord<'_>, contents: KeptContents) -> Result<Option<Logged<'_>>, DataError> {
+    let WalRecord { kind, data, .. } = record;
     let logged = match kind {
         METADATA => return Ok(None),
         ENTRY => entry(data, contents),
@@ -86,12 +86,12 @@ fn logged(record: Record<'_>, contents: Contents) -> Result<Option<Logged<'_>>, 
     logged.map(Some).map_err(|Malformed| record::invalid(kind))
 }
 
-fn entry(data: &[u8], contents: Contents) -> Result<Logged<'_>, Malformed> {
+fn entry(data: &[u8], contents: KeptContents) -> Result<Logged<'_>, Malformed> {
     let position = record::entry(data)?;
     let contents = match contents {
-        Contents::All => record::contents(data)?,
-        Contents::Requests if record::is_v2_request(data) => &[],
-        Contents::Requests => record::request(data)?,
+        KeptContents::All => record::contents(data)?,
+        KeptContents::Requests if record::is_v2_request(data) => &[],
+        KeptContents::Requests => record::request(data)?,
     };
     Ok(Logged::Entry { position, contents })
 }

@@ -2,8 +2,8 @@
 //! and the cluster (`cut` in `wal.go`).
 
 use super::decoder::{Decoder, Next};
-use super::record::{self, CRC, Identity, METADATA};
-use crate::fault::{Fault, broken, index};
+use super::record::{self, CRC, METADATA, MemberIds};
+use crate::error::{DataError, broken, index};
 use crate::files::{File, InMemory};
 
 /// How many bytes of a segment are read for this. It needs a few dozen.
@@ -15,7 +15,7 @@ pub(super) fn hint(segment: &dyn File) {
 }
 
 /// The metadata record at the beginning of a segment.
-pub(super) fn metadata(segment: &dyn File) -> Result<Vec<u8>, Fault> {
+pub(super) fn metadata(segment: &dyn File) -> Result<Vec<u8>, DataError> {
     let mut bytes = vec![0; index(LENGTH.min(segment.size()))?];
     segment.read_at(0, &mut bytes)?;
     let head = InMemory(bytes);
@@ -33,6 +33,6 @@ pub(super) fn metadata(segment: &dyn File) -> Result<Vec<u8>, Fault> {
 }
 
 /// The ids of the member and of the cluster that have written a segment.
-pub(crate) fn identity(segment: &dyn File) -> Result<Identity, Fault> {
+pub(crate) fn identity(segment: &dyn File) -> Result<MemberIds, DataError> {
     record::identity(&metadata(segment)?).map_err(|_| record::invalid(METADATA))
 }

@@ -13,9 +13,9 @@ mod replay;
 #[cfg(test)]
 pub(crate) mod testing;
 
-pub(crate) use entries::{Contents, Logged, each_logged};
+pub(crate) use entries::{KeptContents, Logged, each_logged};
 pub(crate) use head::identity;
 pub(crate) use names::{Segment, from_entry, is_unknown, missing_between, segments};
-pub(crate) use position::Position;
-pub(crate) use record::Identity;
-pub(crate) use replay::{Gap, Replay, hint, newest_snapshot, replay};
+pub(crate) use position::WalPosition;
+pub(crate) use record::MemberIds;
+pub(crate) use replay::{Gap, WalReplay, hint, newest_snapshot, replay};

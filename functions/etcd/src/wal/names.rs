@@ -1,8 +1,8 @@
 //! Finds the segments of a WAL by their names.
 
-use super::position::Position;
-use crate::fault::{Fault, broken};
-use crate::files::{Entry, Kind};
+use super::position::WalPosition;
+use crate::error::{DataError, broken};
+use crate::files::{DirectoryEntry, FileKind};
 
 /// A segment: `<sequence>-<index>.wal`, both with 16 hexadecimal digits (`walName`; `parseWALName`
 /// accepts fewer). The index is that of its first entry.
@@ -34,8 +34,8 @@ fn hex_number(digits: &str) -> Option<u64> {
 
 /// The segments of a directory, in order (`readWALNames`). Files with other names are no segments,
 /// for example `0.tmp` and `*.wal.broken` (`checkWalNames`).
-pub(crate) fn segments(entries: &[Entry]) -> Vec<Segment> {
-    let files = entries.iter().filter(|entry| entry.kind == Kind::File);
+pub(crate) fn segments(entries: &[DirectoryEntry]) -> Vec<Segment> {
+    let files = entries.iter().filter(|entry| entry.kind == FileKind::File);
     let mut segments: Vec<Segment> = files
         .filter_map(|entry| Segment::parse(&entry.name))
         .collect();
@@ -54,7 +54,7 @@ pub(crate) fn is_unknown(name: &str) -> bool {
 /// No segment between two others may be missing. `isValidSeq` checks this after the snapshot. Since
 /// 3.4.8, `ValidSnapshotEntries` also detects it before the snapshot, because it reads all
 /// segments, and the chain of checksums would break.
-pub(super) fn from(segments: &[Segment], start: Position) -> Result<&[Segment], Fault> {
+pub(super) fn from(segments: &[Segment], start: WalPosition) -> Result<&[Segment], DataError> {
     if let Some(pair) = missing_between(segments) {
         return Err(broken(format!(
             "a WAL segment is missing between {} and {}",
@@ -94,16 +94,16 @@ mod tests {
     use super::*;
 
     fn list(names: &[&str]) -> Vec<Segment> {
-        let file = |name: &&str| Entry {
+        let file = |name: &&str| DirectoryEntry {
             name: (*name).to_owned(),
-            kind: Kind::File,
+            kind: FileKind::File,
         };
         segments(&names.iter().map(file).collect::<Vec<_>>())
     }
 
-    fn opened(names: &[&str], index: u64) -> Result<Vec<u64>, Fault> {
+    fn opened(names: &[&str], index: u64) -> Result<Vec<u64>, DataError> {
         let segments = list(names);
-        let opened = from(&segments, Position { index, term: 1 })?;
+        let opened = from(&segments, WalPosition { index, term: 1 })?;
         Ok(opened.iter().map(|segment| segment.sequence).collect())
     }
 

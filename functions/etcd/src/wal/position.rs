@@ -2,7 +2,7 @@
 
 /// A position in the raft log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(crate) struct Position {
+pub(crate) struct WalPosition {
     pub(crate) index: u64,
     pub(crate) term: u64,
 }

@@ -1,8 +1,8 @@
 //! The contents of a record: `walpb.Record`, `raftpb.Entry`, `raftpb.HardState`, `walpb.Snapshot`,
 //! `etcdserverpb.Metadata`.
 
-use super::position::{HardState, Position};
-use crate::fault::{Fault, broken};
+use super::position::{HardState, WalPosition};
+use crate::error::{DataError, broken};
 use crate::protobuf::{self, Malformed, Value, fields};
 
 /// The kinds of records (`wal.go`, from `metadataType` on).
@@ -14,13 +14,13 @@ pub(super) const SNAPSHOT: u64 = 5;
 
 /// A record whose checksum has not been verified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Record<'a> {
+pub(super) struct WalRecord<'a> {
     pub(super) kind: u64,
     pub(super) crc: u32,
     pub(super) data: &'a [u8],
 }
 
-impl<'a> Record<'a> {
+impl<'a> WalRecord<'a> {
     pub(super) fn parse(message: &'a [u8]) -> Result<Self, Malformed> {
         let mut record = Self::default();
         for field in fields(message) {
@@ -38,13 +38,13 @@ impl<'a> Record<'a> {
 }
 
 /// The fault of a record whose contents cannot be read.
-pub(super) fn invalid(kind: u64) -> Fault {
+pub(super) fn invalid(kind: u64) -> DataError {
     broken(format!("an invalid record of kind {kind}"))
 }
 
 /// The fault of a record that no known version of etcd writes.
-pub(super) fn unknown(kind: u64) -> Fault {
-    Fault::Unsupported(format!("a record of the unknown kind {kind}"))
+pub(super) fn unknown(kind: u64) -> DataError {
+    DataError::Unsupported(format!("a record of the unknown kind {kind}"))
 }
 
 /// The numbers of these fields. An absent field is 0, which is proto2's default.
@@ -61,19 +61,19 @@ fn numbers<const N: usize>(message: &[u8], wanted: [u64; N]) -> Result<[u64; N],
 
 /// The ids of the member and of the cluster that wrote the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Identity {
+pub(crate) struct MemberIds {
     pub(crate) member: u64,
     pub(crate) cluster: u64,
 }
 
 /// The contents of a metadata record.
-pub(super) fn identity(data: &[u8]) -> Result<Identity, Malformed> {
-    numbers(data, [1, 2]).map(|[member, cluster]| Identity { member, cluster })
+pub(super) fn identity(data: &[u8]) -> Result<MemberIds, Malformed> {
+    numbers(data, [1, 2]).map(|[member, cluster]| MemberIds { member, cluster })
 }
 
 /// The position of an entry.
-pub(super) fn entry(data: &[u8]) -> Result<Position, Malformed> {
-    numbers(data, [2, 3]).map(|[term, index]| Position { index, term })
+pub(super) fn entry(data: &[u8]) -> Result<WalPosition, Malformed> {
+    numbers(data, [2, 3]).map(|[term, index]| WalPosition { index, term })
 }
 
 /// The request in an entry. It is empty in a new leader's first entry, and in a change of the
@@ -120,6 +120,6 @@ pub(super) fn state(data: &[u8]) -> Result<HardState, Malformed> {
 }
 
 /// The position of a snapshot.
-pub(super) fn snapshot(data: &[u8]) -> Result<Position, Malformed> {
-    numbers(data, [1, 2]).map(|[index, term]| Position { index, term })
+pub(super) fn snapshot(data: &[u8]) -> Result<WalPosition, Malformed> {
+    numbers(data, [1, 2]).map(|[index, term]| WalPosition { index, term })
 }

@@ -3,24 +3,24 @@
 use super::decoder::{self, Decoder};
 use super::head;
 use super::names::{self, Segment};
-use super::position::{HardState, Position};
-use super::record::{self, ENTRY, Identity, METADATA, Record, SNAPSHOT, STATE};
+use super::position::{HardState, WalPosition};
+use super::record::{self, ENTRY, METADATA, MemberIds, SNAPSHOT, STATE, WalRecord};
+use crate::error::{DataError, broken};
 use crate::examined::Depth;
-use crate::fault::{Fault, broken};
 use crate::files::File;
 use crate::protobuf::Malformed;
 
 /// The facts in a WAL from a snapshot on.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Replay {
+pub(crate) struct WalReplay {
     /// The snapshot from which it was read. Its index is 0 if there is none.
-    pub(crate) start: Position,
+    pub(crate) start: WalPosition,
     /// The ids of the member and of the cluster.
-    pub(crate) identity: Option<Identity>,
+    pub(crate) identity: Option<MemberIds>,
     pub(crate) state: HardState,
     /// The last entry after the start, or the start itself. A torn entry at the end does not belong
     /// to the log.
-    pub(crate) last: Position,
+    pub(crate) last: WalPosition,
     /// Whether the log itself records the snapshot, with index and term. etcd only starts from a
     /// recorded snapshot (`LoadNewestAvailable`; if there is none, `ErrSnapshotNotFound`).
     pub(crate) has_start: bool,
@@ -34,7 +34,7 @@ pub(crate) struct Replay {
     metadata: Option<Vec<u8>>,
     /// The snapshots that the log records: the newest committed one, and those that are not
     /// committed yet.
-    snapshots: Vec<Position>,
+    snapshots: Vec<WalPosition>,
 }
 
 /// The index of an entry, and the index of the next one, which does not follow it.
@@ -51,7 +51,7 @@ const MOST_HINTED: usize = 16;
 const MOST_PENDING: usize = 64;
 
 /// The segments to read: those that etcd would open to start from a snapshot, or all of them.
-fn chosen(segments: &[Segment], start: Position, depth: Depth) -> Result<&[Segment], Fault> {
+fn chosen(segments: &[Segment], start: WalPosition, depth: Depth) -> Result<&[Segment], DataError> {
     let needed = names::from(segments, start)?;
     Ok(match depth {
         Depth::Shallow => needed,
@@ -62,9 +62,9 @@ fn chosen(segments: &[Segment], start: Position, depth: Depth) -> Result<&[Segme
 /// Hints at the beginning of [`replay`], which reports the errors there.
 pub(crate) fn hint(
     segments: &[Segment],
-    start: Position,
+    start: WalPosition,
     depth: Depth,
-    open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
+    open: impl Fn(&str) -> Result<Box<dyn File>, DataError>,
 ) {
     let Ok(chosen) = chosen(segments, start, depth) else {
         return;
@@ -89,23 +89,23 @@ pub(crate) fn hint(
 /// volume.
 pub(crate) fn replay(
     segments: &[Segment],
-    start: Position,
+    start: WalPosition,
     depth: Depth,
     most: u64,
-    open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
-) -> Result<Replay, Fault> {
+    open: impl Fn(&str) -> Result<Box<dyn File>, DataError>,
+) -> Result<WalReplay, DataError> {
     let read = chosen(segments, start, depth)?;
-    let mut replay = Replay {
+    let mut replay = WalReplay {
         start,
         last: start,
-        ..Replay::default()
+        ..WalReplay::default()
     };
     // Checks whether the earlier segments belong to this log, because etcd reads them too
     // (`ValidSnapshotEntries`).
     for segment in &segments[..segments.len() - read.len()] {
         let metadata = head::metadata(open(&segment.name)?.as_ref());
         let taken = metadata.and_then(|data| {
-            replay.take(Record {
+            replay.take(WalRecord {
                 kind: METADATA,
                 crc: 0,
                 data: &data,
@@ -144,13 +144,13 @@ pub(crate) fn replay(
 /// the last segment backwards, as far as needed.
 pub(crate) fn newest_snapshot(
     segments: &[Segment],
-    open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
-) -> Result<Position, Fault> {
+    open: impl Fn(&str) -> Result<Box<dyn File>, DataError>,
+) -> Result<WalPosition, DataError> {
     let mut commit = 0;
     let mut next = None;
     for segment in segments.iter().rev() {
         let file = open(&segment.name)?;
-        let mut replay = Replay::default();
+        let mut replay = WalReplay::default();
         let mut decoder = Decoder::new(file.as_ref(), 0, next.as_deref());
         replay
             .segment(&mut decoder)
@@ -161,11 +161,11 @@ pub(crate) fn newest_snapshot(
         }
         next = Some(file);
     }
-    Ok(Position::default())
+    Ok(WalPosition::default())
 }
 
 /// The newest of these snapshots that is committed.
-fn newest(snapshots: &[Position], commit: u64) -> Option<Position> {
+fn newest(snapshots: &[WalPosition], commit: u64) -> Option<WalPosition> {
     snapshots
         .iter()
         .filter(|snapshot| snapshot.index <= commit)
@@ -173,18 +173,18 @@ fn newest(snapshots: &[Position], commit: u64) -> Option<Position> {
         .copied()
 }
 
-impl Replay {
+impl WalReplay {
     /// The newest committed snapshot in the part of the log that was read. etcd has started from it
     /// since 3.7, whatever `.snap` files exist (etcd-io/etcd#21107).
-    pub(crate) fn newest_snapshot(&self) -> Option<Position> {
+    pub(crate) fn newest_snapshot(&self) -> Option<WalPosition> {
         newest(&self.snapshots, self.state.commit)
     }
 
-    fn segment(&mut self, decoder: &mut Decoder<'_>) -> Result<(), Fault> {
+    fn segment(&mut self, decoder: &mut Decoder<'_>) -> Result<(), DataError> {
         decoder.each(|record| self.take(record))
     }
 
-    fn take(&mut self, record: Record<'_>) -> Result<(), Fault> {
+    fn take(&mut self, record: WalRecord<'_>) -> Result<(), DataError> {
         let malformed = |Malformed| record::invalid(record.kind);
         match record.kind {
             METADATA => {
@@ -213,7 +213,7 @@ impl Replay {
                 self.snapshots.push(snapshot);
                 self.forget_older_snapshots();
                 if self.snapshots.len() > MOST_PENDING {
-                    return Err(Fault::Unsupported(format!(
+                    return Err(DataError::Unsupported(format!(
                         "more than {MOST_PENDING} snapshots ahead of the log"
                     )));
                 }
@@ -233,7 +233,7 @@ impl Replay {
     }
 
     /// An entry may replace a later one that was never committed, but it must not leave a gap.
-    fn entry(&mut self, entry: Position, is_v2_request: impl Fn() -> bool) {
+    fn entry(&mut self, entry: WalPosition, is_v2_request: impl Fn() -> bool) {
         if entry.index <= self.start.index {
             return;
         }

@@ -1,7 +1,7 @@
 //! Builds small logs byte by byte.
 
 use super::names::{self, Segment};
-use crate::files::{Entry, Kind};
+use crate::files::{DirectoryEntry, FileKind};
 use crate::protobuf::testing::{bytes, number};
 
 /// A log that is being written.
@@ -124,11 +124,11 @@ impl Log {
 
 /// The segments among these files.
 pub(crate) fn segments(files: &[(&str, Vec<u8>)]) -> Vec<Segment> {
-    let entries: Vec<Entry> = files
+    let entries: Vec<DirectoryEntry> = files
         .iter()
-        .map(|(name, _)| Entry {
+        .map(|(name, _)| DirectoryEntry {
             name: (*name).to_owned(),
-            kind: Kind::File,
+            kind: FileKind::File,
         })
         .collect();
     names::segments(&entries)

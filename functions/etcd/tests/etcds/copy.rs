@@ -4,8 +4,8 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
-use etcd_backup_etcd::files::{Entry, Fault, File, Files, Free, InMemory, Kind};
-use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
+use etcd_backup_etcd::files::{DataError, DirectoryEntry, File, FileKind, Files, Free, InMemory};
+use etcd_backup_etcd::history::{History, LogEntries, NoReplay, consistent_index};
 
 /// The only segment of these short logs.
 const SEGMENT: &str = "0000000000000000-0000000000000000.wal";
@@ -44,13 +44,13 @@ impl MemberCopy {
     }
 
     /// The entries of this log that the database of `base` has not applied.
-    pub(crate) fn log_after(&self, base: &Self) -> Log {
+    pub(crate) fn log_after(&self, base: &Self) -> LogEntries {
         self.log_after_index(base.index())
     }
 
-    fn log_after_index(&self, index: u64) -> Log {
+    fn log_after_index(&self, index: u64) -> LogEntries {
         let spool = Box::new(InMemory(Vec::new()));
-        Log::read(self, "", index, spool).expect("a log without holes")
+        LogEntries::read(self, "", index, spool).expect("a log without holes")
     }
 
     pub(crate) fn has_logged_what_it_applied(&self) -> bool {
@@ -66,14 +66,14 @@ impl MemberCopy {
 }
 
 impl Files for MemberCopy {
-    fn list(&self, _: &str) -> Result<Vec<Entry>, Fault> {
-        Ok(vec![Entry {
+    fn list(&self, _: &str) -> Result<Vec<DirectoryEntry>, DataError> {
+        Ok(vec![DirectoryEntry {
             name: SEGMENT.to_owned(),
-            kind: Kind::File,
+            kind: FileKind::File,
         }])
     }
 
-    fn open(&self, _: &str) -> Result<Box<dyn File>, Fault> {
+    fn open(&self, _: &str) -> Result<Box<dyn File>, DataError> {
         Ok(Box::new(InMemory(Arc::clone(&self.segment))))
     }
 

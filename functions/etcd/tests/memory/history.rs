@@ -6,10 +6,11 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
-use etcd_backup_etcd::files::{Entry, Fault, File, Files, Free, Kind};
-use etcd_backup_etcd::history::{History, Log, Spool};
+use etcd_backup_etcd::files::{DataError, DirectoryEntry, File, FileKind, Files, Free};
+use etcd_backup_etcd::history::{History, LogEntries, Spool};
 
 use crate::db::{Element, NEXT, PAGE, branch, db, leaf, revision};
 use crate::log::{bytes, number, segment};
@@ -100,7 +101,7 @@ fn measured() {
     let earlier = Arc::new(folder.file("earlier"));
     let later = Arc::new(folder.file("later"));
     let before = most_held();
-    let log = Log::read(&folder, "", 0, Box::new(folder.file("spool"))).expect("sound");
+    let log = LogEntries::read(&folder, "", 0, Box::new(folder.file("spool"))).expect("sound");
     let history = History::replayed(earlier.clone(), later.clone(), &log).expect("proven");
     for db in [earlier, later] {
         assert!(db.bytes_read.load(Relaxed) < db.size() + db.size() / 10);
@@ -134,14 +135,14 @@ impl Folder {
 }
 
 impl Files for Folder {
-    fn list(&self, _: &str) -> Result<Vec<Entry>, Fault> {
-        Ok(vec![Entry {
+    fn list(&self, _: &str) -> Result<Vec<DirectoryEntry>, DataError> {
+        Ok(vec![DirectoryEntry {
             name: SEGMENT.to_owned(),
-            kind: Kind::File,
+            kind: FileKind::File,
         }])
     }
 
-    fn open(&self, _: &str) -> Result<Box<dyn File>, Fault> {
+    fn open(&self, _: &str) -> Result<Box<dyn File>, DataError> {
         Ok(Box::new(self.file(SEGMENT)))
     }
 
@@ -164,7 +165,7 @@ impl File for Counted {
         self.file.metadata().expect("a file").len()
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         self.bytes_read.fetch_add(into.len() as u64, Relaxed);
         self.file
             .read_exact_at(into, offset)
@@ -176,7 +177,7 @@ impl File for Counted {
 }
 
 impl Spool for Counted {
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+    fn append(&mut self, bytes: &[u8]) -> Result<(), DataError> {
         self.file
             .write_all_at(bytes, self.size())
             .expect("there is room");

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use etcd_backup_etcd::files::{self, Fault};
+use etcd_backup_etcd::files::{self, DataError};
 use etcd_backup_etcd::history::History;
 use etcd_backup_kubernetes::timeline::Timeline;
 use etcd_backup_kubernetes::{Form, Index, Wanted};
@@ -107,7 +107,7 @@ fn measured() {
     })
     .get(Form::default(), |object| {
         texts.push(object["text"].clone());
-        Ok::<_, Fault>(())
+        Ok::<_, DataError>(())
     });
     got.expect("sound");
     let taken = most_held() - before;
@@ -134,7 +134,7 @@ fn measured() {
     );
     let got = all.get(Form::default(), |_| {
         count += 1;
-        Ok::<_, Fault>(())
+        Ok::<_, DataError>(())
     });
     assert_eq!((got.is_ok(), count), (true, PAGES / 2 * IN_PAGE + 2));
     let taken = most_held() - before;
@@ -203,7 +203,7 @@ fn changed() {
                     secrets: true,
                     as_stored,
                 },
-                |_| Ok::<_, Fault>(()),
+                |_| Ok::<_, DataError>(()),
             )
             .expect("it has been read before");
         prop_assert!(
@@ -226,7 +226,7 @@ impl files::File for OnDisk {
         self.0.metadata().expect("a file").len()
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         self.0.read_exact_at(into, offset).expect("it can be read");
         Ok(())
     }

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use etcd_backup_etcd::files;
-use etcd_backup_etcd::{Database, check_db};
+use etcd_backup_etcd::{Database, check_db, files};
 use sha2::{Digest, Sha256};
 
 use crate::fixtures::hexadecimal;
@@ -25,7 +24,7 @@ fn every_copy_with_its_hash_is_the_file_that_etcdutl_has_taken() {
         let mut file = Vec::new();
         db.copy(|piece| {
             file.extend_from_slice(piece);
-            Ok::<_, files::Fault>(())
+            Ok::<_, files::DataError>(())
         })
         .expect(name);
         assert_eq!(file.len() as u64, db.bytes(), "{name}");

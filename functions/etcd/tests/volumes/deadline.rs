@@ -3,9 +3,10 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
-use etcd_backup_etcd::files::{self, Fault};
+use etcd_backup_etcd::files::{self, DataError};
 use etcd_backup_etcd::{Blocks, Depth, Unreadable, examine};
 
 use crate::image::{Image, fixture};
@@ -102,7 +103,7 @@ fn in_a_hole_is_asked_too() {
     source.left.store(0, Relaxed);
     assert_eq!(
         ahead.read_at(1 << 20, &mut zeros),
-        Err(Fault::Unreadable(over()))
+        Err(DataError::Unreadable(over()))
     );
 }
 
@@ -134,7 +135,7 @@ fn wherever_the_source_fails_nothing_is_said_of_the_disk() {
     for past_the_end in [db.size() - 1, u64::MAX] {
         assert!(matches!(
             db.read_at(past_the_end, &mut [0; 2]),
-            Err(Fault::Broken(_))
+            Err(DataError::Broken(_))
         ));
     }
 }

@@ -4,7 +4,7 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use etcd_backup_etcd::files::{self, Fault, File};
+use etcd_backup_etcd::files::{self, DataError, File};
 use etcd_backup_etcd::{
     Depth, EtcdId, EtcdMember, ExaminedVolume, Verdict, judge_volume, mount_and_examine,
 };
@@ -158,7 +158,10 @@ fn every_file_is_the_kernels() {
                 fixture.name
             );
         }
-        assert!(matches!(files.open("no/such/file"), Err(Fault::Missing(_))));
+        assert!(matches!(
+            files.open("no/such/file"),
+            Err(DataError::Missing(_))
+        ));
         let (free, told) = (files.free(), &fixture.truth["free"]);
         assert_eq!(
             Some(free.inodes),

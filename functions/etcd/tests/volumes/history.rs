@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use etcd_backup_etcd::Database;
 use etcd_backup_etcd::files::{File, Files, InMemory, mount};
-use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
+use etcd_backup_etcd::history::{History, LogEntries, NoReplay, consistent_index};
 
 use crate::image::{Fixture, fixture, fixtures};
 
@@ -67,10 +67,10 @@ impl Member {
         }
     }
 
-    fn log_after(&self, base: &dyn File) -> Result<Log, NoReplay> {
+    fn log_after(&self, base: &dyn File) -> Result<LogEntries, NoReplay> {
         let spool = Box::new(InMemory(Vec::new()));
         let index = consistent_index(base)?;
-        Log::read(self.files.as_ref(), &self.data_dir, index, spool)
+        LogEntries::read(self.files.as_ref(), &self.data_dir, index, spool)
     }
 
     fn replayed_from(&self, earlier: Arc<dyn File>) -> Result<History, NoReplay> {

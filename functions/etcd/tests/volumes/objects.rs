@@ -4,8 +4,8 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use etcd_backup_core::contract::objects::Named;
-use etcd_backup_etcd::files::{self, Fault, File};
+use etcd_backup_contract::objects::Named;
+use etcd_backup_etcd::files::{self, DataError, File};
 use etcd_backup_etcd::{Database, Depth, mount_and_examine};
 use etcd_backup_kubernetes::{Detail, Form, Index, Wanted, diff};
 use serde_json::{Map, Value, json};
@@ -61,7 +61,7 @@ fn get(db: Box<dyn File>, wanted: &Wanted, form: Form) -> (Vec<Value>, Vec<Strin
     let mut items = Vec::new();
     let warnings = index(db, wanted).get(form, |object| {
         items.push(object.into());
-        Ok::<_, Fault>(())
+        Ok::<_, DataError>(())
     });
     (
         items,
@@ -269,7 +269,7 @@ impl File for Held {
         self.0.len() as u64
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), files::Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), files::DataError> {
         let from = usize::try_from(offset).expect("small");
         into.copy_from_slice(&self.0[from..from + into.len()]);
         Ok(())

@@ -13,10 +13,9 @@ use base64::{Engine as _, alphabet};
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyIvInit};
 use crypto_secretbox::XSalsa20Poly1305;
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::links;
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::{links, printable, text};
 use serde_json::Value;
 
 use super::envelope::{ENCRYPTED, PROTOBUF};
@@ -68,7 +67,7 @@ impl Keys {
     }
 
     /// Reads the API server's file. The error says where it is wrong, and quotes nothing of it.
-    pub fn of(configuration: &Value) -> Result<Self, String> {
+    pub fn of(configuration: &Value) -> Result<Self, InvalidInput> {
         let resources = items(&configuration["resources"]);
         if resources
             .iter()
@@ -76,7 +75,8 @@ impl Keys {
         {
             return Err(
                 "is not an EncryptionConfiguration: it has no `resources` with `providers`"
-                    .to_owned(),
+                    .to_owned()
+                    .into(),
             );
         }
         let mut keys = Vec::new();
@@ -127,19 +127,16 @@ impl Key {
         provider: Provider,
         provider_name: &str,
         lengths: &[usize],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, InvalidInput> {
         let written = entry["secret"].as_str().unwrap_or_default();
         let Some(secret) = from_base64(written) else {
-            return Err("is not in base64".to_owned());
+            return Err("is not in base64".to_owned().into());
         };
         if !lengths.contains(&secret.len()) {
-            return Err(format!(
-                "has {} bytes. Accepted are {lengths:?}",
-                secret.len()
-            ));
+            return Err(format!("has {} bytes. Accepted are {lengths:?}", secret.len()).into());
         }
         let Some(name) = entry["name"].as_str() else {
-            return Err("has no `name` that is text".to_owned());
+            return Err("has no `name` that is text".to_owned().into());
         };
         Ok(Self {
             provider,

@@ -7,7 +7,7 @@ use etcd_backup_etcd::protobuf::{self, Malformed, fields};
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-use super::names::{self, EMBEDDED, Field, Kind, Message, Shape};
+use super::names::{self, EMBEDDED, Field, Message, Shape, ValueType};
 use crate::json::{self, NotRead};
 
 /// The deepest message in a message. Only the schemas of custom resources contain their like, and
@@ -99,31 +99,33 @@ impl Decoder {
         Ok(())
     }
 
-    fn value(&mut self, kind: Kind, value: protobuf::Value<'_>) -> Result<Value, Malformed> {
+    fn value(&mut self, kind: ValueType, value: protobuf::Value<'_>) -> Result<Value, Malformed> {
         Ok(match kind {
-            Kind::Text => text(value)?.into(),
-            Kind::Switch => (protobuf::number(value)? != 0).into(),
-            Kind::Number => protobuf::number(value)?.cast_signed().into(),
-            Kind::Float => float(value)?,
-            Kind::Bytes => BASE64_STANDARD.encode(protobuf::bytes(value)?).into(),
-            Kind::Texts => parts(value)?
+            ValueType::Text => text(value)?.into(),
+            ValueType::Switch => (protobuf::number(value)? != 0).into(),
+            ValueType::Number => protobuf::number(value)?.cast_signed().into(),
+            ValueType::Float => float(value)?,
+            ValueType::Bytes => BASE64_STANDARD.encode(protobuf::bytes(value)?).into(),
+            ValueType::Texts => parts(value)?
                 .filter(|(number, _)| *number == 1)
                 .map(|(_, item)| text(item))
                 .collect::<Result<_, _>>()?,
-            Kind::Quantity => match parts(value)?.next() {
+            ValueType::Quantity => match parts(value)?.next() {
                 Some((_, amount)) => text(amount)?.into(),
                 None => "0".into(),
             },
-            Kind::NumberOrText => number_or_text(value)?,
-            Kind::Time => time(value, WHOLE_SECONDS)?,
-            Kind::MicroTime => time(value, MICROSECONDS)?,
-            Kind::Json => match parts(value)?.next() {
+            ValueType::NumberOrText => number_or_text(value)?,
+            ValueType::Time => time(value, WHOLE_SECONDS)?,
+            ValueType::MicroTime => time(value, MICROSECONDS)?,
+            ValueType::Json => match parts(value)?.next() {
                 Some((_, raw)) => self.json(raw)?,
                 None => Value::Null,
             },
-            Kind::SchemaOrSwitch => self.schema_or_switch(value)?,
-            Kind::SchemaOrSchemas | Kind::SchemaOrTexts => self.schema_or_list(kind, value)?,
-            Kind::Message(name) => {
+            ValueType::SchemaOrSwitch => self.schema_or_switch(value)?,
+            ValueType::SchemaOrSchemas | ValueType::SchemaOrTexts => {
+                self.schema_or_list(kind, value)?
+            }
+            ValueType::Message(name) => {
                 let message = names::message(name).ok_or(Malformed)?;
                 self.message(protobuf::bytes(value)?, name, message)?.into()
             }
@@ -146,7 +148,7 @@ impl Decoder {
     /// The list of schemas or texts if it has items, and otherwise the single schema.
     fn schema_or_list(
         &mut self,
-        kind: Kind,
+        kind: ValueType,
         value: protobuf::Value<'_>,
     ) -> Result<Value, Malformed> {
         let mut schema = Value::Null;
@@ -154,7 +156,7 @@ impl Decoder {
         for (number, part) in parts(value)? {
             match number {
                 1 => schema = self.schema(part)?,
-                _ if kind == Kind::SchemaOrTexts => list.push(text(part)?.into()),
+                _ if kind == ValueType::SchemaOrTexts => list.push(text(part)?.into()),
                 _ => list.push(self.schema(part)?),
             }
         }
@@ -162,7 +164,10 @@ impl Decoder {
     }
 
     fn schema(&mut self, value: protobuf::Value<'_>) -> Result<Value, Malformed> {
-        self.value(Kind::Message("apiextensions.v1.JSONSchemaProps"), value)
+        self.value(
+            ValueType::Message("apiextensions.v1.JSONSchemaProps"),
+            value,
+        )
     }
 
     /// Raw JSON. Other forms cannot be shown.
@@ -246,12 +251,12 @@ fn time(value: protobuf::Value<'_>, digits: usize) -> Result<Value, Malformed> {
 }
 
 /// What a map's entry has if its value is not written.
-fn empty(kind: Kind) -> Value {
+fn empty(kind: ValueType) -> Value {
     match kind {
-        Kind::Text | Kind::Bytes => "".into(),
-        Kind::Quantity => "0".into(),
-        Kind::Texts => Value::Array(Vec::new()),
-        Kind::Message(_) => Value::Object(Map::new()),
+        ValueType::Text | ValueType::Bytes => "".into(),
+        ValueType::Quantity => "0".into(),
+        ValueType::Texts => Value::Array(Vec::new()),
+        ValueType::Message(_) => Value::Object(Map::new()),
         _ => Value::Null,
     }
 }

@@ -19,7 +19,7 @@ pub(crate) struct Field {
     /// [`EMBEDDED`] if the fields of the message in it belong to this message.
     pub(crate) name: &'static str,
     pub(crate) shape: Shape,
-    pub(crate) kind: Kind,
+    pub(crate) kind: ValueType,
     /// Zero means the same as nothing. The API server stores it, and its JSON leaves it out.
     pub(crate) omits_zero: bool,
 }
@@ -34,7 +34,7 @@ pub(crate) enum Shape {
 
 /// The type of a value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ValueType {
     Text,
     Switch,
     Number,
@@ -112,21 +112,21 @@ fn field(word: &'static str) -> Option<Field> {
         _ => (Shape::One, kind),
     };
     let kind = match kind {
-        "s" => Kind::Text,
-        "b" => Kind::Switch,
-        "i" => Kind::Number,
-        "d" => Kind::Float,
-        "y" => Kind::Bytes,
-        "w" => Kind::Texts,
-        "q" => Kind::Quantity,
-        "o" => Kind::NumberOrText,
-        "t" => Kind::Time,
-        "u" => Kind::MicroTime,
-        "j" => Kind::Json,
-        "a" => Kind::SchemaOrSchemas,
-        "p" => Kind::SchemaOrTexts,
-        "x" => Kind::SchemaOrSwitch,
-        message => Kind::Message(message.strip_prefix('@')?),
+        "s" => ValueType::Text,
+        "b" => ValueType::Switch,
+        "i" => ValueType::Number,
+        "d" => ValueType::Float,
+        "y" => ValueType::Bytes,
+        "w" => ValueType::Texts,
+        "q" => ValueType::Quantity,
+        "o" => ValueType::NumberOrText,
+        "t" => ValueType::Time,
+        "u" => ValueType::MicroTime,
+        "j" => ValueType::Json,
+        "a" => ValueType::SchemaOrSchemas,
+        "p" => ValueType::SchemaOrTexts,
+        "x" => ValueType::SchemaOrSwitch,
+        message => ValueType::Message(message.strip_prefix('@')?),
     };
     Some(Field {
         number: number.parse().ok()?,
@@ -149,7 +149,7 @@ mod tests {
             assert_eq!(read.len(), words.count(), "{line}");
             for field in read {
                 assert!(
-                    !matches!(field.kind, Kind::Message(name) if message(name).is_none()),
+                    !matches!(field.kind, ValueType::Message(name) if message(name).is_none()),
                     "{field:?}"
                 );
             }

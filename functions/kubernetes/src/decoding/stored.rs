@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::{printable, text};
 use serde_json::Value;
 
 use super::encryption::Sealed;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::printable;
 
 use super::NoIndex;
 use crate::decoding::envelope::may_be_of_core;

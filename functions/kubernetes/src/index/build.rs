@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::sync::Arc;
 
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_etcd::files::{Fault, File};
+use etcd_backup_contract::printable;
+use etcd_backup_etcd::files::{DataError, File};
 use etcd_backup_etcd::history::History;
 use indexmap::IndexMap;
 
 use super::api_server::ApiServer;
 use super::walk::{State, Walk};
-use super::{Group, Index, Moments, NoIndex};
+use super::{Index, Moments, NoIndex, ObjectGroup};
 use crate::decoding::envelope::CBOR;
 use crate::decoding::etcd_keys::{self, DEFINITIONS, Folder, SERVICES, VOLUMES};
 use crate::decoding::metadata::Metadata;
@@ -97,7 +97,7 @@ impl Index {
 
     /// The walk has kept more, because the prefixes and the definitions were not known until its
     /// end.
-    fn keep_wanted_by_key(&mut self, api_server: &ApiServer<'_>) -> Result<(), Fault> {
+    fn keep_wanted_by_key(&mut self, api_server: &ApiServer<'_>) -> Result<(), DataError> {
         let has_wanted_kind = self.groups_of_wanted_kinds()?;
         self.entries.retain(|key, entry| {
             let group = entry.group as usize;
@@ -111,7 +111,7 @@ impl Index {
     }
 
     /// For each group, whether its kind is wanted.
-    fn groups_of_wanted_kinds(&self) -> Result<Vec<bool>, Fault> {
+    fn groups_of_wanted_kinds(&self) -> Result<Vec<bool>, DataError> {
         // A kind has a group in each namespace, and its definition may be large.
         let mut known = BTreeMap::new();
         let mut answers = Vec::new();
@@ -120,7 +120,7 @@ impl Index {
                 answers.push(self.wanted.is_everything());
                 continue;
             }
-            let Group { kind, folder } = group;
+            let ObjectGroup { kind, folder } = group;
             let is_wanted =
                 match known.entry((kind, &folder.prefix, &folder.group, &folder.resource)) {
                     Occupied(answer) => *answer.get(),
@@ -132,7 +132,7 @@ impl Index {
     }
 
     /// Keeps the objects whose labels and release fit.
-    fn keep_wanted_by_metadata(&mut self) -> Result<(), Fault> {
+    fn keep_wanted_by_metadata(&mut self) -> Result<(), DataError> {
         let mut fits = Vec::new();
         let mut unread = Vec::new();
         let mut in_cbor = Vec::new();
@@ -171,11 +171,11 @@ impl Index {
     }
 
     /// Marks the objects that are excluded. They stay in the index, so that they can be named.
-    fn mark_excluded(&mut self) -> Result<(), Fault> {
+    fn mark_excluded(&mut self) -> Result<(), DataError> {
         // A kind has a group in each namespace, and its definition may be large.
         let mut names_by_definition = BTreeMap::new();
         let mut exclusions_by_group = Vec::new();
-        for Group { kind, folder } in &self.groups {
+        for ObjectGroup { kind, folder } in &self.groups {
             let names = match names_by_definition.entry(folder.definition_key()) {
                 Occupied(known) => known.into_mut(),
                 Vacant(place) => place.insert(self.names(folder)?),

@@ -11,8 +11,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_contract::printable;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::{History, KeyAndValue, Place};
 use indexmap::IndexMap;
 use serde_json::Value;
@@ -35,7 +35,7 @@ use crate::selection::wanted::Wanted;
 pub enum NoIndex {
     /// The database cannot be read.
     #[error(transparent)]
-    Fault(#[from] Fault),
+    Fault(#[from] DataError),
     /// Several API servers share it, with these prefixes, and none was chosen.
     #[error("several API servers keep their objects in this etcd, each under its prefix: {}", printable::list(.0))]
     Shared(Vec<String>),
@@ -48,7 +48,7 @@ pub struct Index {
     /// The prefix of the API server. Empty if none is known.
     pub(crate) prefix: String,
     /// There are few, so that each of a million objects needs only a number.
-    pub(crate) groups: Vec<Group>,
+    pub(crate) groups: Vec<ObjectGroup>,
     pub(crate) entries: IndexMap<Box<[u8]>, Entry>,
     /// All definitions, volumes and Services, meant or not. They say what becomes of a custom
     /// object, of a claim, and of Endpoints.
@@ -63,7 +63,7 @@ pub struct Index {
 
 /// Objects of one kind in one folder. Keys that are no objects have no kind.
 #[derive(Debug, Default)]
-pub(crate) struct Group {
+pub(crate) struct ObjectGroup {
     /// Of objects that cannot be read, it is the resource, without a version.
     pub(crate) kind: Kind,
     pub(crate) folder: Folder,
@@ -74,7 +74,7 @@ pub(crate) fn read_plain(
     history: &History,
     place: Place,
     keys: &Keys,
-) -> Result<KeyAndValue, Fault> {
+) -> Result<KeyAndValue, DataError> {
     let mut version = history.read(place)?;
     if let Cow::Owned(plain) = keys.open(&version.key, &version.value) {
         version.value = plain;
@@ -91,7 +91,10 @@ impl Index {
 
     /// Reads the history again up to the same revision, and passes on each version of each of the
     /// API server's objects. They come in any order, and a deletion has an empty value.
-    pub(crate) fn each_version(&self, mut visit: impl FnMut(Folder, &[u8])) -> Result<(), Fault> {
+    pub(crate) fn each_version(
+        &self,
+        mut visit: impl FnMut(Folder, &[u8]),
+    ) -> Result<(), DataError> {
         self.moments.each_version(|_, version| {
             if let Some(folder) = self.folder_of(version.key) {
                 let value = version.value.unwrap_or_default();
@@ -109,18 +112,18 @@ impl Index {
     }
 
     /// Whether the objects of this kind are meant, by any of its names.
-    pub(crate) fn is_kind(&self, kind: &Kind, folder: &Folder) -> Result<bool, Fault> {
+    pub(crate) fn is_kind(&self, kind: &Kind, folder: &Folder) -> Result<bool, DataError> {
         Ok(self.wanted.kind.is_none() || self.wanted.is_kind(kind, folder, &self.names(folder)?))
     }
 
     /// What their definition calls the custom objects in this folder.
-    pub(crate) fn names(&self, folder: &Folder) -> Result<Names, Fault> {
+    pub(crate) fn names(&self, folder: &Folder) -> Result<Names, DataError> {
         let definition = self.definition(folder)?;
         Ok(definition.as_ref().map(Names::of).unwrap_or_default())
     }
 
     /// The definition of the custom objects in this folder.
-    pub(crate) fn definition(&self, folder: &Folder) -> Result<Option<Value>, Fault> {
+    pub(crate) fn definition(&self, folder: &Folder) -> Result<Option<Value>, DataError> {
         match folder.definition_key() {
             Some(key) => self.of_context(&key),
             None => Ok(None),
@@ -128,13 +131,13 @@ impl Index {
     }
 
     /// The volume with this name.
-    pub(crate) fn volume(&self, name: &str) -> Result<Option<Value>, Fault> {
+    pub(crate) fn volume(&self, name: &str) -> Result<Option<Value>, DataError> {
         self.of_context(&format!("{}{VOLUMES}/{name}", self.prefix))
     }
 
     /// Whether the cluster made this object of a kind that people make too, and nobody has added to
     /// it.
-    pub(crate) fn is_automatic(&self, kind: &Kind, object: &Value) -> Result<bool, Fault> {
+    pub(crate) fn is_automatic(&self, kind: &Kind, object: &Value) -> Result<bool, DataError> {
         let mut service = None;
         if let Some(name) = origin::service_of(kind, object) {
             let namespace = object["metadata"]["namespace"].as_str().unwrap_or_default();
@@ -143,7 +146,7 @@ impl Index {
         Ok(origin::is_automatic(kind, object, service.as_ref()))
     }
 
-    fn of_context(&self, key: &str) -> Result<Option<Value>, Fault> {
+    fn of_context(&self, key: &str) -> Result<Option<Value>, DataError> {
         let Some(entry) = self.context.get(key.as_bytes()) else {
             return Ok(None);
         };
@@ -152,17 +155,17 @@ impl Index {
 
     /// The object of an entry. The outer error is about the database, the inner one about this
     /// value.
-    pub(crate) fn stored(&self, entry: &Entry) -> Result<Result<Stored, NoObject>, Fault> {
+    pub(crate) fn stored(&self, entry: &Entry) -> Result<Result<Stored, NoObject>, DataError> {
         Ok(Stored::read(&self.value(entry)?))
     }
 
     /// The value of an entry, decrypted if one of the keys fits.
-    pub(crate) fn value(&self, entry: &Entry) -> Result<Vec<u8>, Fault> {
+    pub(crate) fn value(&self, entry: &Entry) -> Result<Vec<u8>, DataError> {
         let history = self.moments.history(entry.history);
         Ok(read_plain(history, entry.place, &self.wanted.keys)?.value)
     }
 
-    pub(crate) fn group(&self, entry: &Entry) -> &Group {
+    pub(crate) fn group(&self, entry: &Entry) -> &ObjectGroup {
         &self.groups[entry.group as usize]
     }
 
@@ -206,7 +209,7 @@ impl Index {
     }
 }
 
-impl Group {
+impl ObjectGroup {
     pub(crate) fn is_of_objects(&self) -> bool {
         !self.kind.kind.is_empty()
     }

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{History, Version};
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::history::{History, KeyVersion};
 
 use crate::decoding::id::Id;
 
@@ -28,7 +28,7 @@ impl Moments {
         histories: Vec<Arc<History>>,
         usual: i64,
         own: impl IntoIterator<Item = (Id, i64)>,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, DataError> {
         let reached = |revision| {
             for (history, number) in histories.iter().zip(0..=u16::MAX) {
                 let reach = history.reach();
@@ -40,13 +40,13 @@ impl Moments {
                 }
             }
             let why = format!("the history does not reach the revision {revision}");
-            Err(Fault::Unsupported(why))
+            Err(DataError::Unsupported(why))
         };
         let usual = reached(usual)?;
         let own = own
             .into_iter()
             .map(|(key, revision)| Ok((key, reached(revision)?)))
-            .collect::<Result<_, Fault>>()?;
+            .collect::<Result<_, DataError>>()?;
         Ok(Self {
             histories,
             usual,
@@ -71,8 +71,8 @@ impl Moments {
     /// their history.
     pub(super) fn each_version(
         &self,
-        mut visit: impl FnMut(u16, Version<'_>) -> Result<(), Fault>,
-    ) -> Result<(), Fault> {
+        mut visit: impl FnMut(u16, KeyVersion<'_>) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
         for (history, number) in self.histories.iter().zip(0..=u16::MAX) {
             let all = self.own.values().chain([&self.usual]);
             let here = all.filter(|reached| reached.history == number);

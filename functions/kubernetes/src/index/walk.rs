@@ -1,10 +1,10 @@
 //! Walks through a history, and notes where the newest version of each key stands.
 
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{Place, Version};
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::history::{KeyVersion, Place};
 use indexmap::{IndexMap, IndexSet};
 
-use super::Group;
+use super::ObjectGroup;
 use super::api_server::{ApiServer, ApiServers};
 use crate::decoding::encryption::Keys;
 use crate::decoding::envelope::is_object;
@@ -86,14 +86,14 @@ impl RawGroup {
     }
 
     /// Takes the folder apart.
-    pub(crate) fn finish(self, api_server: &ApiServer<'_>) -> Group {
+    pub(crate) fn finish(self, api_server: &ApiServer<'_>) -> ObjectGroup {
         match self {
-            Self::NoObjects => Group::default(),
+            Self::NoObjects => ObjectGroup::default(),
             Self::Readable {
                 folder,
                 kind,
                 namespace,
-            } => Group {
+            } => ObjectGroup {
                 folder: Folder::of_known(&folder, &kind, namespace.as_deref()),
                 kind,
             },
@@ -103,7 +103,7 @@ impl RawGroup {
                     api_version: String::new(),
                     kind: folder.resource.clone(),
                 };
-                Group { kind, folder }
+                ObjectGroup { kind, folder }
             }
         }
     }
@@ -125,8 +125,8 @@ impl Walk {
         is_kept: impl Fn(&[u8]) -> bool,
         keys: &Keys,
         history: u16,
-        version: Version<'_>,
-    ) -> Result<(), Fault> {
+        version: KeyVersion<'_>,
+    ) -> Result<(), DataError> {
         let key = version.key;
         let value = version.value.unwrap_or_default();
         let folder = etcd_keys::split(key).folder;
@@ -164,6 +164,6 @@ impl Walk {
     }
 }
 
-fn to_u32(number: usize) -> Result<u32, Fault> {
-    u32::try_from(number).map_err(|_| Fault::Broken("more than a database can have".to_owned()))
+fn to_u32(number: usize) -> Result<u32, DataError> {
+    u32::try_from(number).map_err(|_| DataError::Broken("more than a database can have".to_owned()))
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use etcd_backup_core::contract::objects::Named;
+use etcd_backup_contract::objects::Named;
 
 /// The type of an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -171,7 +171,7 @@ pub(crate) fn built_in_kinds() -> impl Iterator<Item = &'static str> {
 
 /// The place of a kind in a file for `kubectl apply`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Rank {
+pub(crate) struct ApplyOrder {
     stage: Stage,
     row: usize,
 }
@@ -209,8 +209,8 @@ impl Kind {
     }
 
     /// Kinds that are not in the table come last in their stage.
-    pub(crate) fn rank(&self) -> Rank {
-        Rank {
+    pub(crate) fn rank(&self) -> ApplyOrder {
+        ApplyOrder {
             stage: self.stage(),
             row: self.row().unwrap_or(TABLE.len()),
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::contract::objects::Counted;
+use etcd_backup_contract::objects::Counted;
 
 use crate::index::Index;
 

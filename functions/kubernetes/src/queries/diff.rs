@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use etcd_backup_core::contract::objects::{Differences, Differing, FieldValues, Named};
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_contract::objects::{Differences, Differing, FieldValues, Named};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_etcd::files::DataError;
 use indexmap::IndexMap;
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ const OF_API_SERVER: [&str; 6] = [
 
 /// The objects that people made in a database, each with a number for its content. Status is no
 /// part of that.
-pub struct Contents {
+pub struct ObjectDigests {
     /// Without its entries. It reads the objects that differ again.
     index: Index,
     /// By their keys without the prefix, which a cluster may have changed.
@@ -49,7 +49,7 @@ struct Content {
 
 impl Index {
     /// Reads what [`diff`] compares.
-    pub fn contents(mut self) -> Result<Contents, Fault> {
+    pub fn contents(mut self) -> Result<ObjectDigests, DataError> {
         let is_named = self.wanted.name.is_some() || self.wanted.kind.is_some();
         let mut objects = HashMap::new();
         for (key, entry) in self.objects() {
@@ -76,7 +76,7 @@ impl Index {
             );
         }
         self.entries = IndexMap::new();
-        Ok(Contents {
+        Ok(ObjectDigests {
             index: self,
             objects,
         })
@@ -109,11 +109,11 @@ pub enum Detail {
 
 /// Compares the objects of two databases. An encrypted one has changed if it was written again.
 pub fn diff(
-    old: Contents,
-    mut new: Contents,
+    old: ObjectDigests,
+    mut new: ObjectDigests,
     detail: Detail,
     mut warnings: Vec<Warning>,
-) -> Result<Differences, Fault> {
+) -> Result<Differences, DataError> {
     if old.objects.is_empty() && new.objects.is_empty() {
         warnings.push(nothing_found());
     }
@@ -155,7 +155,7 @@ pub fn diff(
 
 /// The object without its status, and without what differs after each write or each undelete. It is
 /// `null` if it cannot be read.
-fn compared(index: &Index, entry: &Entry) -> Result<Value, Fault> {
+fn compared(index: &Index, entry: &Entry) -> Result<Value, DataError> {
     let Ok(Stored { mut object, .. }) = index.stored(entry)? else {
         return Ok(Value::Null);
     };

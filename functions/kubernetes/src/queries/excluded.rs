@@ -1,8 +1,7 @@
 //! Says what the exclusions have done.
 
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, printable, text};
 
 use crate::index::Index;
 

@@ -1,7 +1,7 @@
 //! Gives the objects out, one after the other, in the order in which `kubectl apply` can take them.
 
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_etcd::files::DataError;
 use serde_json::{Map, Value};
 
 use super::notes::{Note, Notes, nothing_found};
@@ -30,7 +30,7 @@ pub type Object = Map<String, Value>;
 impl Index {
     /// Passes on each object, and says what is not among them. Only one object is in memory at a
     /// time.
-    pub fn get<E: From<Fault>>(
+    pub fn get<E: From<DataError>>(
         &self,
         form: Form,
         mut take: impl FnMut(Object) -> Result<(), E>,
@@ -85,7 +85,7 @@ impl Index {
 
     /// Whether it is a custom object whose status is a field like any other, which no controller
     /// may write again.
-    fn has_plain_status(&self, entry: &Entry) -> Result<bool, Fault> {
+    fn has_plain_status(&self, entry: &Entry) -> Result<bool, DataError> {
         let group = self.group(entry);
         Ok(self.definition(&group.folder)?.is_some_and(|definition| {
             !definition::has_status(&definition, &group.kind.api_version)
@@ -100,7 +100,7 @@ impl Index {
         form: Form,
         mut keep: Keep,
         note: &mut dyn FnMut(Note),
-    ) -> Result<Option<Value>, Fault> {
+    ) -> Result<Option<Value>, DataError> {
         if head.is_leaving && !head.is_owned {
             note(Note::Leaving);
         }
@@ -147,7 +147,7 @@ impl Index {
         head: &Head,
         entry: &Entry,
         form: Form,
-    ) -> Result<Result<Stored, Note>, Fault> {
+    ) -> Result<Result<Stored, Note>, DataError> {
         let kind = &head.identity.kind;
         let takes_all = form.as_stored || self.wanted.name.is_some();
         if kind.kind == "Secret" && !form.secrets {

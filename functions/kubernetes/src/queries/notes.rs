@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, printable, text};
 
 use crate::decoding::stored::NoObject;
 use crate::kinds::identity::Kind;

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::printable;
 
 use super::kind_names::{Names, is_called};
 use crate::decoding::etcd_keys::Folder;
@@ -18,7 +19,7 @@ pub struct Exclusion {
 
 impl Exclusion {
     /// Reads texts such as `secret`, `cm/settings` or `secret,cm/settings`.
-    pub fn parse_all(texts: &[String]) -> Result<Vec<Self>, String> {
+    pub fn parse_all(texts: &[String]) -> Result<Vec<Self>, InvalidInput> {
         let mut exclusions = Vec::new();
         for text in texts {
             let before = exclusions.len();
@@ -27,7 +28,7 @@ impl Exclusion {
             }
             // A script whose variable is not set must not bring back what it wanted to exclude.
             if exclusions.len() == before {
-                return Err(malformed(text));
+                return Err(malformed(text).into());
             }
         }
         Ok(exclusions)
@@ -81,7 +82,7 @@ impl fmt::Display for Exclusion {
 mod tests {
     use super::*;
 
-    fn parsed(text: &str) -> Result<Vec<String>, String> {
+    fn parsed(text: &str) -> Result<Vec<String>, InvalidInput> {
         let exclusions = Exclusion::parse_all(&[text.to_owned()])?;
         Ok(exclusions.iter().map(ToString::to_string).collect())
     }

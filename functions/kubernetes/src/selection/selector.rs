@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::printable;
 
 /// Requirements that an object's labels must all meet.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,9 +19,9 @@ struct Requirement {
 }
 
 impl FromStr for Selector {
-    type Err = String;
+    type Err = InvalidInput;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, InvalidInput> {
         const FORMS: &str = "key=value, key!=value, 'key in (a,b)', 'key notin (a,b)', key or \
                              '!key', with commas between them";
         let requirements: Option<Vec<_>> =
@@ -30,7 +31,8 @@ impl FromStr for Selector {
             _ => Err(format!(
                 "`{}` is not a label selector. Write {FORMS}",
                 printable::value(text)
-            )),
+            )
+            .into()),
         }
     }
 }
@@ -175,7 +177,10 @@ mod tests {
             "a=“b”",
         ] {
             assert!(
-                text.parse::<Selector>().unwrap_err().contains("key=value"),
+                text.parse::<Selector>()
+                    .unwrap_err()
+                    .to_string()
+                    .contains("key=value"),
                 "{text}"
             );
         }

@@ -20,7 +20,7 @@ impl File for Rewritten {
         self.versions[0].size()
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         self.versions[usize::from(self.reads_left.fetch_sub(1, Relaxed) <= 0)].read_at(offset, into)
     }
 
@@ -49,7 +49,7 @@ fn a_database_that_changes_while_it_is_read_gives_one_version_or_says_so() {
         Ok(names)
     });
     let told = |outcome: Result<String, NoIndex>| match outcome {
-        Err(NoIndex::Fault(Fault::Unreadable(unreadable))) => unreadable.why[..38].to_owned(),
+        Err(NoIndex::Fault(DataError::Unreadable(unreadable))) => unreadable.why[..38].to_owned(),
         outcome => outcome.unwrap(),
     };
     let mut outcomes: Vec<String> = outcomes.map(told).collect();
@@ -82,6 +82,6 @@ fn what_is_left_out_is_not_read_again() {
     });
     let warnings = index
         .expect("sound")
-        .get(Form::default(), |_| Ok::<_, Fault>(()));
+        .get(Form::default(), |_| Ok::<_, DataError>(()));
     assert_eq!(warnings.expect("nothing is read").len(), 2);
 }

@@ -4,11 +4,10 @@ use std::ops::RangeInclusive;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::Timeline;
 use super::changes::What;
 use super::clock::Clock;
 use super::judgement::Judgement;
-use super::removal;
+use super::{Timeline, removal};
 use crate::kinds::identity::Identity;
 
 /// What begins at most so long after another is in the same accident.

@@ -10,13 +10,13 @@ use crate::decoding::id::Id;
 
 /// The deletion with which it all began. Of two, the earlier is the smaller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Cause {
+pub(super) struct FirstDeletion {
     /// `None` if that was before all that was read.
     pub(super) began: Option<i64>,
     pub(super) is_routine: bool,
 }
 
-const BEFORE_START: Cause = Cause {
+const BEFORE_START: FirstDeletion = FirstDeletion {
     began: None,
     is_routine: false,
 };
@@ -24,14 +24,14 @@ const BEFORE_START: Cause = Cause {
 /// The deletions that began before the one at hand.
 #[derive(Default)]
 struct Earlier {
-    by_uid: HashMap<Id, Cause>,
+    by_uid: HashMap<Id, FirstDeletion>,
     /// Only the latest of each. One that is made anew under the same name is another container.
     by_container: HashMap<Id, Emptying>,
 }
 
 /// The deletion of a container.
 struct Emptying {
-    cause: Cause,
+    cause: FirstDeletion,
     ended: Option<i64>,
 }
 
@@ -41,7 +41,7 @@ pub(super) fn of_all(
     removals: &[Removal],
     is_churn: impl Fn(&Removal) -> bool,
     nearness: &Nearness<'_>,
-) -> Vec<Cause> {
+) -> Vec<FirstDeletion> {
     let mut earlier = Earlier::default();
     let mut causes = Vec::with_capacity(removals.len());
     for removal in removals {
@@ -63,7 +63,12 @@ pub(super) fn of_all(
 
 impl Earlier {
     /// `is_routine`: whether the deletion is routine if nothing else has led to it.
-    fn cause_of(&self, removal: &Removal, is_routine: bool, nearness: &Nearness<'_>) -> Cause {
+    fn cause_of(
+        &self,
+        removal: &Removal,
+        is_routine: bool,
+        nearness: &Nearness<'_>,
+    ) -> FirstDeletion {
         let Some(began) = removal.began else {
             return BEFORE_START;
         };
@@ -76,7 +81,7 @@ impl Earlier {
             }
         }
         causes.extend(self.cause_by_owners(removal, began, nearness));
-        let by_itself = Cause {
+        let by_itself = FirstDeletion {
             began: Some(began),
             is_routine,
         };
@@ -90,7 +95,7 @@ impl Earlier {
         removal: &Removal,
         began: i64,
         nearness: &Nearness<'_>,
-    ) -> Option<Cause> {
+    ) -> Option<FirstDeletion> {
         let mut last = None;
         for owner in &removal.owners {
             let cause = match self.by_uid.get(&owner.uid) {

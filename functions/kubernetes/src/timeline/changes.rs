@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{Place, Version};
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::history::{KeyVersion, Place};
 use jiff::Timestamp;
 use memchr::memmem;
 use serde_json::Value;
 
-use super::choice::Choice;
+use super::choice::ObjectChooser;
 use super::churn::Likeness;
 use super::reread::{Object, Rereader};
 use super::routine;
@@ -42,7 +42,7 @@ pub enum What {
 
 /// One change of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
+pub struct ObjectChange {
     /// The object.
     pub object: Identity,
     /// The revision of the change.
@@ -61,7 +61,7 @@ pub struct Change {
 
 /// A change, with what says whether it is routine.
 pub(super) struct KeptChange {
-    pub(super) change: Change,
+    pub(super) change: ObjectChange,
     pub(super) key: Id,
     pub(super) likeness: Option<Likeness>,
     /// Whether the object or the field manager shows that. Other routine shows only over time.
@@ -97,7 +97,7 @@ impl<'w> Watch<'w> {
     }
 
     /// `before` is the version that this one replaces.
-    pub(super) fn visit(&mut self, version: Version<'_>, before: Option<Place>) {
+    pub(super) fn visit(&mut self, version: KeyVersion<'_>, before: Option<Place>) {
         let is_at_start = version.revision <= self.start;
         if (is_at_start && self.wanted.name.is_none()) || !self.may_be_wanted(version) {
             return;
@@ -119,7 +119,7 @@ impl<'w> Watch<'w> {
     }
 
     /// A namespace also has what its releases of Helm have elsewhere. A tombstone cannot show that.
-    fn may_be_wanted(&self, version: Version<'_>) -> bool {
+    fn may_be_wanted(&self, version: KeyVersion<'_>) -> bool {
         let may_be_of_release = || {
             version.value.is_none_or(|value| {
                 let value = self.wanted.keys.open(version.key, value);
@@ -133,8 +133,8 @@ impl<'w> Watch<'w> {
     pub(super) fn finish(
         self,
         rereader: &Rereader<'_>,
-        choice: &mut Choice<'_>,
-    ) -> Result<Vec<KeptChange>, Fault> {
+        choice: &mut ObjectChooser<'_>,
+    ) -> Result<Vec<KeptChange>, DataError> {
         let mut changes = Vec::new();
         for place in self.at_start.into_values() {
             if let Some(object) = rereader.object(place)?
@@ -170,7 +170,7 @@ impl Write {
         &self,
         rereader: &Rereader<'_>,
         fingerprints: &mut HashMap<Id, u64>,
-    ) -> Result<bool, Fault> {
+    ) -> Result<bool, DataError> {
         let known = fingerprints.remove(&self.key);
         let (Some(before), Some(after)) = (self.before, self.after) else {
             return Ok(true);
@@ -229,7 +229,7 @@ impl KeptChange {
 
     fn of(object: &Object, revision: i64, what: What) -> Self {
         Self {
-            change: Change {
+            change: ObjectChange {
                 object: object.identity.clone(),
                 revision,
                 time: None,
@@ -245,9 +245,9 @@ impl KeptChange {
     }
 }
 
-/// The number for [`Change::contents`]. What controllers write does not count: a Deployment gets a
-/// new annotation right after each change of its template, and that would otherwise be its last
-/// change.
+/// The number for [`ObjectChange::contents`]. What controllers write does not count: a Deployment
+/// gets a new annotation right after each change of its template, and that would otherwise be its
+/// last change.
 pub(crate) fn contents_of(kind: &Kind, object: Value) -> u64 {
     hash_of(&written(kind, object))
 }

@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_contract::printable;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::Place;
 
 use super::reread::{Object, Rereader};
 use crate::decoding::etcd_keys::Folder;
 use crate::decoding::metadata::RELEASE_NAMESPACE;
 use crate::decoding::stored::CBOR_ADVICE;
-use crate::index::Group;
+use crate::index::ObjectGroup;
 use crate::selection::kind_names::{Names, is_called};
 use crate::selection::wanted::Wanted;
 
 /// Chooses among the objects of one history.
-pub(super) struct Choice<'c> {
+pub(super) struct ObjectChooser<'c> {
     wanted: &'c Wanted,
     rereader: &'c Rereader<'c>,
     definitions: &'c HashMap<Box<[u8]>, Place>,
@@ -27,7 +27,7 @@ pub(super) struct Choice<'c> {
     in_cbor: BTreeSet<String>,
 }
 
-impl<'c> Choice<'c> {
+impl<'c> ObjectChooser<'c> {
     pub(super) fn new(
         wanted: &'c Wanted,
         rereader: &'c Rereader<'c>,
@@ -43,7 +43,7 @@ impl<'c> Choice<'c> {
         }
     }
 
-    pub(super) fn wants(&mut self, object: &Object) -> Result<bool, Fault> {
+    pub(super) fn wants(&mut self, object: &Object) -> Result<bool, DataError> {
         let wanted = self.wanted;
         let has_name = wanted
             .name
@@ -76,12 +76,12 @@ impl<'c> Choice<'c> {
     }
 
     /// Whether its kind is wanted, and no exclusion covers it.
-    fn wants_kind(&mut self, object: &Object) -> Result<bool, Fault> {
+    fn wants_kind(&mut self, object: &Object) -> Result<bool, DataError> {
         let wanted = self.wanted;
         if wanted.kind.is_none() && wanted.exclusions.is_empty() {
             return Ok(true);
         }
-        let Group { kind, folder } = &object.group;
+        let ObjectGroup { kind, folder } = &object.group;
         let names = self.names_of(folder)?;
         let is_excluded = wanted.exclusions.iter().any(|exclusion| {
             exclusion.has_kind(kind, folder, names)
@@ -95,15 +95,15 @@ impl<'c> Choice<'c> {
         &mut self,
         mut words: Vec<&'w str>,
         object: &Object,
-    ) -> Result<Vec<&'w str>, Fault> {
-        let Group { kind, folder } = &object.group;
+    ) -> Result<Vec<&'w str>, DataError> {
+        let ObjectGroup { kind, folder } = &object.group;
         let names = self.names_of(folder)?;
         words.retain(|word| !is_called(kind, folder, names, word));
         Ok(words)
     }
 
     /// What their definition calls the custom objects in this folder.
-    fn names_of(&mut self, folder: &Folder) -> Result<&Names, Fault> {
+    fn names_of(&mut self, folder: &Folder) -> Result<&Names, DataError> {
         let definition = folder.definition_key();
         if !self.names_by_definition.contains_key(&definition) {
             let names = self.read_names(definition.as_deref())?;
@@ -112,7 +112,7 @@ impl<'c> Choice<'c> {
         Ok(&self.names_by_definition[&definition])
     }
 
-    fn read_names(&self, definition_key: Option<&str>) -> Result<Names, Fault> {
+    fn read_names(&self, definition_key: Option<&str>) -> Result<Names, DataError> {
         let Some(place) = definition_key.and_then(|key| self.definitions.get(key.as_bytes()))
         else {
             return Ok(Names::default());

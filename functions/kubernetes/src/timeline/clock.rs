@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_contract::objects::Moment;
 use etcd_backup_etcd::history::History;
 use jiff::{SignedDuration, Timestamp};
 

@@ -8,7 +8,7 @@ use jiff::SignedDuration;
 
 use super::Timeline;
 use super::accidents::Nearness;
-use super::causes::{self, Cause};
+use super::causes::{self, FirstDeletion};
 use super::changes::{KeptChange, What};
 use super::churn::Churn;
 use super::removal::Removal;
@@ -25,7 +25,7 @@ const TOOLS: [&str; 3] = ["etcd-backup", "helm", "kubectl"];
 
 /// Whether something counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum Relevance {
     Notable,
     Routine,
     Churn,
@@ -33,13 +33,13 @@ pub(super) enum Verdict {
 
 pub(super) struct JudgedRemoval<'t> {
     pub(super) removal: &'t Removal,
-    pub(super) cause: Cause,
-    pub(super) verdict: Verdict,
+    pub(super) cause: FirstDeletion,
+    pub(super) verdict: Relevance,
 }
 
 pub(super) struct JudgedChange<'t> {
     pub(super) kept: &'t KeptChange,
-    pub(super) verdict: Verdict,
+    pub(super) verdict: Relevance,
 }
 
 /// All that a timeline has, oldest first.
@@ -82,7 +82,7 @@ impl Timeline {
         };
         self.judge().removals.iter().any(|judged| {
             let removal = judged.removal;
-            judged.verdict == Verdict::Notable
+            judged.verdict == Relevance::Notable
                 && removal.wanted_object.is_some()
                 && judged.cause.began == removal.began
                 && removal
@@ -106,11 +106,11 @@ impl Timeline {
         let causes = causes::of_all(&self.removals, is_churn, nearness);
         let judged = self.removals.iter().zip(causes).map(|(removal, cause)| {
             let verdict = if cause.is_routine && is_churn(removal) {
-                Verdict::Churn
+                Relevance::Churn
             } else if cause.is_routine || removal.is_of_cluster() {
-                Verdict::Routine
+                Relevance::Routine
             } else {
-                Verdict::Notable
+                Relevance::Notable
             };
             JudgedRemoval {
                 removal,
@@ -126,7 +126,7 @@ impl Timeline {
         churn: &Churn,
         removals: &[JudgedRemoval<'_>],
     ) -> Vec<JudgedChange<'_>> {
-        let ends: HashMap<_, Verdict> = removals
+        let ends: HashMap<_, Relevance> = removals
             .iter()
             .map(|judged| {
                 (
@@ -138,18 +138,18 @@ impl Timeline {
         let end_of_history = self.clock.span().map(|span| *span.end());
         // An object that is still there may be the next of its like to go.
         let is_of_churn = |kept: &KeptChange| match ends.get(&(kept.key, kept.likeness)) {
-            Some(verdict) => *verdict == Verdict::Churn,
+            Some(verdict) => *verdict == Relevance::Churn,
             None => (kept.likeness.zip(end_of_history))
                 .is_some_and(|(likeness, end)| churn.has(likeness, end)),
         };
         let judged = self.changes.iter().zip(self.steady_changes());
         let judged = judged.map(|(kept, is_steady)| {
             let verdict = if is_of_churn(kept) {
-                Verdict::Churn
+                Relevance::Churn
             } else if kept.is_routine || is_steady {
-                Verdict::Routine
+                Relevance::Routine
             } else {
-                Verdict::Notable
+                Relevance::Notable
             };
             JudgedChange { kept, verdict }
         });
@@ -184,7 +184,7 @@ impl Timeline {
     }
 
     /// Whether something with this verdict is a part of an accident. A name brings routine back.
-    pub(super) fn counts(&self, verdict: Verdict) -> bool {
-        verdict == Verdict::Notable || self.wanted.name.is_some()
+    pub(super) fn counts(&self, verdict: Relevance) -> bool {
+        verdict == Relevance::Notable || self.wanted.name.is_some()
     }
 }

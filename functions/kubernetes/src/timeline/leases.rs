@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_etcd::history::Version;
+use etcd_backup_etcd::history::KeyVersion;
 use jiff::Timestamp;
 
 use super::clock::Tick;
@@ -44,7 +44,7 @@ impl<'k> Leases<'k> {
         }
     }
 
-    pub(super) fn visit(&mut self, version: Version<'_>) {
+    pub(super) fn visit(&mut self, version: KeyVersion<'_>) {
         let KeyParts { folder, name } = etcd_keys::split(version.key);
         let (Some(prefix), Some(value)) = (folder.strip_suffix(FOLDER), version.value) else {
             return;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use etcd_backup_etcd::history::{Place, Version};
+use etcd_backup_etcd::history::{KeyVersion, Place};
 use indexmap::IndexMap;
 
 use super::changes::Watch;
@@ -79,14 +79,14 @@ impl<'w> Lives<'w> {
         }
     }
 
-    pub(super) fn visit(&mut self, version: Version<'_>, watch: &mut Watch<'_>) {
+    pub(super) fn visit(&mut self, version: KeyVersion<'_>, watch: &mut Watch<'_>) {
         match version.value {
             Some(value) => self.visit_write(version, value, watch),
             None => self.visit_tombstone(version, watch),
         }
     }
 
-    fn visit_write(&mut self, version: Version<'_>, value: &[u8], watch: &mut Watch<'_>) {
+    fn visit_write(&mut self, version: KeyVersion<'_>, value: &[u8], watch: &mut Watch<'_>) {
         let key = Id::of(version.key);
         let known = self.seen.existing.get(&key).copied();
         let Some(before) = known.or_else(|| self.first_version(version, value)) else {
@@ -121,7 +121,7 @@ impl<'w> Lives<'w> {
     }
 
     /// `None` if the key need not be followed.
-    fn first_version(&mut self, version: Version<'_>, value: &[u8]) -> Option<Existing> {
+    fn first_version(&mut self, version: KeyVersion<'_>, value: &[u8]) -> Option<Existing> {
         let mut existing = Existing {
             place: version.place,
             uid: Id::of(""),
@@ -154,7 +154,7 @@ impl<'w> Lives<'w> {
         Some(existing)
     }
 
-    fn visit_tombstone(&mut self, version: Version<'_>, watch: &mut Watch<'_>) {
+    fn visit_tombstone(&mut self, version: KeyVersion<'_>, watch: &mut Watch<'_>) {
         let key = Id::of(version.key);
         let Some(before) = self.seen.existing.swap_remove(&key) else {
             return;

@@ -3,16 +3,16 @@
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
-use etcd_backup_core::contract::objects::{self, Deletion, Log, Named, Routine};
+use etcd_backup_contract::objects::{self, Deletion, Log, Named, Routine};
 
 use super::Timeline;
 use super::accidents::{Accident, Damage};
-use super::changes::{Change, What};
-use super::judgement::{Judgement, Verdict};
+use super::changes::{ObjectChange, What};
+use super::judgement::{Judgement, Relevance};
 
 /// Which part of a timeline is listed, and how.
 #[derive(Debug, Clone)]
-pub struct Listing {
+pub struct LogScope {
     /// What began in other revisions is left out.
     pub revisions: RangeInclusive<i64>,
     /// Whether routine is listed, and not only counted. That of a wanted kind always is.
@@ -24,7 +24,7 @@ pub struct Listing {
 impl Timeline {
     /// The accidents, the changes and the routine. With a name, all of those are changes too.
     #[must_use]
-    pub fn log(&self, listing: &Listing) -> Log {
+    pub fn log(&self, listing: &LogScope) -> Log {
         let judgement = self.judge();
         let accidents = self.accidents_in(&judgement, Damage::Deletions, &listing.revisions);
         let mut log = Log::default();
@@ -42,7 +42,7 @@ impl Timeline {
         log
     }
 
-    fn listed_deletion(&self, accident: Accident, listing: &Listing) -> Deletion {
+    fn listed_deletion(&self, accident: Accident, listing: &LogScope) -> Deletion {
         let (first, last) = accident.revisions.into_inner();
         Deletion {
             time: accident.time,
@@ -57,7 +57,7 @@ impl Timeline {
     fn changes_of_named(
         &self,
         judgement: &Judgement<'_>,
-        listing: &Listing,
+        listing: &LogScope,
     ) -> Vec<objects::Change> {
         let mut causes = HashMap::new();
         for judged in &judgement.removals {
@@ -82,13 +82,13 @@ impl Timeline {
     }
 
     /// The creations and the changes that are no routine. Each of the two makes bursts of its own.
-    fn bursts(&self, judgement: &Judgement<'_>, listing: &Listing) -> Vec<objects::Change> {
+    fn bursts(&self, judgement: &Judgement<'_>, listing: &LogScope) -> Vec<objects::Change> {
         let mut all = Vec::new();
         for what in [What::Created, What::Changed] {
             let mut changes: Vec<objects::Change> = judgement
                 .changes
                 .iter()
-                .filter(|judged| judged.verdict == Verdict::Notable)
+                .filter(|judged| judged.verdict == Relevance::Notable)
                 .filter(|judged| judged.kept.change.what == what)
                 .filter_map(|judged| self.listed_change(&judged.kept.change, listing))
                 .collect();
@@ -106,16 +106,16 @@ impl Timeline {
         all
     }
 
-    fn add_routine(&self, log: &mut Log, judgement: &Judgement<'_>, listing: &Listing) {
+    fn add_routine(&self, log: &mut Log, judgement: &Judgement<'_>, listing: &LogScope) {
         let is_listed = listing.lists_routine || self.wanted.kind.is_some();
-        let mut add = |change: &Change, verdict: Verdict| {
+        let mut add = |change: &ObjectChange, verdict: Relevance| {
             let Some(listed) = self.listed_change(change, listing) else {
                 return;
             };
             log.count_routine(Routine {
                 kind: listed.object.kind.clone(),
                 what: listed.what,
-                churn: verdict == Verdict::Churn,
+                churn: verdict == Relevance::Churn,
                 count: 1,
                 example: listed.object.name.clone(),
             });
@@ -127,11 +127,11 @@ impl Timeline {
             }
         };
         for judged in &judgement.removals {
-            if judged.verdict != Verdict::Notable
+            if judged.verdict != Relevance::Notable
                 && let Some(wanted) = &judged.removal.wanted_object
                 && let Some(revision) = judged.removal.began
             {
-                let deletion = Change {
+                let deletion = ObjectChange {
                     object: wanted.identity.clone(),
                     revision,
                     time: None,
@@ -144,14 +144,14 @@ impl Timeline {
             }
         }
         for judged in &judgement.changes {
-            if judged.verdict != Verdict::Notable && judged.kept.change.what == What::Changed {
+            if judged.verdict != Relevance::Notable && judged.kept.change.what == What::Changed {
                 add(&judged.kept.change, judged.verdict);
             }
         }
     }
 
     /// `None` outside the listing, and for the mere beginning of what was read.
-    fn listed_change(&self, change: &Change, listing: &Listing) -> Option<objects::Change> {
+    fn listed_change(&self, change: &ObjectChange, listing: &LogScope) -> Option<objects::Change> {
         let what = match change.what {
             What::Existed => return None,
             What::Created => objects::What::Created,

@@ -31,21 +31,21 @@ mod unseen;
 use std::collections::{BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::History;
 
 use self::accidents::REVISIONS_IN_A_MINUTE;
 pub use self::accidents::{Accident, Damage};
 pub(crate) use self::changes::contents_of;
-pub use self::changes::{Change, What};
 use self::changes::{KeptChange, Watch};
-use self::choice::Choice;
+pub use self::changes::{ObjectChange, What};
+use self::choice::ObjectChooser;
 pub(crate) use self::churn::{Churn, Likeness};
 pub use self::clock::{Clock, ONE_TICK, Tick};
 use self::leases::Leases;
 pub use self::leases::renewed_at;
 use self::lives::Lives;
-pub use self::log::Listing;
+pub use self::log::LogScope;
 pub use self::namesakes::Namesake;
 use self::removal::Removal;
 use self::reread::Rereader;
@@ -104,7 +104,7 @@ impl Timeline {
         if reach.last < end {
             let last = reach.last;
             let why = format!("one history ends at revision {last}, and the next begins at {end}");
-            return Err(Fault::Unsupported(why).into());
+            return Err(DataError::Unsupported(why).into());
         }
 
         let wanted = &self.wanted;
@@ -129,7 +129,7 @@ impl Timeline {
             api_server: &api_server,
         };
         let lives = lives.finish();
-        let mut choice = Choice::new(wanted, &rereader, &lives.definitions);
+        let mut choice = ObjectChooser::new(wanted, &rereader, &lives.definitions);
         let removals = removal::read_all(&lives, &rereader, &mut choice)?;
         let changes = watch.finish(&rereader, &mut choice)?;
         let unseen = checklist.finish(&rereader, &mut choice)?;
@@ -184,8 +184,8 @@ impl Timeline {
 
     /// All changes of the wanted objects, with the routine ones, newest first.
     #[must_use]
-    pub fn changes(&self) -> Vec<Change> {
-        let dated = |kept: &KeptChange| Change {
+    pub fn changes(&self) -> Vec<ObjectChange> {
+        let dated = |kept: &KeptChange| ObjectChange {
             time: self.clock.time_of(kept.change.revision),
             ..kept.change.clone()
         };

@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_contract::objects::Moment;
 
 use super::Timeline;
 use super::changes::What;

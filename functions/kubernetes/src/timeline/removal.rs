@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use jiff::Timestamp;
 
-use super::choice::Choice;
+use super::choice::ObjectChooser;
 use super::churn::Likeness;
 use super::clock::Clock;
 use super::lives::{Seen, Sighting};
@@ -81,8 +81,8 @@ enum Container<'n> {
 pub(super) fn read_all(
     seen: &Seen,
     rereader: &Rereader<'_>,
-    choice: &mut Choice<'_>,
-) -> Result<Vec<Removal>, Fault> {
+    choice: &mut ObjectChooser<'_>,
+) -> Result<Vec<Removal>, DataError> {
     let mut removals = Vec::with_capacity(seen.sightings.len());
     for sighting in &seen.sightings {
         let Some(object) = rereader.object(sighting.before)? else {

@@ -1,6 +1,6 @@
 //! Reads a version again after the pass, when the prefixes are known.
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::{History, KeyAndValue, Place};
 use serde_json::Value;
 
@@ -12,7 +12,7 @@ use crate::decoding::etcd_keys;
 use crate::decoding::head::{self, Head};
 use crate::decoding::metadata::Metadata;
 use crate::decoding::stored::Stored;
-use crate::index::{ApiServer, Group, RawGroup, read_plain};
+use crate::index::{ApiServer, ObjectGroup, RawGroup, read_plain};
 use crate::kinds::helm::RecordName;
 use crate::kinds::identity::{Identity, Kind, is_built_in_group};
 use crate::kinds::table::built_in_kinds;
@@ -29,7 +29,7 @@ pub(super) struct Rereader<'r> {
 pub(super) struct Object {
     pub(super) key: Vec<u8>,
     value: Vec<u8>,
-    pub(super) group: Group,
+    pub(super) group: ObjectGroup,
     pub(super) identity: Identity,
     /// `None` if they cannot be read.
     pub(super) metadata: Option<Metadata>,
@@ -37,12 +37,12 @@ pub(super) struct Object {
 
 impl Rereader<'_> {
     /// The value of a version, decrypted if one of the keys fits.
-    pub(super) fn value(&self, place: Place) -> Result<Vec<u8>, Fault> {
+    pub(super) fn value(&self, place: Place) -> Result<Vec<u8>, DataError> {
         Ok(read_plain(self.history, place, self.keys)?.value)
     }
 
     /// `None` if it is no object of the API server.
-    pub(super) fn object(&self, place: Place) -> Result<Option<Object>, Fault> {
+    pub(super) fn object(&self, place: Place) -> Result<Option<Object>, DataError> {
         let KeyAndValue { key, value } = read_plain(self.history, place, self.keys)?;
         let folder = etcd_keys::split(&key).folder;
         let group = RawGroup::of(folder, &value, Head::read(&value)).finish(self.api_server);
@@ -89,7 +89,7 @@ impl Object {
 
     /// Its kind as the table of kinds has it. If the object is encrypted, its key says which it is.
     pub(super) fn kind_for_rules(&self) -> Kind {
-        let Group { kind, folder } = &self.group;
+        let ObjectGroup { kind, folder } = &self.group;
         if kind.is_known() {
             return kind.clone();
         }

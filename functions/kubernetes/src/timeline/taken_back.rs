@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_contract::objects::Moment;
 use etcd_backup_etcd::history::History;
 use jiff::Timestamp;
 
@@ -12,7 +12,7 @@ use super::Timeline;
 use super::accidents::Damage;
 use super::changes::What;
 use super::churn::Churn;
-use super::judgement::{Judgement, Verdict};
+use super::judgement::{Judgement, Relevance};
 use crate::decoding::id::Id;
 use crate::index::{Index, Moments, NoIndex};
 use crate::selection::wanted::Wanted;
@@ -173,7 +173,7 @@ fn add_expected(objects: &mut HashMap<Id, Affected>, judgement: &Judgement<'_>, 
             continue;
         };
         let is_later_change = match change.what {
-            What::Changed => judged.verdict == Verdict::Notable,
+            What::Changed => judged.verdict == Relevance::Notable,
             // It takes the place of another object, as with `kubectl replace --force`.
             What::Created => affected.how == How::Changed || !affected.expected.is_empty(),
             _ => false,

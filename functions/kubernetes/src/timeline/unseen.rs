@@ -4,11 +4,11 @@
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{Place, Version};
+use etcd_backup_contract::printable;
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::history::{KeyVersion, Place};
 
-use super::choice::Choice;
+use super::choice::ObjectChooser;
 use super::reread::Rereader;
 use crate::decoding::etcd_keys::{self, KeyParts};
 use crate::decoding::id::Id;
@@ -57,7 +57,7 @@ impl<'w> Checklist<'w> {
         }
     }
 
-    pub(super) fn visit(&mut self, version: Version<'_>) {
+    pub(super) fn visit(&mut self, version: KeyVersion<'_>) {
         let KeyParts { folder, name } = etcd_keys::split(version.key);
         let namespace = if folder.ends_with(b"/namespaces") {
             name
@@ -74,8 +74,8 @@ impl<'w> Checklist<'w> {
     pub(super) fn finish(
         self,
         rereader: &Rereader<'_>,
-        choice: &mut Choice<'_>,
-    ) -> Result<BTreeSet<Unseen>, Fault> {
+        choice: &mut ObjectChooser<'_>,
+    ) -> Result<BTreeSet<Unseen>, DataError> {
         let mut kinds: Vec<&str> = self.wanted.words_for_kinds().collect();
         for place in self.samples.into_values() {
             if !kinds.is_empty()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::printable;
 use serde_json::Value;
 
 use crate::kinds::identity::Kind;
@@ -94,7 +94,7 @@ pub struct MergePatch {
 
 /// The API server's answer to a call that it has not carried out.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refused {
+pub struct ErrorResponse {
     /// The status of HTTP.
     pub code: u16,
     /// Its words.
@@ -103,7 +103,7 @@ pub struct Refused {
     pub fields: Vec<String>,
 }
 
-impl Refused {
+impl ErrorResponse {
     /// The request is malformed.
     pub const BAD_REQUEST: u16 = 400;
     /// The credentials are not accepted.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::manifest::edit::OWNERS;
-use crate::timeline::{Change, What};
+use crate::timeline::{ObjectChange, What};
 
 /// An object that the cluster has, beside its version in the newest snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,9 +33,9 @@ pub enum VersionChoice {
     /// That of the newest snapshot, because the last change came later.
     Newest,
     /// The one before its last change.
-    Before(Version),
+    Before(ObjectVersion),
     /// It has an earlier version again, so taking the last change back would undo an undelete.
-    AlreadyRestored(Version),
+    AlreadyRestored(ObjectVersion),
     /// It keeps what it has, which is the version of the newest snapshot.
     Unchanged,
 }
@@ -43,7 +43,7 @@ pub enum VersionChoice {
 impl NamedObject {
     /// `versions` are those of the history, newest first.
     #[must_use]
-    pub fn choose(&self, versions: &[Version]) -> VersionChoice {
+    pub fn choose(&self, versions: &[ObjectVersion]) -> VersionChoice {
         let earlier = versions.get(1..).unwrap_or_default();
         // This comes first. Right after an undelete, the object differs from the newest snapshot
         // too.
@@ -59,14 +59,14 @@ impl NamedObject {
 
     /// Whether the object in the cluster has the contents of this version.
     #[must_use]
-    pub fn has(&self, version: &Version) -> bool {
+    pub fn has(&self, version: &ObjectVersion) -> bool {
         self.contents == version.contents
     }
 }
 
 /// The contents that an object had for a while.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Version {
+pub struct ObjectVersion {
     /// The last revision that is known to have them.
     pub revision: i64,
     /// When it got them. `None` if that is not known.
@@ -77,9 +77,9 @@ pub struct Version {
 /// The versions of one object, newest first. `changes` come newest first too, and may be those of
 /// several timelines with gaps between them.
 #[must_use]
-pub fn versions_of(changes: &[Change]) -> Vec<Version> {
-    let mut versions = Vec::<Version>::new();
-    let mut newer: Option<&Change> = None;
+pub fn versions_of(changes: &[ObjectChange]) -> Vec<ObjectVersion> {
+    let mut versions = Vec::<ObjectVersion>::new();
+    let mut newer: Option<&ObjectChange> = None;
     // `undelete` itself gives an object its owners in a write of their own.
     for change in changes.iter().filter(|change| change.fields != [OWNERS]) {
         let ended_by = newer.replace(change);
@@ -104,7 +104,7 @@ pub fn versions_of(changes: &[Change]) -> Vec<Version> {
             }
             _ => change.revision,
         };
-        versions.push(Version {
+        versions.push(ObjectVersion {
             revision,
             since,
             contents,
@@ -118,8 +118,8 @@ mod tests {
     use super::*;
     use crate::kinds::identity::{Identity, Kind};
 
-    fn change(revision: i64, what: What, contents: u64) -> Change {
-        Change {
+    fn change(revision: i64, what: What, contents: u64) -> ObjectChange {
+        ObjectChange {
             object: Identity {
                 kind: Kind::default(),
                 namespace: None,
@@ -134,7 +134,7 @@ mod tests {
         }
     }
 
-    fn revisions(changes: &[Change]) -> Vec<i64> {
+    fn revisions(changes: &[ObjectChange]) -> Vec<i64> {
         let versions = versions_of(changes);
         versions.iter().map(|version| version.revision).collect()
     }

@@ -29,13 +29,15 @@ mod volume_snapshots;
 mod waves;
 mod write;
 
-pub use api::{Address, Call, Collection, MergePatch, Permission, Question, Refused, Resource};
+pub use api::{
+    Address, Call, Collection, ErrorResponse, MergePatch, Permission, Question, Resource,
+};
 pub use cluster_state::ClusterState;
 pub use execution::reconciler::{ReconcileResult, Reconciler};
 pub use execution::scheduler::{Batch, ReadyObject, Scheduler};
-pub use last_change::{NamedObject, Version, VersionChoice, versions_of};
+pub use last_change::{NamedObject, ObjectVersion, VersionChoice, versions_of};
 pub use plan::{ClusterMatch, Plan};
 pub use planning::options::Options;
 pub use planning::planner::Planner;
 pub use report::{Explained, Report};
-pub use search::{Before, Comparison, FoundAccident, Next, Search, Target};
+pub use search::{Before, ClusterComparison, FoundAccident, Next, Search, Target};

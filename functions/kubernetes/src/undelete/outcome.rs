@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_contract::objects::Moment;
 
 use crate::decoding::stored::NoObject;
 use crate::kinds::identity::Identity;

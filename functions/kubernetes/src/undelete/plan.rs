@@ -10,7 +10,7 @@ use super::last_change::NamedObject;
 use super::outcome::{Cautions, ObjectOutcome, Outcome};
 use super::planning::since::LaterDeletion;
 use super::report::Report;
-use super::search::Comparison;
+use super::search::ClusterComparison;
 use super::write::PlannedWrite;
 use crate::kinds::identity::Identity;
 use crate::kinds::table::Rule;
@@ -78,13 +78,17 @@ impl Plan {
 
     /// What a search needs to know. `time` is that of the snapshot.
     #[must_use]
-    pub fn comparison(&self, namespaces: &BTreeSet<String>, time: Option<Timestamp>) -> Comparison {
+    pub fn comparison(
+        &self,
+        namespaces: &BTreeSet<String>,
+        time: Option<Timestamp>,
+    ) -> ClusterComparison {
         let replacing = || {
             let writes = self.writes.values();
             writes.filter(|write| write.action.outcome() == Outcome::Replaced)
         };
         let by_people = replacing().filter(|write| !write.is_changed_by_controllers);
-        Comparison {
+        ClusterComparison {
             time,
             later_deletions: self.later_deletions.values().copied().collect(),
             later_changes: by_people.map(|write| write.identity.clone()).collect(),

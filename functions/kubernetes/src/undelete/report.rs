@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use etcd_backup_core::contract::objects::{Moment, Named};
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::objects::{Moment, Named};
+use etcd_backup_contract::printable;
 use serde::Serialize;
 
 use super::outcome::{Cautions, ObjectOutcome, Outcome};

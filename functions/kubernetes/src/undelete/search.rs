@@ -17,7 +17,7 @@ use crate::timeline::{Accident, Churn, Damage, Timeline};
 
 /// What the comparison of a recovery point with the cluster has shown.
 #[derive(Debug, Clone, Default)]
-pub struct Comparison {
+pub struct ClusterComparison {
     /// The time of the point's objects.
     pub(crate) time: Option<Timestamp>,
     /// Of the objects that were deleted after the point, other than by the cluster itself.
@@ -61,7 +61,7 @@ pub enum Before {
 #[derive(Debug, Clone)]
 enum Finding {
     History(Part),
-    Point(Comparison),
+    Point(ClusterComparison),
     /// Nothing older can be read.
     End,
 }
@@ -69,7 +69,7 @@ enum Finding {
 /// All that a search has observed.
 #[derive(Debug, Clone)]
 pub struct Search {
-    newest: Comparison,
+    newest: ClusterComparison,
     damage: Damage,
     /// Newest first.
     findings: Vec<Finding>,
@@ -122,7 +122,7 @@ pub struct FoundAccident {
 impl Search {
     /// Begins with the newest point.
     #[must_use]
-    pub fn new(newest: Comparison, damage: Damage) -> Self {
+    pub fn new(newest: ClusterComparison, damage: Damage) -> Self {
         Self {
             newest,
             damage,
@@ -147,7 +147,7 @@ impl Search {
     }
 
     /// Adds the point that was asked for.
-    pub fn add_point(&mut self, point: Comparison) {
+    pub fn add_point(&mut self, point: ClusterComparison) {
         self.findings.push(Finding::Point(point));
     }
 
@@ -274,7 +274,7 @@ impl Search {
         })
     }
 
-    fn has_later_deletion(&self, point: &Comparison) -> bool {
+    fn has_later_deletion(&self, point: &ClusterComparison) -> bool {
         let is_churn = |deletion: &LaterDeletion| {
             self.parts()
                 .any(|part| deletion.is_churn(&part.churn, point.time))

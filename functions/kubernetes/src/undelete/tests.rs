@@ -11,7 +11,7 @@ mod replacing;
 mod searching;
 mod world;
 
-use etcd_backup_core::contract::objects::Named;
+use etcd_backup_contract::objects::Named;
 use serde_json::{Value, json};
 
 use self::cluster::{Cluster, object, owned, plain};

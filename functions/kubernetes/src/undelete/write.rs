@@ -1,6 +1,6 @@
 //! What the plan says about an object that is written.
 
-use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_contract::objects::Moment;
 
 use super::api::{Address, Permission};
 use super::catalog::ObjectId;

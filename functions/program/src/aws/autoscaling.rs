@@ -11,7 +11,7 @@ use etcd_backup_core::model::recovery::record::Size;
 use etcd_backup_core::recover::{FailedLaunch, Group, GroupMember, Lifecycle};
 use jiff::Timestamp;
 
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 
 const UPDATE: &str = "UpdateAutoScalingGroup";
 /// More activities than a group of the control plane can have in progress.
@@ -47,7 +47,7 @@ impl AutoScaling {
     pub async fn groups(
         &self,
         cluster: &Cluster,
-    ) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
+    ) -> Result<Vec<(Group, Option<LaunchSource>)>, AwsError> {
         let filter = Filter::builder()
             .name(format!("tag:{}", tags::CLUSTER))
             .values(cluster.as_str())
@@ -57,7 +57,7 @@ impl AutoScaling {
 
     /// The groups that run an etcd, of all clusters. A group matches if it has any of the filter's
     /// keys (`Filter` in the API reference).
-    pub async fn groups_with_etcd(&self) -> Result<Vec<Group>, Failure> {
+    pub async fn groups_with_etcd(&self) -> Result<Vec<Group>, AwsError> {
         let filter = Filter::builder()
             .name("tag-key")
             .values(tags::ROLE_MASTER)
@@ -70,7 +70,7 @@ impl AutoScaling {
     async fn groups_with(
         &self,
         filter: Filter,
-    ) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
+    ) -> Result<Vec<(Group, Option<LaunchSource>)>, AwsError> {
         const CALL: &str = "DescribeAutoScalingGroups";
         let mut pages = self
             .0
@@ -83,11 +83,12 @@ impl AutoScaling {
         while let Some(page) = pages
             .try_next()
             .await
-            .map_err(|error| Failure::of(CALL, &error))?
+            .map_err(|error| AwsError::of(CALL, &error))?
         {
             for shown in page.auto_scaling_groups() {
-                let group = group(shown)
-                    .ok_or_else(|| Failure::unreadable(CALL, "a group without a name or a size"))?;
+                let group = group(shown).ok_or_else(|| {
+                    AwsError::unreadable(CALL, "a group without a name or a size")
+                })?;
                 groups.push((group, launch_source(shown)));
             }
         }
@@ -98,7 +99,7 @@ impl AutoScaling {
     /// The newest of the group's recent activities that failed. Those in progress are listed first,
     /// and a lifecycle hook keeps a termination in progress for minutes, so the first one says
     /// nothing.
-    pub async fn failure(&self, group: &str) -> Result<Option<FailedLaunch>, Failure> {
+    pub async fn failure(&self, group: &str) -> Result<Option<FailedLaunch>, AwsError> {
         let call = self
             .0
             .describe_scaling_activities()
@@ -107,7 +108,7 @@ impl AutoScaling {
         let listed = call
             .send()
             .await
-            .map_err(|error| Failure::of("DescribeScalingActivities", &error))?;
+            .map_err(|error| AwsError::of("DescribeScalingActivities", &error))?;
         Ok(listed
             .activities()
             .iter()
@@ -116,14 +117,15 @@ impl AutoScaling {
     }
 
     /// The image of a launch configuration. `None` if the configuration is gone.
-    pub async fn image_of(&self, configuration: &str) -> Result<Option<String>, Failure> {
+    pub async fn image_of(&self, configuration: &str) -> Result<Option<String>, AwsError> {
         let listed = self
             .0
             .describe_launch_configurations()
             .launch_configuration_names(configuration)
             .send()
             .await;
-        let listed = listed.map_err(|error| Failure::of("DescribeLaunchConfigurations", &error))?;
+        let listed =
+            listed.map_err(|error| AwsError::of("DescribeLaunchConfigurations", &error))?;
         Ok(listed
             .launch_configurations()
             .first()
@@ -132,7 +134,7 @@ impl AutoScaling {
     }
 
     /// Sets a group's size. This is safe to repeat.
-    pub async fn resize(&self, group: &str, size: Size, max: Option<u32>) -> Result<(), Failure> {
+    pub async fn resize(&self, group: &str, size: Size, max: Option<u32>) -> Result<(), AwsError> {
         let number = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
         let call = self
             .0
@@ -145,12 +147,12 @@ impl AutoScaling {
         call.send()
             .await
             .map(drop)
-            .map_err(|error| Failure::of(UPDATE, &error))
+            .map_err(|error| AwsError::of(UPDATE, &error))
     }
 
     /// Whether the caller may resize a group. Auto Scaling has no dry run, so this is an update
     /// that names no change.
-    pub async fn would_resize(&self, group: &str) -> Result<(), Failure> {
+    pub async fn would_resize(&self, group: &str) -> Result<(), AwsError> {
         let updated = self
             .0
             .update_auto_scaling_group()
@@ -159,7 +161,7 @@ impl AutoScaling {
             .await;
         updated
             .map(drop)
-            .map_err(|error| Failure::of(UPDATE, &error))
+            .map_err(|error| AwsError::of(UPDATE, &error))
     }
 }
 

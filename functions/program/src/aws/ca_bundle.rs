@@ -4,6 +4,7 @@
 use std::{env, fs};
 
 use aws_smithy_http_client::tls::TrustStore;
+use etcd_backup_contract::error::InvalidInput;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -14,7 +15,7 @@ const END: &str = "-----END CERTIFICATE-----";
 
 /// The authorities of this machine, and those of `AWS_CA_BUNDLE`, or else of the profile's
 /// `ca_bundle` (botocore, `configprovider.py`). The error says why that file cannot be used.
-pub async fn trusted(profile: &Profile) -> Result<TrustStore, String> {
+pub async fn trusted(profile: &Profile) -> Result<TrustStore, InvalidInput> {
     let (setting, path) = match env::var("AWS_CA_BUNDLE")
         .ok()
         .filter(|path| !path.trim().is_empty())
@@ -34,7 +35,7 @@ pub async fn trusted(profile: &Profile) -> Result<TrustStore, String> {
     };
     let usable: Vec<&str> = file.split_inclusive(END).filter(is_usable).collect();
     if usable.is_empty() {
-        return Err(format!("{setting}: {path} has no certificate in PEM"));
+        return Err(format!("{setting}: {path} has no certificate in PEM").into());
     }
     Ok(TrustStore::default().with_pem_certificate(usable.join("\n")))
 }

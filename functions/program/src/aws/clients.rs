@@ -14,14 +14,13 @@ use aws_config::timeout::TimeoutConfig;
 use aws_config::{BehaviorVersion, ConfigLoader, Region};
 use aws_sdk_ec2::config::SharedHttpClient;
 use aws_smithy_http_client::proxy::ProxyConfig;
-use aws_smithy_http_client::tls::Provider;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
-use aws_smithy_http_client::tls::{TlsContext, TrustStore};
+use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
 use aws_smithy_http_client::{Builder, Connector, pool};
-use etcd_backup_core::contract::advice::Text;
+use etcd_backup_contract::advice::Text;
 
 use crate::aws::credentials;
-use crate::aws::failure::causes;
+use crate::aws::error::causes;
 use crate::aws::profile::Profile;
 
 /// How long EC2 may take for one attempt. It usually answers within a second or two, and within

@@ -8,11 +8,11 @@ use aws_config::SdkConfig;
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::error::CredentialsError;
 use aws_credential_types::provider::{ProvideCredentials, SharedCredentialsProvider, future};
-use etcd_backup_core::contract::advice::{Shell, Text, Tool, quoted};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::{Shell, Text, Tool, quoted};
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::aws::failure::causes;
+use crate::aws::error::causes;
 use crate::aws::profile::Profile;
 
 /// Fetches the credentials, so that a failure is explained before the first call. The error says

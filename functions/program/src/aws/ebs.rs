@@ -22,7 +22,9 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::{Failure, Meaning, causes};
+use crate::aws::error::{AwsError, Meaning, causes};
+
+const GET_BLOCK: &str = "GetSnapshotBlock";
 
 /// A block usually arrives within a tenth of a second, but one of many hundreds may hang. It is
 /// requested again before the others have to wait for it.
@@ -67,11 +69,11 @@ pub struct BlockList {
 
 /// Why a block could not be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BlockFailure {
+pub enum BlockError {
     /// Its token has expired, so the blocks must be listed again.
     Expired,
     /// Anything else.
-    Failed(Failure),
+    Failed(AwsError),
 }
 
 impl Ebs {
@@ -96,7 +98,7 @@ impl Ebs {
         tags: &Tags,
         kms_key: Option<&str>,
         blocks: &BTreeMap<i32, Bytes>,
-    ) -> Result<SnapshotId, Failure> {
+    ) -> Result<SnapshotId, AwsError> {
         const START: &str = "StartSnapshot";
         let call = self
             .client
@@ -115,7 +117,7 @@ impl Ebs {
         let id = started
             .snapshot_id()
             .and_then(|id| SnapshotId::parse(id).ok());
-        let id = id.ok_or_else(|| Failure::unreadable(START, "no snapshot id"))?;
+        let id = id.ok_or_else(|| AwsError::unreadable(START, "no snapshot id"))?;
         for (index, block) in blocks {
             let put = || async {
                 let call = self
@@ -140,19 +142,20 @@ impl Ebs {
             .changed_blocks_count(count);
         call.send()
             .await
-            .map_err(|error| Failure::of("CompleteSnapshot", &error))?;
+            .map_err(|error| AwsError::of("CompleteSnapshot", &error))?;
         Ok(id)
     }
 
     /// Lists a snapshot's blocks, page by page. It stops when there are more than `most`, because a
     /// full volume of 64 TiB would have 134 million.
-    pub async fn list(&self, snapshot: &SnapshotId, most: usize) -> Result<BlockList, Failure> {
+    pub async fn list(&self, snapshot: &SnapshotId, most: usize) -> Result<BlockList, AwsError> {
         const CALL: &str = "ListSnapshotBlocks";
         let mut list = BlockList {
             block_size: 0,
             volume_size: 0,
             tokens: BTreeMap::new(),
         };
+        // The SDK's paginator cannot give each page a longer time limit than other calls have.
         let mut page = None;
         loop {
             let call = self
@@ -171,7 +174,7 @@ impl Ebs {
                 listed.map_err(|error| failed(CALL, error, TO_READ_WITH_THE_KEY))
             };
             let response = once_found(UNTIL_READABLE, send).await?;
-            let missing = |what| Failure::unreadable(CALL, what);
+            let missing = |what| AwsError::unreadable(CALL, what);
             let size = response
                 .block_size()
                 .and_then(|size| usize::try_from(size).ok())
@@ -211,13 +214,13 @@ impl Ebs {
         index: u64,
         token: &str,
         in_flight: &Semaphore,
-    ) -> Result<Bytes, BlockFailure> {
+    ) -> Result<Bytes, BlockError> {
         match self.block_once(snapshot, index, token, in_flight).await? {
             Ok(bytes) => Ok(bytes),
             Err(_) => self
                 .block_once(snapshot, index, token, in_flight)
                 .await?
-                .map_err(BlockFailure::Failed),
+                .map_err(BlockError::Failed),
         }
     }
 
@@ -227,14 +230,12 @@ impl Ebs {
         index: u64,
         token: &str,
         in_flight: &Semaphore,
-    ) -> Result<Result<Bytes, Failure>, BlockFailure> {
-        const CALL: &str = "GetSnapshotBlock";
-        let unreadable = |what: String| Failure::unreadable(CALL, what);
+    ) -> Result<Result<Bytes, AwsError>, BlockError> {
         let number = i32::try_from(index)
-            .map_err(|_| BlockFailure::Failed(unreadable("no such index".to_owned())))?;
+            .map_err(|_| BlockError::Failed(unreadable("no such index".to_owned())))?;
         let turn = in_flight.acquire().await;
         let turn =
-            turn.map_err(|_| BlockFailure::Failed(unreadable("reading has ended".to_owned())))?;
+            turn.map_err(|_| BlockError::Failed(unreadable("reading has ended".to_owned())))?;
         let call = self
             .client
             .get_snapshot_block()
@@ -243,22 +244,22 @@ impl Ebs {
         let response = call.block_token(token).send().await.map_err(|error| {
             let is_expired = error.as_service_error().is_some_and(is_expired);
             if is_expired {
-                BlockFailure::Expired
+                BlockError::Expired
             } else {
-                BlockFailure::Failed(failed(CALL, error, TO_READ_WITH_THE_KEY))
+                BlockError::Failed(failed(GET_BLOCK, error, TO_READ_WITH_THE_KEY))
             }
         })?;
         let checksum = response.checksum().map(str::to_owned);
         let bytes = match received(response.block_data).await {
             Ok(bytes) => bytes,
-            Err(why) => return Ok(Err(unreadable(why))),
+            Err(failure) => return Ok(Err(failure)),
         };
         drop(turn);
         // This runs in its own thread, so that the current one can receive other blocks.
         let hashed = bytes.clone();
         let hashed = tokio::task::spawn_blocking(move || digest(&SHA256, &hashed)).await;
         let found = aws_smithy_types::base64::encode(
-            hashed.map_err(|error| BlockFailure::Failed(unreadable(error.to_string())))?,
+            hashed.map_err(|error| BlockError::Failed(unreadable(error.to_string())))?,
         );
         Ok(match checksum {
             Some(expected) if expected == found => Ok(bytes),
@@ -270,12 +271,17 @@ impl Ebs {
     }
 }
 
+/// A block that did not arrive whole.
+fn unreadable(what: String) -> AwsError {
+    AwsError::unreadable(GET_BLOCK, what)
+}
+
 fn large() -> Builder {
     Builder::new().timeout_config(timeouts(LARGE_ATTEMPT, LARGE_CALL))
 }
 
 /// The bytes of a block, however slowly they come.
-async fn received(mut block: ByteStream) -> Result<Bytes, String> {
+async fn received(mut block: ByteStream) -> Result<Bytes, AwsError> {
     const BLOCK_BYTES: usize = 512 << 10;
     let mut bytes = Vec::with_capacity(BLOCK_BYTES);
     // The time limit starts anew whenever enough bytes have come.
@@ -285,8 +291,13 @@ async fn received(mut block: ByteStream) -> Result<Bytes, String> {
         match timeout_at(until, block.try_next()).await {
             Ok(Ok(Some(piece))) => bytes.extend_from_slice(&piece),
             Ok(Ok(None)) => return Ok(bytes.into()),
-            Ok(Err(error)) => return Err(format!("cut off: {}", causes(&error))),
-            Err(_) => return Err(format!("the block has stalled for {} s", ATTEMPT.as_secs())),
+            Ok(Err(error)) => return Err(unreadable(format!("cut off: {}", causes(&error)))),
+            Err(_) => {
+                return Err(unreadable(format!(
+                    "the block has stalled for {} s",
+                    ATTEMPT.as_secs()
+                )));
+            }
         }
         if bytes.len() - before >= LEAST_BYTES {
             until = Instant::now() + ATTEMPT;
@@ -296,14 +307,14 @@ async fn received(mut block: ByteStream) -> Result<Bytes, String> {
 }
 
 /// Repeats a call for this long, while EBS does not know the snapshot.
-async fn once_found<T, F>(within: Duration, call: impl Fn() -> F) -> Result<T, Failure>
+async fn once_found<T, F>(within: Duration, call: impl Fn() -> F) -> Result<T, AwsError>
 where
-    F: Future<Output = Result<T, Failure>>,
+    F: Future<Output = Result<T, AwsError>>,
 {
     let end = Instant::now() + within;
     loop {
         match Box::pin(call()).await {
-            Err(Failure {
+            Err(AwsError {
                 meaning: Meaning::NotFound,
                 ..
             }) if Instant::now() < end => {
@@ -315,15 +326,15 @@ where
 }
 
 /// The failure of a call. If the cause is the snapshot's KMS key, it is a denial with this remedy.
-fn failed<E>(call: &'static str, error: SdkError<E, HttpResponse>, key_remedy: &str) -> Failure
+fn failed<E>(call: &'static str, error: SdkError<E, HttpResponse>, key_remedy: &str) -> AwsError
 where
     E: ProvideErrorMetadata + std::error::Error + 'static,
     aws_sdk_ebs::Error: From<SdkError<E, HttpResponse>>,
 {
-    let failure = Failure::of(call, &error);
+    let failure = AwsError::of(call, &error);
     let error = aws_sdk_ebs::Error::from(error);
     if is_about_the_key(&error) {
-        return Failure::denied(call, error.meta(), key_remedy);
+        return AwsError::denied(call, error.meta(), key_remedy);
     }
     failure
 }
@@ -348,7 +359,7 @@ fn is_expired(error: &GetSnapshotBlockError) -> bool {
         if why.reason() == Some(&ValidationExceptionReason::InvalidBlockToken))
 }
 
-impl std::fmt::Display for BlockFailure {
+impl std::fmt::Display for BlockError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Expired => f.write_str("GetSnapshotBlock: the block's token has expired"),

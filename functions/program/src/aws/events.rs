@@ -5,12 +5,12 @@ use std::time::Duration;
 use aws_sdk_eventbridge::Client;
 use aws_sdk_eventbridge::config::Builder;
 use aws_sdk_eventbridge::types::PutEventsRequestEntry;
-use etcd_backup_core::contract::notification::{DetailType, SOURCE};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::notification::{DetailType, SOURCE};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use serde_json::Value;
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 
 const PUT_EVENTS: &str = "PutEvents";
 
@@ -62,7 +62,7 @@ impl Events {
         let response = tokio::time::timeout(within, client.put_events().entries(entry).send())
             .await
             .map_err(|_| not_published("no response in time"))?
-            .map_err(|error| not_published(&Failure::of(PUT_EVENTS, &error).message))?;
+            .map_err(|error| not_published(&AwsError::of(PUT_EVENTS, &error).message))?;
         // A refused entry is reported within a successful answer.
         let refused = response
             .entries()
@@ -70,7 +70,7 @@ impl Events {
             .find(|entry| entry.error_code().is_some());
         if let Some(entry) = refused {
             let failure =
-                Failure::within_success(PUT_EVENTS, entry.error_code(), entry.error_message());
+                AwsError::within_success(PUT_EVENTS, entry.error_code(), entry.error_message());
             return Err(not_published(&failure.message));
         }
         Ok(())

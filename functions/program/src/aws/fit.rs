@@ -1,7 +1,7 @@
 //! Results as JSON, shortened to the size that their receiver accepts.
 
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::printable;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -10,17 +10,21 @@ use aws_sdk_lambda::config::Builder;
 use aws_sdk_lambda::error::SdkError;
 use aws_sdk_lambda::operation::invoke::InvokeError;
 use aws_sdk_lambda::primitives::Blob;
+use etcd_backup_contract::text;
 use etcd_backup_kubernetes::json::{DEEPEST, parse_within};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
+use crate::backoff::Backoff;
 
 /// Lambda's longest invocation, and time for its response.
 const INVOCATION: Duration = Duration::from_secs(930);
-/// The pauses, in seconds, before an invocation is sent again that Lambda has throttled.
-const PAUSES: [u64; 6] = [1, 2, 4, 8, 15, 30];
+/// How often an invocation is sent again that Lambda has throttled. The pauses add up to a minute.
+const RETRIES: u32 = 6;
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// The levels of JSON that a response has around an object of Kubernetes, which may have JSON
 /// inside.
 const AROUND: usize = 256;
@@ -31,7 +35,7 @@ pub struct Functions(Client);
 
 /// A function's error, as Lambda reports it.
 #[derive(Debug)]
-pub struct FunctionFailed {
+pub struct FunctionError {
     /// `errorType`.
     pub error_type: String,
     /// `errorMessage`.
@@ -74,7 +78,7 @@ impl Functions {
             Err(error) => {
                 return Err(NoSettings {
                     exists: false,
-                    why: Failure::of(CALL, &error).to_string(),
+                    why: AwsError::of(CALL, &error).to_string(),
                 });
             }
         };
@@ -83,7 +87,7 @@ impl Functions {
             .as_ref()
             .and_then(|environment| environment.error())
         {
-            let failure = Failure::within_success(CALL, error.error_code(), error.message());
+            let failure = AwsError::within_success(CALL, error.error_code(), error.message());
             return Err(NoSettings {
                 exists: true,
                 why: failure.to_string(),
@@ -104,12 +108,13 @@ impl Functions {
         name: &str,
         event: &Value,
         custom: &Value,
-    ) -> Result<Result<Value, FunctionFailed>, String> {
+    ) -> Result<Result<Value, FunctionError>, AwsError> {
         let once = Builder::new()
             .retry_config(RetryConfig::disabled())
             .timeout_config(timeouts(INVOCATION, INVOCATION));
         let context = aws_smithy_types::base64::encode(json!({"custom": custom}).to_string());
-        let mut pauses = PAUSES.into_iter();
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
+        let mut retries = 0;
         let response = loop {
             let call = self
                 .0
@@ -120,19 +125,22 @@ impl Functions {
             let response = call.customize().config_override(once.clone()).send().await;
             let refusal = response.as_ref().err().and_then(SdkError::as_service_error);
             let is_throttled = refusal.is_some_and(InvokeError::is_too_many_requests_exception);
-            match pauses.next() {
-                Some(seconds) if is_throttled => sleep(Duration::from_secs(seconds)).await,
-                _ => break response,
+            if !is_throttled || retries == RETRIES {
+                break response;
             }
+            sleep(backoff.next_pause()).await;
+            retries += 1;
         };
         let response = response.map_err(|error| not_invoked(name, &error))?;
         let payload = response.payload.unwrap_or_else(|| Blob::new(""));
         let payload = parse_within(payload.as_ref(), DEEPEST + AROUND);
-        let payload =
-            payload.map_err(|why| format!("{name}: its response cannot be read: {why}"))?;
+        let payload = payload.map_err(|why| AwsError {
+            meaning: Meaning::Unknown,
+            message: text!["{name}: its response cannot be read: {why}"],
+        })?;
         let text = |field: &str| payload[field].as_str().unwrap_or_default().to_owned();
         Ok(if response.function_error.is_some() {
-            Err(FunctionFailed {
+            Err(FunctionError {
                 error_type: text("errorType"),
                 message: text("errorMessage"),
             })
@@ -142,20 +150,19 @@ impl Functions {
     }
 }
 
-/// The message for an invocation without a response of the function.
-fn not_invoked(name: &str, error: &SdkError<InvokeError>) -> String {
+/// The error of an invocation without a response of the function.
+fn not_invoked(name: &str, error: &SdkError<InvokeError>) -> AwsError {
     let refusal = error.as_service_error();
+    let mut failure = AwsError::of("Invoke", error);
     if refusal.is_some_and(InvokeError::is_resource_not_found_exception) {
-        return absent(name);
+        failure.message = absent(name).into();
+    } else if failure.meaning == Meaning::Unknown {
+        failure.message = text![
+            "{failure}. If the connection was lost, {name} has kept running: `etcd-backup list` \
+             warns of anything that it left unfinished"
+        ];
     }
-    let failure = Failure::of("Invoke", error);
-    if failure.meaning != Meaning::Unknown {
-        return failure.to_string();
-    }
-    format!(
-        "{failure}. If the connection was lost, {name} has kept running: `etcd-backup list` warns \
-         of anything that it left unfinished"
-    )
+    failure
 }
 
 /// The message for a function that does not exist. A stack has two of them only if a parameter asks

@@ -3,10 +3,9 @@
 
 use std::env;
 
+use etcd_backup_contract::advice::{Text, with_docs_at};
+use etcd_backup_contract::variable;
 use etcd_backup_core::console::DOCS_ADDRESS;
-use etcd_backup_core::contract::advice::{Text, with_docs_at};
-
-use etcd_backup_core::contract::variable;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -47,9 +46,8 @@ impl Docs {
 
 #[cfg(test)]
 mod tests {
-    use etcd_backup_core::contract::advice::{Step, Steps};
-    use etcd_backup_core::contract::links;
-    use etcd_backup_core::text;
+    use etcd_backup_contract::advice::{Step, Steps};
+    use etcd_backup_contract::{links, text};
 
     use super::*;
 

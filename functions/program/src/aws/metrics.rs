@@ -4,17 +4,17 @@ use aws_config::SdkConfig;
 use aws_sdk_cloudwatch::Client;
 use aws_sdk_cloudwatch::types::Statistic;
 use aws_smithy_types::DateTime;
-use etcd_backup_core::contract::metric::{Metric, NAMESPACE};
+use etcd_backup_contract::metric::{Metric, NAMESPACE};
 use jiff::Timestamp;
 
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 
 /// Whether CloudWatch has a value of the metric in the hour that begins with this time's minute.
 pub async fn has_value(
     config: &SdkConfig,
     metric: Metric,
     since: Timestamp,
-) -> Result<bool, Failure> {
+) -> Result<bool, AwsError> {
     let [start, end] = [0, 3600].map(|later| DateTime::from_secs(since.as_second() + later));
     let call = Client::new(config)
         .get_metric_statistics()
@@ -28,7 +28,7 @@ pub async fn has_value(
         .send()
         .await;
     Ok(!found
-        .map_err(|error| Failure::of("GetMetricStatistics", &error))?
+        .map_err(|error| AwsError::of("GetMetricStatistics", &error))?
         .datapoints()
         .is_empty())
 }

@@ -22,7 +22,7 @@ use ring::digest::{Context, Digest, SHA256, digest};
 use tokio::time::timeout;
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::{Failure, Meaning, causes};
+use crate::aws::error::{AwsError, Meaning, causes};
 
 /// S3 answers within a second.
 const ATTEMPT: Duration = Duration::from_secs(20);
@@ -51,7 +51,7 @@ pub struct ObjectAddress {
 
 /// An object that was listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Listed {
+pub struct ListedObject {
     /// Its key.
     pub key: String,
     /// Its size in bytes.
@@ -62,7 +62,7 @@ pub struct Listed {
 
 /// The properties of a stored object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stored {
+pub struct ObjectProperties {
     /// Its size in bytes.
     pub bytes: u64,
     /// The SHA-256 that S3 stores. For an object of several parts it is the SHA-256 of the parts'
@@ -74,7 +74,7 @@ pub struct Stored {
 
 /// A part that was sent.
 #[derive(Debug, Clone)]
-pub struct Part {
+pub struct UploadedPart {
     number: i32,
     etag: String,
     sha256: Digest,
@@ -148,47 +148,33 @@ impl S3 {
     }
 
     /// All objects whose keys have this prefix.
-    pub async fn list(&self, bucket: &str, prefix: &str) -> Result<Vec<Listed>, Failure> {
+    pub async fn list(&self, bucket: &str, prefix: &str) -> Result<Vec<ListedObject>, AwsError> {
         const CALL: &str = "ListObjectsV2";
         let mut listed = Vec::new();
-        let mut page = None;
-        loop {
-            let call = self
-                .client
-                .list_objects_v2()
-                .bucket(bucket)
-                .prefix(prefix)
-                .set_continuation_token(page);
-            let answer = call
-                .send()
-                .await
-                .map_err(|error| Failure::of(CALL, &error))?;
-            for object in answer.contents() {
+        let call = self.client.list_objects_v2().bucket(bucket).prefix(prefix);
+        let mut pages = call.into_paginator().stop_on_duplicate_token(false).send();
+        while let Some(page) = pages.next().await {
+            let page = page.map_err(|error| AwsError::of(CALL, &error))?;
+            for object in page.contents() {
                 let bytes = object.size().and_then(|size| u64::try_from(size).ok());
                 let (Some(key), Some(bytes)) = (object.key(), bytes) else {
-                    return Err(Failure::unreadable(CALL, "an object without key or size"));
+                    return Err(AwsError::unreadable(CALL, "an object without key or size"));
                 };
                 let written = object
                     .last_modified()
                     .and_then(|time| Timestamp::from_second(time.secs()).ok());
-                listed.push(Listed {
+                listed.push(ListedObject {
                     key: key.to_owned(),
                     bytes,
                     written,
                 });
             }
-            page = answer
-                .next_continuation_token()
-                .filter(|token| !token.is_empty())
-                .map(str::to_owned);
-            if page.is_none() {
-                return Ok(listed);
-            }
         }
+        Ok(listed)
     }
 
     /// The names of the folders that begin with this prefix, without the prefix and the last `/`.
-    pub async fn folders(&self, bucket: &str, prefix: &str) -> Result<Vec<String>, Failure> {
+    pub async fn folders(&self, bucket: &str, prefix: &str) -> Result<Vec<String>, AwsError> {
         let call = self.client.list_objects_v2().bucket(bucket).prefix(prefix);
         let pages = call
             .delimiter("/")
@@ -196,7 +182,7 @@ impl S3 {
             .send()
             .try_collect()
             .await;
-        let pages = pages.map_err(|error| Failure::of("ListObjectsV2", &error))?;
+        let pages = pages.map_err(|error| AwsError::of("ListObjectsV2", &error))?;
         Ok(pages
             .iter()
             .flat_map(ListObjectsV2Output::common_prefixes)
@@ -206,24 +192,24 @@ impl S3 {
     }
 
     /// A complete small object; `None` if it does not exist.
-    pub async fn get(&self, place: &ObjectAddress, most: u64) -> Result<Option<Vec<u8>>, Failure> {
+    pub async fn get(&self, place: &ObjectAddress, most: u64) -> Result<Option<Vec<u8>>, AwsError> {
         let Some((stored, body)) = self.read(place).await? else {
             return Ok(None);
         };
         if stored.bytes > most {
-            return Err(Failure::too_large(
+            return Err(AwsError::too_large(
                 "GetObject",
                 &format!("{place} has {} bytes, more than {most}", stored.bytes),
             ));
         }
         let late = |_| {
-            Failure::late(
+            AwsError::late(
                 "GetObject",
                 &format!("{place} did not come within {} s", ATTEMPT.as_secs()),
             )
         };
         let bytes = timeout(ATTEMPT, body.collect()).await.map_err(late)?;
-        let bytes = bytes.map_err(|error| Failure::unreadable("GetObject", causes(&error)))?;
+        let bytes = bytes.map_err(|error| AwsError::unreadable("GetObject", causes(&error)))?;
         Ok(Some(bytes.into_bytes().into()))
     }
 
@@ -231,9 +217,9 @@ impl S3 {
     pub async fn read(
         &self,
         place: &ObjectAddress,
-    ) -> Result<Option<(Stored, ByteStream)>, Failure> {
+    ) -> Result<Option<(ObjectProperties, ByteStream)>, AwsError> {
         const CALL: &str = "GetObject";
-        let answer = match self
+        let response = match self
             .client
             .get_object()
             .bucket(&place.bucket)
@@ -241,20 +227,20 @@ impl S3 {
             .send()
             .await
         {
-            Ok(answer) => answer,
-            Err(error) => return absent(Failure::of(CALL, &error)),
+            Ok(response) => response,
+            Err(error) => return absent(AwsError::of(CALL, &error)),
         };
         let stored = stored(
             CALL,
-            answer.content_length(),
-            answer.checksum_sha256(),
-            answer.e_tag(),
+            response.content_length(),
+            response.checksum_sha256(),
+            response.e_tag(),
         )?;
-        Ok(Some((stored, answer.body)))
+        Ok(Some((stored, response.body)))
     }
 
     /// The properties of an object; `None` if it does not exist.
-    pub async fn head(&self, place: &ObjectAddress) -> Result<Option<Stored>, Failure> {
+    pub async fn head(&self, place: &ObjectAddress) -> Result<Option<ObjectProperties>, AwsError> {
         const CALL: &str = "HeadObject";
         let call = self
             .client
@@ -263,30 +249,31 @@ impl S3 {
             .key(&place.key)
             .checksum_mode(ChecksumMode::Enabled);
         match call.send().await {
-            Ok(answer) => stored(
+            Ok(response) => stored(
                 CALL,
-                answer.content_length(),
-                answer.checksum_sha256(),
-                answer.e_tag(),
+                response.content_length(),
+                response.checksum_sha256(),
+                response.e_tag(),
             )
             .map(Some),
-            Err(error) => absent(Failure::of(CALL, &error)),
+            Err(error) => absent(AwsError::of(CALL, &error)),
         }
     }
 
     /// Writes a small object if there is none with its key. If the response was lost and the SDK
     /// repeated the call, S3 finds the object of the first attempt. If it has the same contents, it
     /// was written by this call.
-    pub async fn put_new(&self, place: &ObjectAddress, bytes: Vec<u8>) -> Result<Put, Failure> {
+    pub async fn put_new(&self, place: &ObjectAddress, bytes: Vec<u8>) -> Result<Put, AwsError> {
         let checksum = base64::encode(digest(&SHA256, &bytes));
         let length = bytes.len() as u64;
         if self.put(place, bytes, Builder::new()).await? == Put::Written {
             return Ok(Put::Written);
         }
-        let is_same =
-            |stored: Stored| stored.bytes == length && stored.checksum.as_ref() == Some(&checksum);
+        let is_same = |stored: ObjectProperties| {
+            stored.bytes == length && stored.checksum.as_ref() == Some(&checksum)
+        };
         // Until the object was read, it may be that of the first attempt.
-        let found = self.head(place).await.map_err(|failure| Failure {
+        let found = self.head(place).await.map_err(|failure| AwsError {
             meaning: Meaning::Unknown,
             ..failure
         })?;
@@ -299,7 +286,7 @@ impl S3 {
 
     /// Writes a small object if there is none with its key, and never repeats the call. This is for
     /// an object that its reader deletes: a second attempt could write it again.
-    pub async fn put_once(&self, place: &ObjectAddress, bytes: Vec<u8>) -> Result<Put, Failure> {
+    pub async fn put_once(&self, place: &ObjectAddress, bytes: Vec<u8>) -> Result<Put, AwsError> {
         self.put(
             place,
             bytes,
@@ -313,7 +300,7 @@ impl S3 {
         place: &ObjectAddress,
         bytes: Vec<u8>,
         config: Builder,
-    ) -> Result<Put, Failure> {
+    ) -> Result<Put, AwsError> {
         let call = self
             .client
             .put_object()
@@ -332,7 +319,7 @@ impl S3 {
             .config_override(config)
             .send()
             .await
-            .map_err(|error| Failure::of("PutObject", &error))
+            .map_err(|error| AwsError::of("PutObject", &error))
         {
             Ok(_) => Ok(Put::Written),
             Err(failure) if failure.meaning == Meaning::Exists => Ok(Put::Exists),
@@ -341,7 +328,7 @@ impl S3 {
     }
 
     /// Begins an upload in parts.
-    pub async fn begin(&self, place: &ObjectAddress) -> Result<Upload, Failure> {
+    pub async fn begin(&self, place: &ObjectAddress) -> Result<Upload, AwsError> {
         const CALL: &str = "CreateMultipartUpload";
         let call = self
             .client
@@ -356,13 +343,13 @@ impl S3 {
             .content_type("application/gzip")
             .set_server_side_encryption(encryption)
             .set_ssekms_key_id(key);
-        let answer = call
+        let response = call
             .send()
             .await
-            .map_err(|error| Failure::of(CALL, &error))?;
-        let id = answer
+            .map_err(|error| AwsError::of(CALL, &error))?;
+        let id = response
             .upload_id()
-            .ok_or_else(|| Failure::unreadable(CALL, "no upload id"))?;
+            .ok_or_else(|| AwsError::unreadable(CALL, "no upload id"))?;
         Ok(Upload {
             place: place.clone(),
             id: id.to_owned(),
@@ -376,12 +363,12 @@ impl S3 {
         upload: &Upload,
         number: i32,
         bytes: Vec<u8>,
-    ) -> Result<Part, Failure> {
+    ) -> Result<UploadedPart, AwsError> {
         const CALL: &str = "UploadPart";
         let sha256 = digest(&SHA256, &bytes);
         let length = bytes.len() as u64;
         let bytes = Bytes::from(bytes);
-        let answer = loop {
+        let response = loop {
             let step = upload.too_short.load(Ordering::Relaxed);
             let patience = Duration::from_secs(PATIENCE[step]);
             let call = self
@@ -399,13 +386,13 @@ impl S3 {
                 Err(SdkError::TimeoutError(_)) if step + 1 < PATIENCE.len() => {
                     upload.too_short.fetch_max(step + 1, Ordering::Relaxed);
                 }
-                answer => break answer.map_err(|error| Failure::of(CALL, &error))?,
+                response => break response.map_err(|error| AwsError::of(CALL, &error))?,
             }
         };
-        let etag = answer
+        let etag = response
             .e_tag()
-            .ok_or_else(|| Failure::unreadable(CALL, "no ETag"))?;
-        Ok(Part {
+            .ok_or_else(|| AwsError::unreadable(CALL, "no ETag"))?;
+        Ok(UploadedPart {
             number,
             etag: etag.to_owned(),
             sha256,
@@ -416,9 +403,13 @@ impl S3 {
     /// Makes an object from the parts, and checks whether it is what was sent. If the response was
     /// lost and the SDK repeated the call, S3 does not know the upload any more, and the check
     /// shows the result.
-    pub async fn complete(&self, upload: &Upload, mut parts: Vec<Part>) -> Result<Stored, Failure> {
+    pub async fn complete(
+        &self,
+        upload: &Upload,
+        mut parts: Vec<UploadedPart>,
+    ) -> Result<ObjectProperties, AwsError> {
         parts.sort_by_key(|part| part.number);
-        let completed = |part: &Part| {
+        let completed = |part: &UploadedPart| {
             let builder = CompletedPart::builder()
                 .part_number(part.number)
                 .e_tag(&part.etag);
@@ -442,9 +433,9 @@ impl S3 {
         let sent = call.send().await;
         let failure = sent
             .err()
-            .map(|error| Failure::of("CompleteMultipartUpload", &error));
+            .map(|error| AwsError::of("CompleteMultipartUpload", &error));
         let is_open =
-            |failure: &&Failure| matches!(failure.meaning, Meaning::NotFound | Meaning::Unknown);
+            |failure: &&AwsError| matches!(failure.meaning, Meaning::NotFound | Meaning::Unknown);
         if let Some(failure) = failure.as_ref().filter(|failure| !is_open(failure)) {
             return Err(failure.clone());
         }
@@ -462,11 +453,11 @@ impl S3 {
             },
         };
         let what = format!("after its upload, {} {difference}", upload.place);
-        Err(failure.unwrap_or_else(|| Failure::late("HeadObject", &what)))
+        Err(failure.unwrap_or_else(|| AwsError::late("HeadObject", &what)))
     }
 
     /// Deletes the parts that were sent. It succeeds if the upload is already gone.
-    pub async fn abort(&self, upload: &Upload) -> Result<(), Failure> {
+    pub async fn abort(&self, upload: &Upload) -> Result<(), AwsError> {
         let call = self
             .client
             .abort_multipart_upload()
@@ -474,7 +465,7 @@ impl S3 {
             .key(&upload.place.key);
         match call.upload_id(&upload.id).send().await {
             Ok(_) => Ok(()),
-            Err(error) => absent::<()>(Failure::of("AbortMultipartUpload", &error)).map(|_| ()),
+            Err(error) => absent::<()>(AwsError::of("AbortMultipartUpload", &error)).map(|_| ()),
         }
     }
 
@@ -488,7 +479,7 @@ impl S3 {
 
 /// The checksum that S3 gives an object of these parts: the SHA-256 of their SHA-256s, followed by
 /// their number.
-fn composite(parts: &[Part]) -> String {
+fn composite(parts: &[UploadedPart]) -> String {
     let mut hash = Context::new(&SHA256);
     for part in parts {
         hash.update(part.sha256.as_ref());
@@ -496,7 +487,7 @@ fn composite(parts: &[Part]) -> String {
     format!("{}-{}", base64::encode(hash.finish()), parts.len())
 }
 
-fn absent<T>(failure: Failure) -> Result<Option<T>, Failure> {
+fn absent<T>(failure: AwsError) -> Result<Option<T>, AwsError> {
     if failure.meaning == Meaning::NotFound {
         Ok(None)
     } else {
@@ -509,13 +500,13 @@ fn stored(
     length: Option<i64>,
     checksum: Option<&str>,
     etag: Option<&str>,
-) -> Result<Stored, Failure> {
-    let missing = |what| Failure::unreadable(call, what);
+) -> Result<ObjectProperties, AwsError> {
+    let missing = |what| AwsError::unreadable(call, what);
     let bytes = length
         .and_then(|length| u64::try_from(length).ok())
         .ok_or_else(|| missing("no length"))?;
     let etag = etag.ok_or_else(|| missing("no ETag"))?.to_owned();
-    Ok(Stored {
+    Ok(ObjectProperties {
         bytes,
         checksum: checksum.map(str::to_owned),
         etag,

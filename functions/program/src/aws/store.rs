@@ -1,23 +1,23 @@
 //! Lists etcd-manager's store, and translates its layout into the types that the core uses.
 
 use etcd_backup_core::model::store::contents::{Backup, Control, Store};
-use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, StoreLocation};
+use etcd_backup_etcd::etcd_manager::{BackupFolder, StoreListing, StoreLocation};
 
-use super::failure::Failure;
+use super::error::AwsError;
 use super::s3::S3;
 
 impl S3 {
     /// The contents of the store at this place.
-    pub(crate) async fn list_store(&self, place: &StoreLocation) -> Result<Store, Failure> {
+    pub(crate) async fn list_store(&self, place: &StoreLocation) -> Result<Store, AwsError> {
         let objects = self.list(&place.bucket, &place.keys()).await?;
         let keys_and_sizes = objects
             .iter()
             .map(|object| (object.key.as_str(), object.bytes));
-        let Listing {
+        let StoreListing {
             backups,
             has_created,
             commands,
-        } = Listing::of(place, keys_and_sizes);
+        } = StoreListing::of(place, keys_and_sizes);
         Ok(Store {
             backups: backups.iter().map(backup).collect(),
             control: Control {

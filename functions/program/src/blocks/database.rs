@@ -3,9 +3,9 @@
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use etcd_backup_core::contract::findings::Findings;
+use etcd_backup_contract::findings::Findings;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::{Database, Depth, Unreadable, mount_and_examine};
 
 use super::local::LocalFile;
@@ -16,7 +16,7 @@ use crate::aws::ebs::Ebs;
 pub(crate) struct ExaminedDatabase {
     pub(crate) findings: Findings,
     /// The database, or why it cannot be opened. `None` if there is none.
-    pub(crate) db: Option<Result<Database, Fault>>,
+    pub(crate) db: Option<Result<Database, DataError>>,
 }
 
 /// Reads a snapshot as `verify` does, and opens its database.
@@ -35,7 +35,7 @@ pub(crate) async fn downloaded_database(
     ebs: &Ebs,
     snapshot: &SnapshotId,
     limits: ReadLimits,
-) -> Result<(Findings, Option<LocalFile>), Fault> {
+) -> Result<(Findings, Option<LocalFile>), DataError> {
     let source = SnapshotBlocks::open(ebs, snapshot, limits).await?;
     let blocks = Arc::new(source.clone());
     let early_download = blocking(move || Database::sole(blocks).as_ref().map(download));
@@ -74,8 +74,8 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 /// Copies a database to this machine, with one call for each block. A walk through its tree would
 /// fetch most blocks twice: for the branches, and for the leaves.
-pub(super) fn download(db: &Database) -> Result<LocalFile, Fault> {
-    let failed = |error: io::Error| Fault::from(Unreadable::for_good(error.to_string()));
+pub(super) fn download(db: &Database) -> Result<LocalFile, DataError> {
+    let failed = |error: io::Error| DataError::from(Unreadable::for_good(error.to_string()));
     let mut local = LocalFile::temporary().map_err(failed)?;
     db.copy(|piece| local.write_all(piece).map_err(failed))?;
     Ok(local)

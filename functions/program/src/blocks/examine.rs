@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use etcd_backup_core::contract::findings::Findings;
+use etcd_backup_contract::findings::Findings;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::{Depth, Unreadable, examine};
 use tokio::time::Instant;

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use etcd_backup_etcd::Unreadable;
-use etcd_backup_etcd::files::{Fault, File};
+use etcd_backup_etcd::files::{DataError, File};
 use etcd_backup_etcd::history::Spool;
 
 /// A file, for the readers of etcd's formats.
@@ -81,12 +81,12 @@ impl File for LocalFile {
         self.file.metadata().map_or(self.size, |now| now.len())
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         self.file
             .read_exact_at(into, offset)
             .map_err(|error| match error.kind() {
                 io::ErrorKind::UnexpectedEof => {
-                    Fault::Broken(format!("the file ends after {} bytes", self.size))
+                    DataError::Broken(format!("the file ends after {} bytes", self.size))
                 }
                 _ => Unreadable::for_good(error.to_string()).into(),
             })
@@ -96,7 +96,7 @@ impl File for LocalFile {
 }
 
 impl Spool for LocalFile {
-    fn append(&mut self, bytes: &[u8]) -> Result<(), Fault> {
+    fn append(&mut self, bytes: &[u8]) -> Result<(), DataError> {
         self.write_all(bytes)
             .map_err(|error| Unreadable::for_good(error.to_string()).into())
     }

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use etcd_backup_contract::position::DbPosition;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_core::model::raft::DbPosition;
-use etcd_backup_etcd::files::{Fault, File, Files, mount};
+use etcd_backup_etcd::files::{DataError, File, Files, mount};
 use etcd_backup_etcd::history::MemberLog;
 use etcd_backup_etcd::{Database, Depth, Findings, Unreadable, db_position, mount_and_examine};
 
@@ -26,12 +26,12 @@ impl MountedSnapshot {
         ebs: &Ebs,
         snapshot: &SnapshotId,
         limits: ReadLimits,
-    ) -> Result<Self, Fault> {
+    ) -> Result<Self, DataError> {
         let blocks = SnapshotBlocks::open(ebs, snapshot, limits).await?;
         blocking(move || Self::of(blocks)).await?
     }
 
-    fn of(blocks: SnapshotBlocks) -> Result<Self, Fault> {
+    fn of(blocks: SnapshotBlocks) -> Result<Self, DataError> {
         let files = mount(Arc::new(blocks.clone()))?;
         let data_dir = match Database::sole_data_dir(files.as_ref()) {
             Some(sole) => Some(sole),
@@ -44,17 +44,17 @@ impl MountedSnapshot {
         };
         Ok(Self {
             files,
-            data_dir: data_dir.ok_or(Fault::Missing("etcd's data directory".to_owned()))?,
+            data_dir: data_dir.ok_or(DataError::Missing("etcd's data directory".to_owned()))?,
             blocks,
         })
     }
 
     /// The database where it lies, to read a few of its pages.
-    pub(crate) fn database(&self) -> Result<Box<dyn File>, Fault> {
+    pub(crate) fn database(&self) -> Result<Box<dyn File>, DataError> {
         Database::open(self.files.as_ref(), &self.data_dir).map(Database::into_file)
     }
 
-    pub(crate) fn db_position(&self) -> Result<DbPosition, Fault> {
+    pub(crate) fn db_position(&self) -> Result<DbPosition, DataError> {
         db_position(self.files.as_ref(), &self.data_dir)
     }
 
@@ -73,7 +73,7 @@ impl MountedSnapshot {
     }
 
     /// A copy of the database on this machine.
-    pub(crate) fn download_database(&self) -> Result<LocalFile, Fault> {
+    pub(crate) fn download_database(&self) -> Result<LocalFile, DataError> {
         download(&Database::open(self.files.as_ref(), &self.data_dir)?)
     }
 }

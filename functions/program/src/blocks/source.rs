@@ -16,8 +16,8 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
-use crate::aws::ebs::{BlockFailure, BlockList, Ebs};
-use crate::aws::failure::Failure;
+use crate::aws::ebs::{BlockError, BlockList, Ebs};
+use crate::aws::error::AwsError;
 
 /// The most blocks of a snapshot: 128 GiB. etcd's volumes have 20 GiB.
 const MOST_BLOCKS: usize = 262_144;
@@ -217,14 +217,14 @@ impl SnapshotBlocks {
         } = &*self.0;
         let token = self.token(index)?;
         let mut block = ebs.block(snapshot, index, &token.value, in_flight).await;
-        if block == Err(BlockFailure::Expired) {
+        if block == Err(BlockError::Expired) {
             self.list_again(token.generation).await?;
             let token = self.token(index)?;
             block = ebs.block(snapshot, index, &token.value, in_flight).await;
         }
         let block = block.map_err(|failure| match failure {
-            BlockFailure::Expired => Unreadable::for_now(failure.to_string()),
-            BlockFailure::Failed(failure) => unreadable(&failure),
+            BlockError::Expired => Unreadable::for_now(failure.to_string()),
+            BlockError::Failed(failure) => unreadable(&failure),
         })?;
         // Missing bytes must not be read as zeros.
         if block.len() as u64 != *block_size {
@@ -278,7 +278,7 @@ fn block_indexes(bytes: &Range<u64>, block_size: u64) -> Range<u64> {
 }
 
 /// Converts a failed call into the error of the readers.
-fn unreadable(failure: &Failure) -> Unreadable {
+fn unreadable(failure: &AwsError) -> Unreadable {
     Unreadable {
         why: failure.to_string(),
         is_passing: failure.is_passing(),

@@ -5,11 +5,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use etcd_backup_core::contract::advice::{Fields, Text, valued};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Change, Deletion, Log, Moment, Named, What};
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::{Fields, Text, valued};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Change, Deletion, Log, Moment, Named, What};
+use etcd_backup_contract::{field, printable, text};
 use jiff::Timestamp;
 
 use super::filter::CHOICE;
@@ -30,7 +29,7 @@ const MOST_FIELDS_IN_ROW: usize = 5;
 /// Deletions, changes or creations that followed each other within a minute.
 pub(super) struct Burst<'l> {
     pub(super) what: What,
-    pub(super) period: Period,
+    pub(super) period: RevisionRange,
     /// Each once.
     objects: Vec<&'l Named>,
     /// Newest first. A burst of deletions has none.
@@ -41,14 +40,14 @@ pub(super) struct Burst<'l> {
 
 /// From the first revision of something to its last.
 #[derive(Debug, Clone)]
-pub(super) struct Period {
+pub(super) struct RevisionRange {
     pub(super) revisions: RangeInclusive<i64>,
     pub(super) since: Option<Timestamp>,
     pub(super) until: Option<Timestamp>,
     pub(super) is_before_restore: bool,
 }
 
-impl Period {
+impl RevisionRange {
     /// The flags that name it. If etcd was restored since, only times can do that.
     pub(super) fn flags(&self) -> Fields {
         let (mut flags, until) = match (self.since, self.until) {
@@ -75,7 +74,7 @@ impl Period {
 /// All bursts of a log. The one that began last comes first.
 pub(super) fn bursts_of(log: &Log) -> Vec<Burst<'_>> {
     let mut bursts: Vec<Burst<'_>> = log.deletions.iter().map(Burst::of_deletion).collect();
-    let deletions: Vec<Period> = bursts.iter().map(|burst| burst.period.clone()).collect();
+    let deletions: Vec<RevisionRange> = bursts.iter().map(|burst| burst.period.clone()).collect();
     let mut by_burst = BTreeMap::<_, Vec<&Change>>::new();
     for change in &log.changes {
         if let Some(burst) = change.burst {
@@ -99,7 +98,7 @@ impl<'l> Burst<'l> {
         let first = deletion.revision + 1;
         Self {
             what: What::Deleted,
-            period: Period {
+            period: RevisionRange {
                 revisions: first..=deletion.last_revision.unwrap_or(UNKNOWN_END),
                 since: deletion.time,
                 until: deletion.last_time.or(deletion.time),
@@ -119,7 +118,7 @@ impl<'l> Burst<'l> {
         objects.dedup();
         Self {
             what: newest.what,
-            period: Period {
+            period: RevisionRange {
                 revisions: oldest.revision..=newest.revision,
                 since: oldest.time,
                 until: newest.time,

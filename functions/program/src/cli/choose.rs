@@ -3,28 +3,27 @@
 use std::collections::BTreeSet;
 use std::env;
 
-use etcd_backup_core::contract::advice::{Remedy, Text, valued};
-use etcd_backup_core::contract::defaults;
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::{FieldName, flag};
-use etcd_backup_core::contract::restore::{Event, ListResult, ListedPoint, Mode, Response};
+use etcd_backup_contract::advice::{Remedy, Text, valued};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::{FieldName, flag};
+use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, Mode, Response};
+use etcd_backup_contract::{defaults, field, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::point::at::{is_usable, newest_at};
-use etcd_backup_core::{field, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::screen::{moment, moment_text};
 use super::session::{ResponseWithJson, Session};
 use super::times::read_time_of;
 use crate::aws::time;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::operations::restore::Restore;
 
 /// The most clusters that an error names.
 const MOST_NAMED: usize = 20;
 
 /// The fields of an event that name a recovery point.
-pub(super) struct Named<'a> {
+pub(super) struct PointFields<'a> {
     pub(super) cluster: &'a mut Option<String>,
     pub(super) etcd_cluster: &'a mut Option<String>,
     pub(super) recovery_point: &'a mut Option<String>,
@@ -33,7 +32,7 @@ pub(super) struct Named<'a> {
 /// These fields of an event.
 macro_rules! named {
     ($event:expr) => {
-        $crate::cli::choose::Named {
+        $crate::cli::choose::PointFields {
             cluster: &mut $event.cluster,
             etcd_cluster: &mut $event.etcd_cluster,
             recovery_point: &mut $event.recovery_point,
@@ -47,9 +46,9 @@ impl Session {
     /// `--at`.
     pub(super) async fn choose(
         &mut self,
-        named: Named<'_>,
+        named: PointFields<'_>,
         at: Option<&str>,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), OperationError> {
         self.related.asked = self.related.asked.clone().flag(flag::AT, at);
         // A time that cannot be read costs no call.
         if let Some(at) = at {
@@ -74,12 +73,12 @@ impl Session {
 
     /// The cluster of `KOPS_CLUSTER_NAME`, or else the only one that has volumes or recovery
     /// points.
-    pub(super) async fn default_cluster(&self) -> Result<String, Stopped> {
+    pub(super) async fn default_cluster(&self) -> Result<String, OperationError> {
         let from_kops = env::var("KOPS_CLUSTER_NAME").unwrap_or_default();
         if !from_kops.trim().is_empty() {
             return match Cluster::parse(from_kops.trim()) {
                 Ok(cluster) => Ok(cluster.to_string()),
-                Err(why) => Err(Stopped::invalid(format!("KOPS_CLUSTER_NAME: {why}"))),
+                Err(why) => Err(OperationError::invalid(format!("KOPS_CLUSTER_NAME: {why}"))),
             };
         }
         let newest_points = Event {
@@ -102,7 +101,7 @@ impl Session {
         );
         match &Vec::from_iter(names)[..] {
             [only] => Ok(only.clone()),
-            [] => Err(Stopped::invalid(
+            [] => Err(OperationError::invalid(
                 "this account and region has no etcd volumes and no recovery points. Check \
                  --region and --profile",
             )),
@@ -117,7 +116,7 @@ impl Session {
         etcd_cluster: &str,
         flag: FieldName,
         typed: &str,
-    ) -> Result<String, Stopped> {
+    ) -> Result<String, OperationError> {
         let list = Event {
             mode: Some(Mode::List),
             cluster: Some(cluster.to_owned()),
@@ -170,10 +169,10 @@ impl Session {
 
     /// A list that the command needs for itself. It must never be shown or saved as the command's
     /// result.
-    async fn look(&self, event: Event) -> Result<ListResult, Stopped> {
+    async fn look(&self, event: Event) -> Result<ListResult, OperationError> {
         match self.list(event).await {
             Ok(listed) => Ok(listed.response),
-            Err(stopped) => Err(Stopped {
+            Err(stopped) => Err(OperationError {
                 done: None,
                 ..stopped
             }),
@@ -181,7 +180,10 @@ impl Session {
     }
 
     /// The recovery points.
-    pub(super) async fn list(&self, event: Event) -> Result<ResponseWithJson<ListResult>, Stopped> {
+    pub(super) async fn list(
+        &self,
+        event: Event,
+    ) -> Result<ResponseWithJson<ListResult>, OperationError> {
         let event = Event {
             mode: Some(Mode::List),
             ..event
@@ -189,19 +191,19 @@ impl Session {
         let ResponseWithJson { response, json } = self.ask::<Restore>(event).await?;
         match response {
             Response::List(response) => Ok(ResponseWithJson { response, json }),
-            Response::Restore(_) => Err(Stopped::outside("the function returned no list")),
+            Response::Restore(_) => Err(OperationError::outside("the function returned no list")),
         }
     }
 }
 
 /// The error that asks the person to choose one of these clusters.
-fn several_clusters(names: &[String]) -> Stopped {
+fn several_clusters(names: &[String]) -> OperationError {
     let choices: Vec<Text> = names
         .iter()
         .map(|name| Remedy::Again(valued(field!(restore.cluster), name)).into())
         .collect();
     let count = names.len();
-    Stopped::invalid(text![
+    OperationError::invalid(text![
         "there are {count} clusters here. Set KOPS_CLUSTER_NAME, or ",
         Text::first_of(&choices, MOST_NAMED, ", or "),
     ])

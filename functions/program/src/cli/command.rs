@@ -6,7 +6,7 @@ use super::output::Shown;
 use super::saved::Saved;
 use super::session::Session;
 use super::settings::Given;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// A command with its flags.
 pub(super) trait Command {
@@ -29,5 +29,5 @@ pub(super) trait Command {
     }
 
     /// Does it. `saved` is what that file has.
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped>;
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError>;
 }

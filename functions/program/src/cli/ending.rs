@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::warning::Warning;
 use serde_json::{Value, json};
 
 use super::arguments::Format;
@@ -16,7 +16,7 @@ use super::save::{self, Save};
 use super::screen::Screen;
 use super::session::Session;
 use crate::blocks::blocking;
-use crate::operations::{Cause, Done, Stopped, objects};
+use crate::operations::{Cause, Done, OperationError, objects};
 
 /// The exit code if all is well.
 const SUCCESS: u8 = 0;
@@ -33,11 +33,15 @@ pub(super) struct Ending {
 
 impl Ending {
     /// Moves an earlier plan aside, unless it is this input. Fails if a result could not be saved.
-    pub(super) fn prepare(path: Option<&Path>, input: Option<&Path>) -> Result<Self, Stopped> {
+    pub(super) fn prepare(
+        path: Option<&Path>,
+        input: Option<&Path>,
+    ) -> Result<Self, OperationError> {
         let Some(path) = path else {
             return Ok(Self::default());
         };
-        let invalid = |error: io::Error| Stopped::invalid(format!("{}: {error}", path.display()));
+        let invalid =
+            |error: io::Error| OperationError::invalid(format!("{}: {error}", path.display()));
         let is_input = input.is_some_and(|input| save::is_same(input, path));
         if !is_input {
             save::move_aside(path).map_err(invalid)?;
@@ -47,7 +51,11 @@ impl Ending {
     }
 
     /// Returns the exit code.
-    pub(super) async fn show(&mut self, shown: Shown, session: &Session) -> Result<u8, Stopped> {
+    pub(super) async fn show(
+        &mut self,
+        shown: Shown,
+        session: &Session,
+    ) -> Result<u8, OperationError> {
         session.spinner.clear();
         let is_trouble = match shown {
             Shown::Result {
@@ -72,7 +80,7 @@ impl Ending {
 
     /// Prints the error on standard error. What was done before is a result too. Returns the exit
     /// code.
-    pub(super) fn show_failure(&mut self, stopped: &Stopped, session: &Session) -> u8 {
+    pub(super) fn show_failure(&mut self, stopped: &OperationError, session: &Session) -> u8 {
         session.spinner.clear();
         let done = stopped.done.as_deref();
         if let Some(done) = done
@@ -134,14 +142,18 @@ impl Ending {
 
     /// The objects alone are for kubectl, so people get the warnings on standard error. Returns how
     /// many there are, or `None` if their reader has left before the end.
-    async fn objects(&mut self, each: Each, session: &Session) -> Result<Option<usize>, Stopped> {
+    async fn objects(
+        &mut self,
+        each: Each,
+        session: &Session,
+    ) -> Result<Option<usize>, OperationError> {
         let format = session.options.format().unwrap_or(Format::Yaml);
         let file = self.save.as_ref().map(Save::file).transpose();
-        let file = file.map_err(|error| Stopped::outside(error.to_string()))?;
+        let file = file.map_err(|error| OperationError::outside(error.to_string()))?;
         let written = blocking(move || write_objects(format, file, each)).await;
-        let written = match written.map_err(|panicked| Stopped::outside(panicked.why))? {
+        let written = match written.map_err(|panicked| OperationError::outside(panicked.why))? {
             Ok(written) => written,
-            Err(objects::Failed::NotTaken(error)) => {
+            Err(objects::ObjectsError::NotTaken(error)) => {
                 check_written(Err(error))?;
                 return Ok(None);
             }
@@ -159,7 +171,7 @@ impl Ending {
     }
 }
 
-fn print_error(stopped: &Stopped, session: &Session) {
+fn print_error(stopped: &OperationError, session: &Session) {
     let screen = failure_screen::screen(stopped, &session.related.asked);
     // Nobody can be told if this fails.
     drop(print(&mut io::stderr(), &screen, session));
@@ -182,7 +194,7 @@ fn write_objects(
     format: Format,
     file: Option<File>,
     each: Each,
-) -> Result<Written, objects::Failed> {
+) -> Result<Written, objects::ObjectsError> {
     let stdout = BufWriter::with_capacity(BUFFER, io::stdout());
     let mut shown = Ok(Manifests::new(stdout, format));
     let mut saved = file.map(|file| Manifests::new(BufWriter::new(file), Format::Json));
@@ -194,17 +206,19 @@ fn write_objects(
         {
             // Without a file, nobody wants the remaining objects.
             if saved.is_none() {
-                return Err(objects::Failed::NotTaken(error));
+                return Err(objects::ObjectsError::NotTaken(error));
             }
             shown = Err(error);
         }
         if let Some(saved) = &mut saved {
-            saved.add(&object).map_err(objects::Failed::NotTaken)?;
+            saved
+                .add(&object)
+                .map_err(objects::ObjectsError::NotTaken)?;
         }
         Ok(())
     })?;
     if let Some(saved) = saved {
-        saved.finish().map_err(objects::Failed::NotTaken)?;
+        saved.finish().map_err(objects::ObjectsError::NotTaken)?;
     }
     Ok(Written {
         warnings,
@@ -214,12 +228,12 @@ fn write_objects(
 }
 
 /// Fails if a result could not be written.
-fn check_written(written: io::Result<()>) -> Result<(), Stopped> {
+fn check_written(written: io::Result<()>) -> Result<(), OperationError> {
     match written {
         Ok(()) => Ok(()),
         // Whoever read the output has seen enough, such as `head`.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        Err(error) => Err(Stopped::outside(format!(
+        Err(error) => Err(OperationError::outside(format!(
             "the result could not be written: {error}"
         ))),
     }

@@ -9,7 +9,7 @@ use super::ending::Ending;
 use super::grammar::Grammar;
 use super::session::Session;
 use super::{failure, saved};
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// Runs a command, and shows how it ended. Its files are tried before any call, so that a mistake
 /// costs nothing.
@@ -30,7 +30,7 @@ pub(super) async fn execute<C: Command>(
     let mut ending = Ending::default();
     let answered = async {
         ending = Ending::prepare(session.options.save.as_deref(), kept.as_deref())?;
-        let saved = saved.map_err(Stopped::invalid)?.unwrap_or_default();
+        let saved = saved.map_err(OperationError::invalid)?.unwrap_or_default();
         let shown = Box::pin(command.run(&mut session, saved)).await?;
         ending.show(shown, &session).await
     };

@@ -1,29 +1,29 @@
 //! What a person can do after a command has failed or was refused.
 
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::error::{FailureKind, RefusalKind};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{FailureKind, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
 use super::line::Line;
 use super::screen::Screen;
-use crate::operations::{Cause, Stopped};
+use crate::operations::{Cause, OperationError};
 
 /// The exit code for a call that cannot be meant, as of clap's own errors.
 pub(super) const WRONG_CALL: u8 = 2;
 
 /// The error after Ctrl-C.
-pub(super) fn interrupted() -> Stopped {
-    Stopped::outside(text![
+pub(super) fn interrupted() -> OperationError {
+    OperationError::outside(text![
         "you stopped it. The work that had begun may be half done. To finish that work, ",
         Remedy::again()
     ])
 }
 
 /// The same, before the first write.
-pub(super) fn interrupted_while_reading() -> Stopped {
-    Stopped::outside(text![
+pub(super) fn interrupted_while_reading() -> OperationError {
+    OperationError::outside(text![
         "you stopped it, and nothing was changed. To begin anew, ",
         Remedy::again()
     ])

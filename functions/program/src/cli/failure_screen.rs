@@ -1,16 +1,16 @@
 //! The screen of a command that has no response.
 
-use etcd_backup_core::contract::error::RefusalKind;
-use etcd_backup_core::text;
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::text;
 
 use super::commands::{backup, restored, verify};
 use super::failure::{is_wrong_call, way_on};
 use super::line::Line;
 use super::screen::{Screen, Tone};
-use crate::operations::{Cause, Done, Stopped};
+use crate::operations::{Cause, Done, OperationError};
 
 /// If a part of the work was done, the command that knows such a result shows it.
-pub(super) fn screen(stopped: &Stopped, asked: &Line) -> Screen {
+pub(super) fn screen(stopped: &OperationError, asked: &Line) -> Screen {
     let message = &stopped.message;
     match stopped.done.as_deref() {
         Some(Done::Backup(result)) => return backup::failed(result, message, asked),

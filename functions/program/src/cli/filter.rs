@@ -5,17 +5,18 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use etcd_backup_core::contract::advice::about;
-use etcd_backup_core::contract::fields::{FieldName, flag};
-use etcd_backup_core::contract::objects::Event;
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::{FieldName, flag};
+use etcd_backup_contract::objects::Event;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_kubernetes::Keys;
 use serde_json::Value;
 
 use super::flags::{When, Which, any_text, text, trimmed};
 use super::saved;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// The fields by which somebody says which objects she wants.
 pub(super) const CHOICE: [FieldName; 5] = [
@@ -132,18 +133,18 @@ impl Filter {
 }
 
 /// The keys in the file of `--encryption-config`. The error quotes nothing of it.
-pub(super) fn keys(path: Option<&Path>) -> Result<Keys, Stopped> {
+pub(super) fn keys(path: Option<&Path>) -> Result<Keys, OperationError> {
     let Some(path) = path else {
         return Ok(Keys::default());
     };
-    let wrong = |why| Stopped::invalid(about(flag::ENCRYPTION_CONFIG, why));
+    let wrong = |why| OperationError::invalid(about(flag::ENCRYPTION_CONFIG, why));
     // Somebody may have given the file's contents, or a key, instead of its name.
     let file =
         File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;
     read_keys(file).map_err(|why| wrong(format!("{}: {why}", path.display())))
 }
 
-fn read_keys(file: File) -> Result<Keys, String> {
+fn read_keys(file: File) -> Result<Keys, InvalidInput> {
     // The parser's own message would show the lines around the mistake.
     let parse = |text: &str| {
         serde_saphyr::from_str::<Value>(text).map_err(|error| match error.location() {

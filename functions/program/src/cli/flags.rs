@@ -5,7 +5,8 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use clap::Args;
-use etcd_backup_core::contract::defaults;
+use etcd_backup_contract::defaults;
+use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::objects::WhichPoint;
@@ -101,7 +102,7 @@ pub(super) fn any_text() -> impl Fn(&str) -> Result<String, std::convert::Infall
 /// Reads `member=value`.
 pub(super) fn pair<T, E: Display>(
     read: fn(&str) -> Result<T, E>,
-) -> impl Fn(&str) -> Result<(Member, T), String> + Clone {
+) -> impl Fn(&str) -> Result<(Member, T), InvalidInput> + Clone {
     move |text| {
         let (member, value) = text
             .split_once('=')

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::backup::{Action, BackupResult, Event, MemberReport, Response};
-use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_contract::backup::{Action, BackupResult, Event, MemberReport, Response};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::text;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::point::fresh;
-use etcd_backup_core::text;
 use jiff::Timestamp;
 use tokio::time::sleep;
 
@@ -16,7 +16,7 @@ use super::session::{Pruning, Session};
 use crate::aws::ebs::Ebs;
 use crate::aws::time;
 use crate::operations::backup::{Backup, NewPoint};
-use crate::operations::{Done, Operation, Run, Stopped};
+use crate::operations::{Done, Operation, OperationError, Run};
 
 /// How often a backup is begun while each finds snapshots that another has taken in that second.
 const ATTEMPTS: usize = 3;
@@ -33,13 +33,13 @@ impl Session {
         &self,
         cluster: &str,
         etcd_cluster: &str,
-    ) -> Result<Timestamp, Stopped> {
+    ) -> Result<Timestamp, OperationError> {
         let sdk = self.sdk().await?;
         let backup = Backup::new(self.config("backup", Pruning::Off).await?, sdk);
         let clusters = &backup.config.shared.clusters;
         let scope = clusters
             .narrowed(Some(cluster), Some(etcd_cluster))
-            .map_err(Stopped::invalid)?;
+            .map_err(OperationError::invalid)?;
         let event = Event {
             cluster: Some(cluster.to_owned()),
             etcd_cluster: Some(etcd_cluster.to_owned()),
@@ -72,7 +72,11 @@ impl Session {
     }
 
     /// Backs up into a slot that had no snapshots. One member's snapshot is enough to read from.
-    async fn back_up_anew(&self, backup: &Backup, event: &Event) -> Result<BackupResult, Stopped> {
+    async fn back_up_anew(
+        &self,
+        backup: &Backup,
+        event: &Event,
+    ) -> Result<BackupResult, OperationError> {
         for _ in 0..ATTEMPTS {
             // A backup with the id of an earlier one would go on in the slot of that one.
             let id = fresh::request_id(fastrand::u128(..));
@@ -93,7 +97,9 @@ impl Session {
 }
 
 /// The result of a backup, if at least one member has a snapshot.
-fn with_a_snapshot(response: Result<Response, Stopped>) -> Result<BackupResult, Stopped> {
+fn with_a_snapshot(
+    response: Result<Response, OperationError>,
+) -> Result<BackupResult, OperationError> {
     let has_snapshot = |result: &BackupResult| {
         has_action(result, Action::Created) || has_action(result, Action::Existing)
     };
@@ -103,7 +109,7 @@ fn with_a_snapshot(response: Result<Response, Stopped>) -> Result<BackupResult, 
         Err(stopped) => match stopped.done.map(|done| *done) {
             Some(Done::Backup(result)) if has_snapshot(&result) => Ok(result),
             // The backup's result is left out, or it would be printed as that of the command.
-            _ => Err(Stopped::new(
+            _ => Err(OperationError::new(
                 stopped.cause,
                 text!["no fresh recovery point was taken: ", stopped.message],
             )),
@@ -111,8 +117,8 @@ fn with_a_snapshot(response: Result<Response, Stopped>) -> Result<BackupResult, 
     }
 }
 
-fn not_taken(why: &str) -> Stopped {
-    Stopped::failed(
+fn not_taken(why: &str) -> OperationError {
+    OperationError::failed(
         FailureKind::BackupIncomplete,
         format!("no fresh recovery point was taken: {why}"),
     )

@@ -3,11 +3,10 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use etcd_backup_core::contract::advice::{Fields, Request, fields, quoted};
-use etcd_backup_core::contract::fields::{FieldName, flag};
-use etcd_backup_core::contract::recover::Recover;
-use etcd_backup_core::contract::{backup, export, objects, restore};
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::{Fields, Request, fields, quoted};
+use etcd_backup_contract::fields::{FieldName, flag};
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::{backup, export, field, objects, restore};
 use serde_json::{Value, json};
 
 /// A command, without the flags that say where and how it runs.

@@ -18,6 +18,8 @@ mod manifests;
 mod output;
 mod parser;
 mod progress;
+#[cfg(test)]
+mod repeated_flags;
 mod routine;
 mod save;
 mod saved;

@@ -3,7 +3,7 @@
 use std::env;
 use std::io::{self, IsTerminal, Write};
 
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_kubernetes::Object;
 use serde_json::Value;
 
@@ -26,8 +26,9 @@ pub(super) enum Shown {
 }
 
 /// Passes on each object, and returns what the operator should know.
-pub(super) type Each = Box<dyn FnOnce(Take<'_>) -> Result<Vec<Warning>, objects::Failed> + Send>;
-type Take<'t> = &'t mut dyn FnMut(Object) -> Result<(), objects::Failed>;
+pub(super) type Each =
+    Box<dyn FnOnce(Take<'_>) -> Result<Vec<Warning>, objects::ObjectsError> + Send>;
+type Take<'t> = &'t mut dyn FnMut(Object) -> Result<(), objects::ObjectsError>;
 
 /// Prints a screen, in colour on a terminal (<https://no-color.org>).
 pub(super) fn print(

@@ -61,9 +61,8 @@ fn with_tip(mut error: clap::Error) -> clap::Error {
 
 #[cfg(test)]
 mod tests {
-    use etcd_backup_core::contract::fields::{Field, FieldName};
-    use etcd_backup_core::contract::{backup, export, objects, restore, verify};
-    use etcd_backup_core::field;
+    use etcd_backup_contract::fields::{Field, FieldName};
+    use etcd_backup_contract::{backup, export, field, objects, restore, verify};
 
     use super::super::line::flag_of;
     use super::*;

@@ -3,12 +3,12 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::warning::Warning;
 use indicatif::{HumanBytes, ProgressBar, ProgressState, ProgressStyle};
 
 use super::screen::shown;
 use crate::blocks::bytes_fetched;
-use crate::operations::sink::{Progress, Record, Sink};
+use crate::operations::sink::{MetricRecord, Progress, Sink};
 
 /// One line on standard error, if that is a terminal: the time so far, what was read of snapshots,
 /// and what happens now.
@@ -67,7 +67,7 @@ impl Sink for Spinner {
     }
 
     /// Only a function's log reaches CloudWatch.
-    fn metrics(&self, _: &[Record]) -> Result<(), Warning> {
+    fn metrics(&self, _: &[MetricRecord]) -> Result<(), Warning> {
         Ok(())
     }
 }

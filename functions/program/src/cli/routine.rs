@@ -1,8 +1,8 @@
 //! Says what `objects log` and `undelete` have taken for routine. Churn is a guess, so a person
 //! must see that it was made.
 
-use etcd_backup_core::contract::objects::{Change, Log, Routine, What};
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::objects::{Change, Log, Routine, What};
+use etcd_backup_contract::printable;
 
 use super::accidents::table_of_changes;
 use super::screen::Screen;

@@ -4,14 +4,15 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use etcd_backup_core::contract::fields::Field;
-use etcd_backup_core::contract::restore::Mode;
-use etcd_backup_core::field;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::Field;
+use etcd_backup_contract::restore::Mode;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
 use super::save::last_kept;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// The JSON object of a file. It is empty if the command has none.
 pub(super) type Saved = Map<String, Value>;
@@ -21,15 +22,15 @@ const LARGEST: u64 = 16 << 20;
 
 /// Reads the JSON object in a file, however the editor or the shell has saved it. Instead of a
 /// file, it can be the argument itself.
-pub(super) fn read(path: &Path) -> Result<Map<String, Value>, String> {
+pub(super) fn read(path: &Path) -> Result<Map<String, Value>, InvalidInput> {
     let argument = path.to_str().unwrap_or_default().trim();
     if argument.starts_with('{') && !path.exists() {
-        return object(argument).map_err(|why| format!("the argument {why}"));
+        return object(argument).map_err(|why| format!("the argument {why}").into());
     }
-    read_file(path).map_err(|why| format!("{}: {why}", path.display()))
+    read_file(path).map_err(|why| format!("{}: {why}", path.display()).into())
 }
 
-fn read_file(path: &Path) -> Result<Saved, String> {
+fn read_file(path: &Path) -> Result<Saved, InvalidInput> {
     let file = File::open(path).map_err(|error| match last_kept(path) {
         Some(kept) => format!(
             "{error}. An earlier file of this name was moved aside, to {}",
@@ -41,7 +42,7 @@ fn read_file(path: &Path) -> Result<Saved, String> {
 }
 
 /// Reads a small text, however the editor or the shell has saved it.
-pub(super) fn read_text(file: File) -> Result<String, String> {
+pub(super) fn read_text(file: File) -> Result<String, InvalidInput> {
     // A pipe has no size.
     let mut bytes = Vec::new();
     file.take(LARGEST + 1)
@@ -50,22 +51,25 @@ pub(super) fn read_text(file: File) -> Result<String, String> {
     if bytes.len() as u64 > LARGEST {
         return Err(format!(
             "has more than {LARGEST} bytes, which is too large for a file of this kind"
-        ));
+        )
+        .into());
     }
-    text(&bytes).map_err(|error| error.to_string())
+    text(&bytes).map_err(|error| error.to_string().into())
 }
 
 /// Reads the JSON, or names the likely cause.
-fn object(text: &str) -> Result<Saved, String> {
+fn object(text: &str) -> Result<Saved, InvalidInput> {
     let text = text
         .trim_start_matches('\u{feff}')
         .trim_end_matches(['\0', '\u{1a}'])
         .trim();
     let error = match serde_json::from_str(text) {
         Ok(Value::Object(object)) => return Ok(object),
-        Ok(_) => return Err("is not a JSON object".to_owned()),
+        Ok(_) => return Err("is not a JSON object".to_owned().into()),
         Err(_) if text.is_empty() => {
-            return Err("is empty: the command that was to write it has failed".to_owned());
+            return Err("is empty: the command that was to write it has failed"
+                .to_owned()
+                .into());
         }
         Err(error) => error,
     };
@@ -81,21 +85,24 @@ fn object(text: &str) -> Result<Saved, String> {
     } else {
         ""
     };
-    Err(format!("is not JSON: {error}{cause}"))
+    Err(format!("is not JSON: {error}{cause}").into())
 }
 
 /// The request in a file. A function reads one with other fields as sent by AWS, and would ignore
 /// what a person adds.
-pub(super) fn typed<E: DeserializeOwned>(saved: Saved, fields: &[Field]) -> Result<E, Stopped> {
+pub(super) fn parse_event<E: DeserializeOwned>(
+    saved: Saved,
+    fields: &[Field],
+) -> Result<E, OperationError> {
     let is_known = |key: &str| fields.iter().any(|field| field.name.as_str() == key);
     if let Some(unknown) = saved.keys().find(|key| !is_known(key)) {
-        return Err(Stopped::invalid(format!(
+        return Err(OperationError::invalid(format!(
             "the file has the field `{unknown}`, which this command does not take"
         )));
     }
     let read = serde_path_to_error::deserialize(Value::from(saved));
     read.map_err(|error| {
-        Stopped::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))
+        OperationError::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))
     })
 }
 
@@ -131,7 +138,7 @@ pub(super) fn event(
     mut saved: Map<String, Value>,
     names: &[&str],
     mode: Mode,
-) -> Result<Map<String, Value>, String> {
+) -> Result<Map<String, Value>, InvalidInput> {
     if let Some(Value::String(message)) = saved.get("errorMessage")
         && let Some((_sentence, json)) = message.split_once('\n')
         && let Ok(response) = serde_json::from_str(json)
@@ -158,7 +165,7 @@ pub(super) fn event(
                  --save` wrote if the restore has another stage"
             .to_owned(),
     };
-    Err(format!("the file has nothing to {mode}: {why}"))
+    Err(format!("the file has nothing to {mode}: {why}").into())
 }
 
 #[cfg(test)]
@@ -203,7 +210,10 @@ mod tests {
             ("{\"mode\": 1,\n}", "trailing comma at line 2"),
             (" \r\n", "is empty"),
         ] {
-            assert!(object(saved).unwrap_err().contains(cause), "{saved}");
+            assert!(
+                object(saved).unwrap_err().to_string().contains(cause),
+                "{saved}"
+            );
         }
         assert_eq!(object("\u{feff}\r\n {}\r\n\u{1a}"), Ok(Saved::new()));
     }
@@ -237,7 +247,7 @@ mod tests {
             Err(
                 "the file has nothing to apply: its plan was refused (MemberClaimed). Make a new \
                  plan"
-                    .to_owned()
+                    .into()
             )
         );
     }

@@ -4,9 +4,9 @@ use std::cell::Cell;
 use std::collections::HashMap;
 use std::io::{self, IsTerminal};
 
-use etcd_backup_core::contract::advice::{Remedy, Request};
-use etcd_backup_core::contract::variable::{EVENT_BUS, MODES, PRUNE};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::{Remedy, Request};
+use etcd_backup_contract::text;
+use etcd_backup_contract::variable::{EVENT_BUS, MODES, PRUNE};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ use crate::aws::profile::Profile;
 use crate::aws::{ca_bundle, time};
 use crate::lambda;
 use crate::operations::sink::Progress;
-use crate::operations::{Deadline, Operation, Run, Sink, Stopped, configured};
+use crate::operations::{Deadline, Operation, OperationError, Run, Sink, configured};
 
 /// One command, from its first call to its screen.
 pub(super) struct Session {
@@ -112,7 +112,7 @@ impl Session {
     pub(super) async fn ask<O>(
         &self,
         event: O::Event,
-    ) -> Result<ResponseWithJson<O::Response>, Stopped>
+    ) -> Result<ResponseWithJson<O::Response>, OperationError>
     where
         O: Operation<Event: Clone + Into<Request>, Response: DeserializeOwned>,
     {
@@ -132,7 +132,7 @@ impl Session {
             // The function would find the verdicts, and not raise the alarms that belong to them.
             let why = "a stack is deployed. Let its function read the snapshots, so that its \
                        alarms learn of the verdicts: add --invoke, and ";
-            return Err(Stopped::invalid(text![why, Remedy::again()]));
+            return Err(OperationError::invalid(text![why, Remedy::again()]));
         }
         Ok(operation.respond(event, self.run()).await?.into())
     }
@@ -142,7 +142,7 @@ impl Session {
         &self,
         function: &str,
         event: &impl Serialize,
-    ) -> Result<ResponseWithJson<A>, Stopped> {
+    ) -> Result<ResponseWithJson<A>, OperationError> {
         let json = self.invoke(function, event).await?;
         Ok(ResponseWithJson {
             response: lambda::read_response(&json)?,
@@ -155,13 +155,13 @@ impl Session {
         &self,
         function: &str,
         event: &impl Serialize,
-    ) -> Result<Value, Stopped> {
+    ) -> Result<Value, OperationError> {
         if let Some(name) = self.settings.keys().next() {
             let why = format!(
                 "--{}: with --invoke, the deployed function has its own settings. ",
                 flag_of(name)
             );
-            return Err(Stopped::invalid(text![
+            return Err(OperationError::invalid(text![
                 why,
                 "Leave that out, and ",
                 Remedy::again()
@@ -187,7 +187,7 @@ impl Session {
         &self,
         function: &str,
         pruning: Pruning,
-    ) -> Result<C, Stopped> {
+    ) -> Result<C, OperationError> {
         let functions = Functions::new(self.sdk().await?);
         let name = self.deployed_name(function);
         self.spinner.progress(Progress::Doing("Connecting to AWS"));
@@ -231,7 +231,7 @@ impl Session {
     }
 
     /// The caller's connection to AWS.
-    pub(super) async fn sdk(&self) -> Result<&SdkConfig, Stopped> {
+    pub(super) async fn sdk(&self) -> Result<&SdkConfig, OperationError> {
         let connect = async || {
             let profile = &self.profile();
             let region = self.options.region.as_deref();
@@ -244,7 +244,7 @@ impl Session {
         };
         Box::pin(self.sdk.get_or_try_init(connect))
             .await
-            .map_err(Stopped::outside)
+            .map_err(OperationError::outside)
     }
 
     /// Tells a person whose account it is.
@@ -264,7 +264,7 @@ impl Session {
 
     /// Asks EC2 for the time. Who only invokes functions may not call EC2, and needs the time only
     /// to show ages.
-    async fn introduce(&self) -> Result<(), Stopped> {
+    async fn introduce(&self) -> Result<(), OperationError> {
         let introduce = async || {
             let sdk = self.sdk().await?;
             let ec2 = Ec2::new(sdk, 1);
@@ -273,7 +273,7 @@ impl Session {
                     return Ok(());
                 }
                 let now = ec2.ask_the_time().await;
-                time::set(now.map_err(|failure| Stopped::outside(failure.message))?);
+                time::set(now.map_err(|failure| OperationError::outside(failure.message))?);
                 Ok(())
             };
             let ((), time) = tokio::join!(self.tell_account(sdk), time);

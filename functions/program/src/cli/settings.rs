@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
 use clap::{Arg, ArgMatches, Args, FromArgMatches};
-use etcd_backup_core::contract::fields::without_links;
-use etcd_backup_core::contract::variable::{self, VARIABLES, Variable};
+use etcd_backup_contract::fields::without_links;
+use etcd_backup_contract::variable::{self, VARIABLES, Variable};
 
 use super::line::flag_of;
 use crate::aws::config::{Configuration, Shared};

@@ -1,8 +1,8 @@
 //! How one follows advice in a terminal: the words for it, and the whole command.
 
-use etcd_backup_core::contract::advice::{Part, Remedy, Request, Shell, Tool, quoted};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::recover::Recover;
+use etcd_backup_contract::advice::{Part, Remedy, Request, Shell, Tool, quoted};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::recover::Recover;
 
 use super::arguments::Options;
 use super::grammar::Grammar;

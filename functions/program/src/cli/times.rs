@@ -2,9 +2,9 @@
 
 use std::env;
 
-use etcd_backup_core::contract::advice::about;
-use etcd_backup_core::contract::fields::FieldName;
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::FieldName;
 use etcd_backup_core::model::point::at::{NotATime, read_beginning, read_time};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -13,16 +13,16 @@ use super::line::flag_of;
 use super::screen::moment;
 use super::session::Session;
 use crate::aws::time;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// The time that a person has typed after a flag.
 pub(super) fn read_time_of(
     flag: FieldName,
     typed: &str,
     now: Timestamp,
-) -> Result<Timestamp, Stopped> {
+) -> Result<Timestamp, OperationError> {
     read_in(local_zone().as_ref(), flag, typed, now)
-        .map_err(|why| Stopped::invalid(about(flag, format!("`{typed}` {why}"))))
+        .map_err(|why| OperationError::invalid(about(flag, format!("`{typed}` {why}"))))
 }
 
 fn read_in(
@@ -62,7 +62,7 @@ impl Session {
         flag: FieldName,
         typed: &str,
         now: Timestamp,
-    ) -> Result<Timestamp, Stopped> {
+    ) -> Result<Timestamp, OperationError> {
         let time = read_time_of(flag, typed, now)?;
         if read_in(None, flag, typed, now) == Err(NotATime::NoZone)
             && self.options.format().is_none()
@@ -82,7 +82,7 @@ impl Session {
         &self,
         flag: FieldName,
         typed: Option<&str>,
-    ) -> Result<Option<String>, Stopped> {
+    ) -> Result<Option<String>, OperationError> {
         let Some(typed) = typed else {
             return Ok(None);
         };

@@ -4,7 +4,8 @@ use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;
 
-use etcd_backup_kubernetes::undelete::{Call, Collection, MergePatch, Refused, Resource};
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_kubernetes::undelete::{Call, Collection, ErrorResponse, MergePatch, Resource};
 use kube::api::{ApiResource, DynamicObject, GetParams, Patch, PatchParams, PostParams};
 use kube::core::{GroupVersion, Request, Resource as _, request};
 use tokio::time::{Instant, sleep};
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use super::kubeconfig::{self, Context};
 use super::login::Login;
 use super::response::{Attempt, Response};
-use super::retry::{Failure, RequestKind, pause};
+use super::retry::{ApiError, RequestKind, backoff, pause};
 use super::transport;
 
 /// How many calls are under way at once.
@@ -36,7 +37,10 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Reads the kubeconfig, and makes no call yet.
-    pub(crate) async fn of(file: Option<&Path>, context: Option<&str>) -> Result<Self, String> {
+    pub(crate) async fn of(
+        file: Option<&Path>,
+        context: Option<&str>,
+    ) -> Result<Self, InvalidInput> {
         let Context { name, server, user } = kubeconfig::load(file, context)?;
         let address = server.in_words();
         let login = Login::begin(server, user)
@@ -68,20 +72,20 @@ impl Cluster {
         let request = match request {
             Ok(request) => request,
             Err(error) => {
-                return Response::missing(Failure::Refused(Refused {
-                    code: Refused::BAD_REQUEST,
+                return Response::missing(ApiError::Refused(ErrorResponse {
+                    code: ErrorResponse::BAD_REQUEST,
                     message: error.to_string(),
                     fields: Vec::new(),
                 }));
             }
         };
         let mut first_failure = None;
-        let mut retries = 0;
+        let mut backoff = backoff();
         let mut may_renew = self.login.can_renew();
         loop {
             let session = match self.login.session().await {
                 Ok(session) => session,
-                Err(why) => return Response::missing(Failure::Down(why)),
+                Err(why) => return Response::missing(ApiError::Down(why.to_string())),
             };
             let Attempt {
                 mut response,
@@ -95,18 +99,17 @@ impl Cluster {
                 return response;
             };
             // If the server refuses the new credentials right away, a third set would not help.
-            if may_renew && failure.has_code(Refused::UNAUTHORIZED) {
+            if may_renew && failure.has_code(ErrorResponse::UNAUTHORIZED) {
                 self.login.renew(&session).await;
                 may_renew = false;
                 continue;
             }
             let failing_for = first_failure.get_or_insert_with(Instant::now).elapsed();
             if failing_for >= failure.patience(kind, &hints, self.has_answered.get()) {
-                response.result = response.result.map_err(Failure::after_giving_up);
+                response.result = response.result.map_err(ApiError::after_giving_up);
                 return response;
             }
-            sleep(pause(retries, &hints)).await;
-            retries += 1;
+            sleep(pause(&mut backoff, &hints)).await;
             may_renew = self.login.can_renew();
         }
     }

@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use etcd_backup_contract::error::InvalidInput;
 use jiff::Timestamp;
 use tokio::sync::Mutex;
 
@@ -13,20 +14,20 @@ pub(super) struct Login {
     user: User,
     /// The calls wait at this lock while a plugin runs. Its failure stays, so that they do not
     /// each run it again.
-    current: Mutex<Result<Rc<Session>, String>>,
+    current: Mutex<Result<Rc<Connection>, InvalidInput>>,
 }
 
 /// A client with one set of credentials. New ones need a new client, because a connection keeps
 /// the certificate with which it began.
-pub(super) struct Session {
+pub(super) struct Connection {
     pub(super) client: kube::Client,
     expiry: Option<Timestamp>,
 }
 
 impl Login {
     /// It runs the plugin for credentials, if the user has one, and makes no call.
-    pub(super) async fn begin(server: Server, user: User) -> Result<Self, String> {
-        let session = Session::open(&server, &user).await?;
+    pub(super) async fn begin(server: Server, user: User) -> Result<Self, InvalidInput> {
+        let session = Connection::open(&server, &user).await?;
         Ok(Self {
             server,
             user,
@@ -35,10 +36,10 @@ impl Login {
     }
 
     /// The session for the next request.
-    pub(super) async fn session(&self) -> Result<Rc<Session>, String> {
+    pub(super) async fn session(&self) -> Result<Rc<Connection>, InvalidInput> {
         let mut current = self.current.lock().await;
         if current.as_ref().is_ok_and(|session| session.has_expired()) {
-            *current = Session::open(&self.server, &self.user).await;
+            *current = Connection::open(&self.server, &self.user).await;
         }
         current.clone()
     }
@@ -48,19 +49,19 @@ impl Login {
     }
 
     /// Replaces a session that the server has refused, unless another call has already done so.
-    pub(super) async fn renew(&self, refused: &Rc<Session>) {
+    pub(super) async fn renew(&self, refused: &Rc<Connection>) {
         let mut current = self.current.lock().await;
         if current
             .as_ref()
             .is_ok_and(|session| Rc::ptr_eq(session, refused))
         {
-            *current = Session::open(&self.server, &self.user).await;
+            *current = Connection::open(&self.server, &self.user).await;
         }
     }
 }
 
-impl Session {
-    async fn open(server: &Server, user: &User) -> Result<Rc<Self>, String> {
+impl Connection {
+    async fn open(server: &Server, user: &User) -> Result<Rc<Self>, InvalidInput> {
         let credentials = user.credentials().await?;
         let headers = user.headers(credentials.token.as_deref())?;
         let client = transport::client(server, headers, credentials.identity.as_ref())?;

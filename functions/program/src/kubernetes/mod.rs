@@ -13,4 +13,4 @@ mod transport;
 mod warnings;
 
 pub(crate) use self::cluster::{AT_ONCE, Cluster};
-pub(crate) use self::retry::{AS_ADMINISTRATOR, Failure};
+pub(crate) use self::retry::{AS_ADMINISTRATOR, ApiError};

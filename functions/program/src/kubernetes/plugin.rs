@@ -5,6 +5,7 @@ use std::io::{self, IsTerminal};
 use std::process::Stdio;
 use std::time::Duration;
 
+use etcd_backup_contract::error::InvalidInput;
 use jiff::Timestamp;
 use kube::config::{ExecAuthCluster, ExecConfig, ExecInteractiveMode};
 use serde::Deserialize;
@@ -12,7 +13,7 @@ use serde_json::json;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::tls::Identity;
+use super::tls::ClientCertificate;
 
 const V1: &str = "client.authentication.k8s.io/v1";
 const V1_BETA1: &str = "client.authentication.k8s.io/v1beta1";
@@ -22,7 +23,7 @@ const LONGEST_RUN: Duration = Duration::from_mins(5);
 /// What proves who we are.
 pub(super) struct Credentials {
     pub(super) token: Option<String>,
-    pub(super) identity: Option<Identity>,
+    pub(super) identity: Option<ClientCertificate>,
     pub(super) expiry: Option<Timestamp>,
 }
 
@@ -49,49 +50,49 @@ struct Status {
 }
 
 impl Plugin {
-    pub(super) fn of(config: &ExecConfig, cluster: ExecAuthCluster) -> Result<Self, String> {
+    pub(super) fn of(config: &ExecConfig, cluster: ExecAuthCluster) -> Result<Self, InvalidInput> {
         match config.api_version.as_deref() {
             Some(V1) if config.interactive_mode.is_none() => {
-                Err("its `exec` needs an `interactiveMode`".to_owned())
+                Err("its `exec` needs an `interactiveMode`".to_owned().into())
             }
             Some(V1 | V1_BETA1) => Ok(Self {
                 config: config.clone(),
                 cluster,
             }),
-            _ => Err(format!(
-                "the `apiVersion` of its `exec` must be {V1} or {V1_BETA1}"
-            )),
+            _ => Err(format!("the `apiVersion` of its `exec` must be {V1} or {V1_BETA1}").into()),
         }
     }
 
     /// The error quotes nothing of the plugin's output, which may have a token.
-    pub(super) async fn run(&self) -> Result<Credentials, String> {
+    pub(super) async fn run(&self) -> Result<Credentials, InvalidInput> {
         self.output()
             .await
             .and_then(|output| self.credentials_in(&output))
-            .map_err(|what| format!("the kubeconfig's plugin for credentials {what}"))
+            .map_err(|what| format!("the kubeconfig's plugin for credentials {what}").into())
     }
 
-    async fn output(&self) -> Result<Vec<u8>, String> {
+    async fn output(&self) -> Result<Vec<u8>, InvalidInput> {
         let child = self.command()?.spawn().map_err(|error| {
             let hint = self.config.install_hint.as_deref().unwrap_or("Install it");
             format!("(`exec`) does not start: {error}. {}", hint.trim())
         })?;
         match timeout(LONGEST_RUN, child.wait_with_output()).await {
             Ok(Ok(output)) if output.status.success() => Ok(output.stdout),
-            Ok(Ok(output)) => Err(format!("has failed ({})", output.status)),
-            Ok(Err(error)) => Err(format!("has failed ({error})")),
-            Err(_) => Err(format!("has not ended within {} s", LONGEST_RUN.as_secs())),
+            Ok(Ok(output)) => Err(format!("has failed ({})", output.status).into()),
+            Ok(Err(error)) => Err(format!("has failed ({error})").into()),
+            Err(_) => Err(format!("has not ended within {} s", LONGEST_RUN.as_secs()).into()),
         }
     }
 
-    fn command(&self) -> Result<Command, String> {
+    fn command(&self) -> Result<Command, InvalidInput> {
         let config = &self.config;
         let has_terminal = io::stdin().is_terminal();
         let is_interactive = match config.interactive_mode {
             Some(ExecInteractiveMode::Never) => false,
             Some(ExecInteractiveMode::Always) if !has_terminal => {
-                return Err("needs a terminal (`interactiveMode: Always`)".to_owned());
+                return Err("needs a terminal (`interactiveMode: Always`)"
+                    .to_owned()
+                    .into());
             }
             _ => has_terminal,
         };
@@ -118,11 +119,13 @@ impl Plugin {
         Ok(command)
     }
 
-    fn credentials_in(&self, output: &[u8]) -> Result<Credentials, String> {
+    fn credentials_in(&self, output: &[u8]) -> Result<Credentials, InvalidInput> {
         const NOTHING: &str = "has printed no credentials";
         let printed: ExecCredential = serde_saphyr::from_slice(output).map_err(|_| NOTHING)?;
         if Some(printed.api_version) != self.config.api_version {
-            return Err("has printed another `apiVersion` than the kubeconfig names".to_owned());
+            return Err("has printed another `apiVersion` than the kubeconfig names"
+                .to_owned()
+                .into());
         }
         let status = printed.status;
         let token = status.token.filter(|token| !token.is_empty());
@@ -130,11 +133,11 @@ impl Plugin {
         let key = status.client_key_data.unwrap_or_default();
         let mut identity = None;
         if !certificate.is_empty() || !key.is_empty() {
-            let read = Identity::read(certificate.as_bytes(), key.as_bytes());
+            let read = ClientCertificate::read(certificate.as_bytes(), key.as_bytes());
             identity = Some(read.map_err(|why| format!("has run, but {why}"))?);
         }
         if token.is_none() && identity.is_none() {
-            return Err(NOTHING.to_owned());
+            return Err(NOTHING.to_owned().into());
         }
         Ok(Credentials {
             token,

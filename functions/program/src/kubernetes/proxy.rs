@@ -4,12 +4,13 @@
 use std::env;
 use std::net::{IpAddr, SocketAddr};
 
+use etcd_backup_contract::error::InvalidInput;
 use http::Uri;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use ipnet::IpNet;
 
 /// The proxy on the way to this server. `NO_PROXY` has no say over the kubeconfig's `proxy-url`.
-pub(super) fn choose(own: Option<&str>, server: &Uri) -> Result<Option<Intercept>, String> {
+pub(super) fn choose(own: Option<&str>, server: &Uri) -> Result<Option<Intercept>, InvalidInput> {
     let Some(address) = own.map(str::to_owned).or_else(|| of_environment(server)) else {
         return Ok(None);
     };

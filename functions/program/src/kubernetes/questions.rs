@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_kubernetes::Kind;
 use etcd_backup_kubernetes::undelete::{
-    Address, Call, ClusterState, Collection, Permission, Question, Refused, Resource,
+    Address, Call, ClusterState, Collection, ErrorResponse, Permission, Question, Resource,
 };
 use futures::{StreamExt, TryStreamExt, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{APIGroupList, APIResource, APIResourceList};
@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::cluster::{AT_ONCE, Cluster, endpoint};
-use super::retry::{Failure, RequestKind};
+use super::retry::{ApiError, RequestKind};
 
 /// How many objects a page of a list has.
 const PAGE: u32 = 500;
@@ -46,10 +46,10 @@ enum Answer {
 
 impl Cluster {
     /// Asks for the version of Kubernetes, and for its groups.
-    pub(crate) async fn discover(&self) -> Result<ClusterState, Failure> {
+    pub(crate) async fn discover(&self) -> Result<ClusterState, ApiError> {
         let version = self.read::<Info>("/version").await?.git_version;
         let Some(minor_version) = minor_of(&version) else {
-            return Err(Failure::Down(format!(
+            return Err(ApiError::Down(format!(
                 "it reports `{version}`, which is not a version of Kubernetes"
             )));
         };
@@ -72,7 +72,7 @@ impl Cluster {
         &self,
         questions: Vec<Question>,
         state: &mut ClusterState,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), ApiError> {
         let mut answers = stream::iter(questions)
             .map(|question| self.answer(question))
             .buffer_unordered(AT_ONCE);
@@ -97,7 +97,7 @@ impl Cluster {
     }
 
     /// "Not found" is an answer too.
-    async fn answer(&self, question: Question) -> Result<Answer, Failure> {
+    async fn answer(&self, question: Question) -> Result<Answer, ApiError> {
         match question {
             Question::Resources(api_version) => {
                 let resources =
@@ -127,7 +127,7 @@ impl Cluster {
                 let listed = self.metadata(&collection, of_helm, &|_| true);
                 // Somebody may be allowed to bring objects back, and not to list Secrets.
                 let found = match listed.await {
-                    Err(failure) if failure.has_code(Refused::FORBIDDEN) => None,
+                    Err(failure) if failure.has_code(ErrorResponse::FORBIDDEN) => None,
                     listed => Some(none_if_not_found(listed)?.unwrap_or_default()),
                 };
                 Ok(Answer::HelmRecords { collection, found })
@@ -136,16 +136,16 @@ impl Cluster {
     }
 
     /// What the API server says about itself at this path.
-    async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, Failure> {
+    async fn read<T: DeserializeOwned>(&self, path: &str) -> Result<T, ApiError> {
         let request = http::Request::get(path)
             .body(Vec::new())
             .map_err(request::Error::BuildRequest);
         let answer = self.request(request, RequestKind::Other).await.result?;
         serde_json::from_value(answer)
-            .map_err(|error| Failure::Down(format!("its {path} cannot be read: {error}")))
+            .map_err(|error| ApiError::Down(format!("its {path} cannot be read: {error}")))
     }
 
-    async fn resources(&self, api_version: &str) -> Result<Vec<Resource>, Failure> {
+    async fn resources(&self, api_version: &str) -> Result<Vec<Resource>, ApiError> {
         let root = if api_version.contains('/') {
             "apis"
         } else {
@@ -182,7 +182,7 @@ impl Cluster {
         collection: &Collection,
         selection: ListParams,
         is_wanted: &dyn Fn(&str) -> bool,
-    ) -> Result<Vec<Value>, Failure> {
+    ) -> Result<Vec<Value>, ApiError> {
         let in_pages = selection.clone().limit(PAGE);
         match self.list(collection, in_pages, is_wanted).await {
             // A list in one piece cannot expire. client-go's `ListPager` falls back on it too.
@@ -199,7 +199,7 @@ impl Cluster {
         collection: &Collection,
         first_page: ListParams,
         is_wanted: &dyn Fn(&str) -> bool,
-    ) -> Result<Vec<Value>, Failure> {
+    ) -> Result<Vec<Value>, ApiError> {
         let is_asked_for =
             |object: &Value| object["metadata"]["name"].as_str().is_some_and(is_wanted);
         let mut found = Vec::new();
@@ -222,7 +222,7 @@ impl Cluster {
     pub(crate) async fn lacking(
         &self,
         permissions: BTreeSet<Permission>,
-    ) -> Result<Vec<Permission>, Failure> {
+    ) -> Result<Vec<Permission>, ApiError> {
         let mut reviews = stream::iter(permissions)
             .map(|permission| self.if_lacking(permission))
             .buffered(AT_ONCE);
@@ -234,7 +234,7 @@ impl Cluster {
     }
 
     /// The permission, if the caller lacks it. Asking for it stores nothing.
-    async fn if_lacking(&self, permission: Permission) -> Result<Option<Permission>, Failure> {
+    async fn if_lacking(&self, permission: Permission) -> Result<Option<Permission>, ApiError> {
         let attributes = json!({
             "namespace": permission.namespace,
             "group": permission.group,
@@ -257,10 +257,10 @@ fn minor_of(version: &str) -> Option<u32> {
     version.split('.').nth(1)?.parse().ok()
 }
 
-fn none_if_not_found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
+fn none_if_not_found<T>(answer: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
     match answer {
         Ok(found) => Ok(Some(found)),
-        Err(failure) if failure.has_code(Refused::NOT_FOUND) => Ok(None),
+        Err(failure) if failure.has_code(ErrorResponse::NOT_FOUND) => Ok(None),
         Err(failure) => Err(failure),
     }
 }

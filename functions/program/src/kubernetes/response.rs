@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use etcd_backup_kubernetes::json;
-use etcd_backup_kubernetes::undelete::Refused;
+use etcd_backup_kubernetes::undelete::ErrorResponse;
 use http::header::RETRY_AFTER;
 use kube::core::Status;
 use serde_json::Value;
 
-use super::retry::{Failure, Hints};
+use super::retry::{ApiError, Hints};
 use super::warnings;
 
 /// A list has some levels of its own around its objects.
@@ -18,7 +18,7 @@ const DEEPEST_RESPONSE: usize = 2 * json::DEEPEST;
 /// How a request has ended.
 #[derive(Debug)]
 pub(crate) struct Response {
-    pub(crate) result: Result<Value, Failure>,
+    pub(crate) result: Result<Value, ApiError>,
     /// The texts of the `Warning` headers. A refusal can have them too.
     pub(crate) warnings: Vec<String>,
 }
@@ -31,7 +31,7 @@ pub(super) struct Attempt {
 
 impl Response {
     /// For a request that the server has not responded to.
-    pub(super) fn missing(failure: Failure) -> Self {
+    pub(super) fn missing(failure: ApiError) -> Self {
         Self {
             result: Err(failure),
             warnings: Vec::new(),
@@ -45,7 +45,7 @@ impl Attempt {
         let result = if response.status().is_success() {
             // `kube`'s own reader of JSON stops at 128 levels, and logs what it cannot read.
             json::parse_within(response.body(), DEEPEST_RESPONSE)
-                .map_err(|why| Failure::Down(format!("its response cannot be read: {why}")))
+                .map_err(|why| ApiError::Down(format!("its response cannot be read: {why}")))
         } else {
             let status = status_of(response.body());
             hints.reason = status.reason;
@@ -54,7 +54,7 @@ impl Attempt {
                 .details
                 .into_iter()
                 .flat_map(|details| details.causes);
-            Err(Failure::Refused(Refused {
+            Err(ApiError::Refused(ErrorResponse {
                 code: response.status().as_u16(),
                 message: status.message,
                 fields: causes.map(|cause| cause.field).collect(),
@@ -67,9 +67,9 @@ impl Attempt {
         }
     }
 
-    pub(super) fn unanswered(why: String) -> Self {
+    pub(super) fn unanswered(error: ApiError) -> Self {
         Self {
-            response: Response::missing(Failure::Down(why)),
+            response: Response::missing(error),
             hints: Hints::default(),
         }
     }

@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
-use etcd_backup_kubernetes::undelete::Refused;
+use etcd_backup_kubernetes::undelete::ErrorResponse;
 use kube::core::response::reason;
+
+use crate::backoff::Backoff;
 
 /// The accident may have deleted the very binding that gave the person her permissions. kops signs
 /// a certificate for the group `system:masters`, which needs none.
@@ -44,9 +46,9 @@ const LAGGING: [&str; 4] = [
 
 /// Why a call has no result.
 #[derive(Debug)]
-pub(crate) enum Failure {
+pub(crate) enum ApiError {
     /// The API server has refused this call.
-    Refused(Refused),
+    Refused(ErrorResponse),
     /// No other call would get through either.
     Down(String),
 }
@@ -67,16 +69,17 @@ pub(super) enum RequestKind {
     Other,
 }
 
-/// The pause before the next attempt. It is random, so that the calls of a wave do not come back
-/// together. It begins after the time that the server has asked for.
-pub(super) fn pause(retries: u32, hints: &Hints) -> Duration {
-    const FIRST: Duration = Duration::from_millis(100);
-    const MOST_DOUBLINGS: u32 = 5;
-    let mean = FIRST * 2_u32.pow(retries.min(MOST_DOUBLINGS));
-    hints.retry_after.min(LONGEST_WAIT) + mean.mul_f64(0.5 + fastrand::f64())
+/// The pauses between the attempts at one request.
+pub(super) fn backoff() -> Backoff {
+    Backoff::with_jitter(Duration::from_millis(125), Duration::from_secs(4))
 }
 
-impl Failure {
+/// The pause before the next attempt. It begins after the time that the server has asked for.
+pub(super) fn pause(backoff: &mut Backoff, hints: &Hints) -> Duration {
+    hints.retry_after.min(LONGEST_WAIT) + backoff.next_pause()
+}
+
+impl ApiError {
     /// How long to go on trying. `has_answered`: whether the server has ever answered.
     pub(super) fn patience(
         &self,
@@ -93,11 +96,11 @@ impl Failure {
             SERVER_ERROR.. if is_about_webhook(refused) => MOMENT,
             code if BUSY.contains(&code) => OUTAGE,
             SERVER_ERROR.. => ERROR,
-            Refused::FORBIDDEN if is_lagging() => LAG,
+            ErrorResponse::FORBIDDEN if is_lagging() => LAG,
             // A definition that is established is not yet served by every API server.
-            Refused::NOT_FOUND if kind == RequestKind::Create => LAG,
+            ErrorResponse::NOT_FOUND if kind == RequestKind::Create => LAG,
             // Two API servers have counted against the same quota at once (kubernetes#67761).
-            Refused::CONFLICT if kind == RequestKind::Create && !is_taken => ERROR,
+            ErrorResponse::CONFLICT if kind == RequestKind::Create && !is_taken => ERROR,
             _ => Duration::ZERO,
         }
     }
@@ -111,8 +114,8 @@ impl Failure {
         let Self::Refused(refused) = &self else {
             return self;
         };
-        let Refused { code, message, .. } = refused;
-        if *code == Refused::UNAUTHORIZED {
+        let ErrorResponse { code, message, .. } = refused;
+        if *code == ErrorResponse::UNAUTHORIZED {
             Self::Down(format!(
                 "it does not accept your credentials. They may have expired. {AS_ADMINISTRATOR}"
             ))
@@ -124,7 +127,7 @@ impl Failure {
     }
 }
 
-fn is_about_webhook(refused: &Refused) -> bool {
+fn is_about_webhook(refused: &ErrorResponse) -> bool {
     refused.message.contains("webhook")
 }
 
@@ -138,6 +141,6 @@ mod tests {
             retry_after: Duration::MAX,
             ..Hints::default()
         };
-        assert!(pause(u32::MAX, &hints) < OUTAGE);
+        assert!(pause(&mut backoff(), &hints) < OUTAGE);
     }
 }

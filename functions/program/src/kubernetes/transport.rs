@@ -5,6 +5,7 @@ use std::error::Error;
 use std::{io, iter};
 
 use bytes::Bytes;
+use etcd_backup_contract::error::InvalidInput;
 use http::Uri;
 use hyper::rt::{Read, Write};
 use hyper_rustls::{FixedServerNameResolver, HttpsConnectorBuilder};
@@ -20,8 +21,8 @@ use tokio::time::timeout;
 use tower::{BoxError, Service, ServiceBuilder};
 
 use super::kubeconfig::Server;
-use super::retry::{ANSWERING, CONNECTING};
-use super::tls::{self, Identity};
+use super::retry::{ANSWERING, ApiError, CONNECTING};
+use super::tls::{self, ClientCertificate};
 
 /// Each warning of the API server is a header, and hyper would refuse a response with over 100.
 const MOST_HEADERS: usize = 1000;
@@ -29,8 +30,8 @@ const MOST_HEADERS: usize = 1000;
 pub(super) fn client(
     server: &Server,
     headers: AuthInfo,
-    identity: Option<&Identity>,
-) -> Result<Client, String> {
+    identity: Option<&ClientCertificate>,
+) -> Result<Client, InvalidInput> {
     let tls = tls::settings(&server.trust, identity)?;
     let mut config = Config::new(server.url.clone());
     config.auth_info = headers;
@@ -44,25 +45,25 @@ pub(super) fn client(
         Some(proxy) => client_behind(proxy, tcp, tls, &config),
         None => client_over(tcp, tls, &config),
     };
-    client.map_err(|error| with_causes(&*error))
+    client.map_err(|error| with_causes(&*error).into())
 }
 
 /// Sends a request once, and receives the whole response.
 pub(super) async fn exchange(
     client: &Client,
     request: http::Request<Vec<u8>>,
-) -> Result<http::Response<Bytes>, String> {
+) -> Result<http::Response<Bytes>, ApiError> {
     let exchanged = async {
         let (head, body) = client.send(request.map(Body::from)).await?.into_parts();
         let body = body.collect_bytes().await?;
         Ok::<_, kube::Error>(http::Response::from_parts(head, body))
     };
     match timeout(ANSWERING, exchanged).await {
-        Ok(response) => response.map_err(|error| with_causes(&error)),
-        Err(_) => Err(format!(
+        Ok(response) => response.map_err(|error| ApiError::Down(with_causes(&error))),
+        Err(_) => Err(ApiError::Down(format!(
             "it has not responded for {} s",
             ANSWERING.as_secs()
-        )),
+        ))),
     }
 }
 

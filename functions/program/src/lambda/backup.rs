@@ -1,22 +1,21 @@
 //! The function `backup`. A schedule or a person sends its event.
 
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::backup::{Event, Response, ScheduledTime};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::fields::schedule::{SCHEDULED_TIME, TIME};
 use etcd_backup_core::backup::Request;
-use etcd_backup_core::contract::advice::about;
-use etcd_backup_core::contract::backup::{Event, Response, ScheduledTime};
-use etcd_backup_core::contract::fields::FieldName;
-use etcd_backup_core::contract::fields::schedule::{SCHEDULED_TIME, TIME};
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::event::{accepted, is_scheduled, read};
-use super::run::{Call, Function};
+use super::run::{Function, Invocation};
 use crate::aws::fit::{MOST_RESPONSE, response};
 use crate::aws::links::Docs;
 use crate::aws::time;
-use crate::operations::Operation;
-use crate::operations::Stopped;
 use crate::operations::backup::{Asked, Backup, fit};
+use crate::operations::{Operation, OperationError};
 
 /// An EventBridge scheduled event. Only its time is used.
 #[derive(Debug, Deserialize)]
@@ -31,7 +30,11 @@ impl Function for Backup {
         accepted(Event::FIELDS, from_aws)
     }
 
-    async fn handle(&self, event: Value, Call { run, .. }: Call<'_>) -> Result<Value, Stopped> {
+    async fn handle(
+        &self,
+        event: Value,
+        Invocation { run, .. }: Invocation<'_>,
+    ) -> Result<Value, OperationError> {
         let scheduled = |field: FieldName, at| {
             let clusters = &self.config.shared.clusters;
             match Request::accept_time(at, run.id, clusters, &self.config.settings, time::now()) {
@@ -46,7 +49,7 @@ impl Function for Backup {
         } else {
             self.accept(read(event)?, run)
         };
-        let asked = asked.map_err(Stopped::invalid)?;
+        let asked = asked.map_err(OperationError::invalid)?;
         match self.run(asked, run).await? {
             Response::Backup(result) => {
                 Ok(Docs::from_env().in_json_of(|| fit(&result, MOST_RESPONSE)))

@@ -1,7 +1,7 @@
 //! The function `console`: shows the recovery points in a CloudWatch dashboard.
 
+use etcd_backup_contract::console::Event;
 use etcd_backup_core::console::{View, Viewer, describe, etcd_cluster, overview, point, refused};
-use etcd_backup_core::contract::console::Event;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::snapshot::Snapshot;
@@ -10,13 +10,13 @@ use serde_json::Value;
 use tokio::time::timeout_at;
 
 use super::event::{accepted, read};
-use super::run::{Call, Function};
+use super::run::{Function, Invocation};
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::aws::fit::response;
 use crate::aws::time;
 use crate::operations::status::{Overview, observe};
-use crate::operations::{Operation, Run, Stopped};
+use crate::operations::{Operation, OperationError, Run};
 
 impl Function for Overview {
     fn accepted(&self) -> String {
@@ -24,7 +24,11 @@ impl Function for Overview {
     }
 
     /// A dashboard gets a view, also for an error, because it has no other place for it.
-    async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
+    async fn handle(
+        &self,
+        mut event: Value,
+        call: Invocation<'_>,
+    ) -> Result<Value, OperationError> {
         let viewer = call
             .viewer(&mut event)
             .unwrap_or_else(|| Viewer::of_file(time::now()));
@@ -52,13 +56,13 @@ async fn show(
     event: &Event,
     viewer: &Viewer,
     run: Run<'_>,
-) -> Result<String, Stopped> {
-    let view = View::accept(event, &config.shared.clusters).map_err(Stopped::invalid)?;
+) -> Result<String, OperationError> {
+    let view = View::accept(event, &config.shared.clusters).map_err(OperationError::invalid)?;
     let scope = view.scope();
     let tagged = async {
         let tagged = timeout_at(run.deadline.stop_waiting, with_tags(ec2, &view, &scope)).await;
-        let tagged = tagged.unwrap_or_else(|_| Err(Failure::no_response("DescribeSnapshots")));
-        tagged.map_err(|failure| Stopped::outside(failure.message))
+        let tagged = tagged.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots")));
+        tagged.map_err(|failure| OperationError::outside(failure.message))
     };
     let (listing, with_tags) =
         Box::pin(async { tokio::try_join!(biased; observe(ec2, auto_scaling, run), tagged) })
@@ -72,7 +76,7 @@ async fn show(
 }
 
 /// The snapshots whose tags the view shows: those of a recovery point.
-async fn with_tags(ec2: &Ec2, view: &View, scope: &Scope) -> Result<Vec<Snapshot>, Failure> {
+async fn with_tags(ec2: &Ec2, view: &View, scope: &Scope) -> Result<Vec<Snapshot>, AwsError> {
     let View::Point(_, slot) = view else {
         return Ok(Vec::new());
     };

@@ -1,15 +1,15 @@
 //! Errors as Lambda reports them: a type, and a message. That is a sentence, and may go on with a
 //! newline and JSON.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::{FailureKind, RefusalKind};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{FailureKind, RefusalKind};
 use lambda_runtime::Diagnostic;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
 use crate::aws::fit::fit;
 use crate::aws::links::Docs;
-use crate::operations::{Cause, Done, Stopped, backup};
+use crate::operations::{Cause, Done, OperationError, backup};
 
 /// The largest error message, in bytes.
 const MOST_ERROR: usize = 64_000;
@@ -25,7 +25,7 @@ const ERROR: &str = "error";
 
 /// What the caller of a function wants to get with an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Wanted {
+pub(super) enum ErrorFormat {
     Sentence,
     /// Also the advice as data: it has sent [`ASKS_FOR_ADVICE`].
     SentenceAndAdvice,
@@ -34,14 +34,14 @@ pub(super) enum Wanted {
 /// The error for Lambda, with the JSON of what was done.
 pub(super) fn reported(
     sentence: &Text,
-    stopped: &Stopped,
+    stopped: &OperationError,
     docs: &Docs,
-    wanted: Wanted,
+    wanted: ErrorFormat,
 ) -> Diagnostic {
     let error_type = stopped.cause.name().to_owned();
     let advice = match wanted {
-        Wanted::Sentence => None,
-        Wanted::SentenceAndAdvice => advice(stopped, docs),
+        ErrorFormat::Sentence => None,
+        ErrorFormat::SentenceAndAdvice => advice(stopped, docs),
     };
     if stopped.done.is_none() && advice.is_none() {
         return Diagnostic {
@@ -70,7 +70,7 @@ pub(super) fn reported(
 }
 
 /// The message as data, unless that is too long.
-fn advice(stopped: &Stopped, docs: &Docs) -> Option<Value> {
+fn advice(stopped: &OperationError, docs: &Docs) -> Option<Value> {
     let advice = docs.json(&stopped.message);
 
     if advice.to_string().len() > MOST_ADVICE {
@@ -80,15 +80,15 @@ fn advice(stopped: &Stopped, docs: &Docs) -> Option<Value> {
 }
 
 /// The reverse of [`reported`], for a function of any version.
-pub(super) fn received(error_type: &str, message: &str) -> Stopped {
+pub(super) fn received(error_type: &str, message: &str) -> OperationError {
     let Some(cause) = cause_named(error_type) else {
-        return Stopped::outside(format!("{error_type}: {message}"));
+        return OperationError::outside(format!("{error_type}: {message}"));
     };
     let (sentence, mut result) = sentence_and_json(message);
     let advice = result
         .remove(ERROR)
         .and_then(|advice| Text::deserialize(advice).ok());
-    let stopped = Stopped::new(cause, advice.unwrap_or_else(|| sentence.into()));
+    let stopped = OperationError::new(cause, advice.unwrap_or_else(|| sentence.into()));
     if result.is_empty() {
         return stopped;
     }
@@ -132,9 +132,9 @@ fn read_done(cause: Cause, result: &Value) -> Option<Done> {
 
 #[cfg(test)]
 mod tests {
+    use etcd_backup_contract::advice::Remedy;
+    use etcd_backup_contract::text;
     use etcd_backup_core::backup::{BackupResult, Outcome, PrunedReport};
-    use etcd_backup_core::contract::advice::Remedy;
-    use etcd_backup_core::text;
     use jiff::Timestamp;
 
     use super::*;
@@ -167,9 +167,9 @@ mod tests {
             &"ö".repeat(7_000),
             &"ö".repeat(100_000),
         ] {
-            for wanted in [Wanted::Sentence, Wanted::SentenceAndAdvice] {
-                let stopped =
-                    Stopped::failed(FailureKind::BackupIncomplete, failure).after(result(5_000));
+            for wanted in [ErrorFormat::Sentence, ErrorFormat::SentenceAndAdvice] {
+                let stopped = OperationError::failed(FailureKind::BackupIncomplete, failure)
+                    .after(result(5_000));
                 let error = reported(&failure.into(), &stopped, &Docs::from_env(), wanted);
                 assert_eq!(error.error_type, "BackupIncomplete");
                 assert!(
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn only_a_caller_who_asks_gets_the_advice_of_an_error() {
-        let stopped = Stopped::new(
+        let stopped = OperationError::new(
             Cause::Refused(RefusalKind::PlanChanged),
             text!["too old; ", Remedy::plan_again()],
         );
@@ -198,11 +198,11 @@ mod tests {
             (error.error_message, back.message.pieces())
         };
         assert_eq!(
-            there_and_back(Wanted::Sentence),
+            there_and_back(ErrorFormat::Sentence),
             (sentence.to_owned(), Text::from(sentence).pieces())
         );
         assert_eq!(
-            there_and_back(Wanted::SentenceAndAdvice).1,
+            there_and_back(ErrorFormat::SentenceAndAdvice).1,
             stopped.message.pieces()
         );
     }

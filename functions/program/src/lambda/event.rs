@@ -1,20 +1,20 @@
 //! Reads events that people and AWS send.
 
-use etcd_backup_core::contract::fields::Field;
+use etcd_backup_contract::fields::Field;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// Reads an event. The error names the wrong field.
-pub(super) fn read<T: DeserializeOwned>(event: Value) -> Result<T, Stopped> {
+pub(super) fn read<T: DeserializeOwned>(event: Value) -> Result<T, OperationError> {
     if !event.is_object() {
-        return Err(Stopped::invalid("the event is not a JSON object"));
+        return Err(OperationError::invalid("the event is not a JSON object"));
     }
     serde_path_to_error::deserialize(event).map_err(|error| {
         let path = error.path().to_string();
         let why = error.into_inner();
-        Stopped::invalid(if path == "." {
+        OperationError::invalid(if path == "." {
             why.to_string()
         } else {
             format!("{path}: {why}")

@@ -1,10 +1,11 @@
 //! The function `export`. Its event is sent by hand, by a schedule, or by `verify` when a recovery
 //! point is sound.
 
-use etcd_backup_core::contract::advice::{Text, about};
-use etcd_backup_core::contract::export::Response;
-use etcd_backup_core::contract::fields::schedule::TIME;
-use etcd_backup_core::contract::notification::{DetailType, SOURCE};
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::export::Response;
+use etcd_backup_contract::fields::schedule::TIME;
+use etcd_backup_contract::notification::{DetailType, SOURCE};
 use etcd_backup_core::export::{Event, Exports, Request, Settings};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use etcd_backup_core::model::ec2::slot::Slot;
@@ -14,11 +15,10 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::event::{accepted, is_scheduled, read};
-use super::run::{Call, Function};
+use super::run::{Function, Invocation};
 use crate::aws::fit::response;
-use crate::operations::Operation;
-use crate::operations::Stopped;
 use crate::operations::export::Export;
+use crate::operations::{Operation, OperationError};
 
 /// The used fields of the event that `verify` sends.
 #[derive(Deserialize)]
@@ -38,7 +38,11 @@ impl Function for Export {
         )
     }
 
-    async fn handle(&self, event: Value, Call { run, .. }: Call<'_>) -> Result<Value, Stopped> {
+    async fn handle(
+        &self,
+        event: Value,
+        Invocation { run, .. }: Invocation<'_>,
+    ) -> Result<Value, OperationError> {
         let request = if is_scheduled(&event) {
             scheduled_request(&event)
         } else if event["source"] == SOURCE
@@ -48,7 +52,9 @@ impl Function for Export {
         } else {
             self.accept(read(event)?, run)
         };
-        let answered = self.run(request.map_err(Stopped::invalid)?, run).await?;
+        let answered = self
+            .run(request.map_err(OperationError::invalid)?, run)
+            .await?;
         let warnings = match &answered {
             Response::Export(result) => &result.warnings,
             Response::Restore(result) => &result.warnings,
@@ -74,7 +80,7 @@ fn scheduled_request(event: &Value) -> Result<Request, Text> {
 }
 
 /// The request for an event of `verify`, which says that a recovery point is sound.
-fn verified_request(detail: Value, settings: &Settings) -> Result<Request, String> {
+fn verified_request(detail: Value, settings: &Settings) -> Result<Request, InvalidInput> {
     if settings.exports == Exports::Off {
         return Ok(Request::Other(
             "`EXPORT` is `off`: snapshots are exported only by hand".to_owned(),

@@ -6,26 +6,26 @@ use serde_json::{Value, json};
 
 use super::error::{ASKS_FOR_ADVICE, received};
 use crate::aws::functions::Functions;
-use crate::operations::{Done, Stopped};
+use crate::operations::{Done, OperationError};
 
 /// Sends the event to the function with this name, and waits for its response.
 pub(crate) async fn invoke(
     functions: &Functions,
     name: &str,
     event: &impl Serialize,
-) -> Result<Value, Stopped> {
+) -> Result<Value, OperationError> {
     let answered = functions
         .invoke(name, &json!(event), &json!({ASKS_FOR_ADVICE: "true"}))
         .await;
     answered
-        .map_err(Stopped::outside)?
+        .map_err(|failure| OperationError::outside(failure.to_string()))?
         .map_err(|failed| received(&failed.error_type, &failed.message))
 }
 
 /// Reads a function's response. That of a much older or newer version may have another form.
-pub(crate) fn read_response<A: DeserializeOwned>(response: &Value) -> Result<A, Stopped> {
+pub(crate) fn read_response<A: DeserializeOwned>(response: &Value) -> Result<A, OperationError> {
     A::deserialize(response).map_err(|_| {
         let why = "the stack has another version than this program, which cannot read its response";
-        Stopped::outside(why).after(Done::Other(response.clone()))
+        OperationError::outside(why).after(Done::Other(response.clone()))
     })
 }

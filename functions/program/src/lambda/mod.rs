@@ -36,7 +36,7 @@ mod verify;
 
 use std::env;
 
-use etcd_backup_core::contract::variable::MODES;
+use etcd_backup_contract::variable::MODES;
 use lambda_runtime::Error;
 
 pub(crate) use self::invoke::{invoke, read_response};

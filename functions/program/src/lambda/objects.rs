@@ -1,28 +1,28 @@
 //! The function `objects`.
 
-use etcd_backup_core::contract::objects::Event;
+use etcd_backup_contract::objects::Event;
 use serde_json::Value;
 
 use super::event::{accepted, read};
-use super::run::{Call, Function};
+use super::run::{Function, Invocation};
 use crate::aws::fit::MOST_RESPONSE;
 use crate::aws::links::Docs;
 use crate::operations::objects::{Objects, too_long};
-use crate::operations::{Operation, Stopped};
+use crate::operations::{Operation, OperationError};
 
 impl Function for Objects {
     fn accepted(&self) -> String {
         accepted(Event::FIELDS, "")
     }
 
-    async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped> {
+    async fn handle(&self, event: Value, call: Invocation<'_>) -> Result<Value, OperationError> {
         let response = self.respond(read(event)?, call.run).await?;
         fitting(Docs::from_env().json(&response))
     }
 }
 
 /// The response, if Lambda takes it.
-fn fitting(response: Value) -> Result<Value, Stopped> {
+fn fitting(response: Value) -> Result<Value, OperationError> {
     if response.to_string().len() <= MOST_RESPONSE {
         Ok(response)
     } else {

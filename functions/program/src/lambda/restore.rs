@@ -1,17 +1,18 @@
 //! The functions `restore` and `plan`.
 
-use etcd_backup_core::contract::fields::Field;
-use etcd_backup_core::contract::restore::{Event, Mode, Response};
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::Field;
+use etcd_backup_contract::restore::{Event, Mode, Response};
+use etcd_backup_core::console;
 use etcd_backup_core::restore::accepts;
-use etcd_backup_core::{console, field};
 use serde_json::Value;
 
 use super::event::{accepted, read};
-use super::run::{Call, Function};
+use super::run::{Function, Invocation};
 use crate::aws::config::Modes;
 use crate::aws::fit::response;
 use crate::operations::restore::Restore;
-use crate::operations::{Done, Operation, Stopped};
+use crate::operations::{Done, Operation, OperationError};
 
 impl Function for Restore {
     const UNTOUCHED: &str = ". Nothing was changed";
@@ -43,7 +44,11 @@ impl Function for Restore {
     /// If a dashboard has sent the event, the response is a view, also for an error, because a
     /// dashboard has no other place for it. Only `list` always answers with JSON: no button sends
     /// it.
-    async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
+    async fn handle(
+        &self,
+        mut event: Value,
+        call: Invocation<'_>,
+    ) -> Result<Value, OperationError> {
         let viewer = call.viewer(&mut event);
         let responded = async { self.respond(read(event)?, call.run).await }.await;
         let Some(viewer) = viewer else {

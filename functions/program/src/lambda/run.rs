@@ -1,18 +1,18 @@
 //! Starts a function and gives it its events.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::text;
 use etcd_backup_core::console::Viewer;
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::text;
 use lambda_runtime::{Context, Diagnostic, Error, LambdaEvent, service_fn};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::error::{ASKS_FOR_ADVICE, Wanted, reported};
+use super::error::{ASKS_FOR_ADVICE, ErrorFormat, reported};
 use super::log::{log_end, start_log};
-use super::sink::Log;
+use super::sink::FunctionLog;
 use crate::aws::links::Docs;
 use crate::aws::{clients, time};
-use crate::operations::{Cause, Deadline, Operation, Run, Stopped, configured};
+use crate::operations::{Cause, Deadline, Operation, OperationError, Run, configured};
 
 /// An operation as a function of the stack.
 pub(super) trait Function: Operation {
@@ -23,10 +23,10 @@ pub(super) trait Function: Operation {
     fn accepted(&self) -> String;
 
     /// Handles one invocation.
-    async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped>;
+    async fn handle(&self, event: Value, call: Invocation<'_>) -> Result<Value, OperationError>;
 
     /// The whole sentence of an error.
-    fn sentence(&self, stopped: &Stopped) -> Text {
+    fn sentence(&self, stopped: &OperationError) -> Text {
         let message = &stopped.message;
         match stopped.cause {
             Cause::Invalid => text![message, ". Nothing was done; ", self.accepted()],
@@ -37,7 +37,7 @@ pub(super) trait Function: Operation {
 
     /// The same for an error that a view shows. Lambda does not learn of it, so it is written to
     /// the log here.
-    fn logged(&self, stopped: &Stopped) -> Text {
+    fn logged(&self, stopped: &OperationError) -> Text {
         let error_type = stopped.cause.name();
         let sentence = self.sentence(stopped);
         tracing::error!(error_type, "{error_type}: {}", sentence.as_str());
@@ -47,12 +47,12 @@ pub(super) trait Function: Operation {
 
 /// One invocation.
 #[derive(Clone, Copy)]
-pub(super) struct Call<'a> {
+pub(super) struct Invocation<'a> {
     pub(super) run: Run<'a>,
     context: &'a Context,
 }
 
-impl Call<'_> {
+impl Invocation<'_> {
     /// The viewer, if a dashboard has sent the event. What the dashboard has added is taken out of
     /// the event.
     pub(super) fn viewer(&self, event: &mut Value) -> Option<Viewer> {
@@ -107,9 +107,9 @@ async fn respond(
     let run = Run {
         id: &context.request_id,
         deadline: Deadline::new(context.deadline()),
-        sink: &Log,
+        sink: &FunctionLog,
     };
-    match Box::pin(function.handle(event.payload, Call { run, context })).await {
+    match Box::pin(function.handle(event.payload, Invocation { run, context })).await {
         // Only a view is a bare string.
         Ok(Value::String(view)) => Ok(docs.in_view(&view).into()),
         Ok(response) => Ok(response),
@@ -120,9 +120,11 @@ async fn respond(
     }
 }
 
-fn wanted(context: &Context) -> Wanted {
+fn wanted(context: &Context) -> ErrorFormat {
     match &context.client_context {
-        Some(client) if client.custom.contains_key(ASKS_FOR_ADVICE) => Wanted::SentenceAndAdvice,
-        _ => Wanted::Sentence,
+        Some(client) if client.custom.contains_key(ASKS_FOR_ADVICE) => {
+            ErrorFormat::SentenceAndAdvice
+        }
+        _ => ErrorFormat::Sentence,
     }
 }

@@ -3,20 +3,20 @@
 
 use std::io::{self, Write};
 
-use etcd_backup_core::contract::metric::NAMESPACE;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::metric::NAMESPACE;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tracing::{debug, info};
 
 use crate::aws::time;
-use crate::operations::sink::{Figure, Progress, Record, Sink};
+use crate::operations::sink::{Figure, MetricRecord, Progress, Sink};
 
 /// The function's log.
-pub(super) struct Log;
+pub(super) struct FunctionLog;
 
-impl Sink for Log {
+impl Sink for FunctionLog {
     fn progress(&self, progress: Progress<'_>) {
         match progress {
             Progress::Doing(_) => debug!("{progress}"),
@@ -27,7 +27,7 @@ impl Sink for Log {
         }
     }
 
-    fn metrics(&self, records: &[Record]) -> Result<(), Warning> {
+    fn metrics(&self, records: &[MetricRecord]) -> Result<(), Warning> {
         write_records(records).map_err(|error| {
             let message = format!("the metrics could not be written: {error}");
             Warning::new(WarningType::EventNotSent, message)
@@ -35,10 +35,10 @@ impl Sink for Log {
     }
 }
 
-fn write_records(records: &[Record]) -> io::Result<()> {
+fn write_records(records: &[MetricRecord]) -> io::Result<()> {
     let mut out = io::stdout().lock();
     let now = time::now();
-    for Record {
+    for MetricRecord {
         figures,
         etcd_cluster,
     } in records
@@ -75,9 +75,10 @@ fn record(figures: &[Figure], etcd_cluster: Option<&EtcdClusterId>, now: Timesta
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use etcd_backup_core::contract::metric::Metric;
+    use etcd_backup_contract::metric::Metric;
     use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
+
+    use super::*;
 
     #[test]
     fn a_record_names_its_dimensions_and_every_metric_in_it() {

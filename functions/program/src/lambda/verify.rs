@@ -2,15 +2,15 @@
 
 use etcd_backup_core::console;
 use etcd_backup_core::verify::{
-    Batch, Delivery, Event, Message, Notice, Record, Request, Response,
+    Delivery, Event, MessageBatch, Notice, QueueMessage, Record, Request, Response,
 };
 use serde_json::{Value, json};
 
 use super::event::{accepted, is_scheduled, read};
-use super::run::{Call, Function};
+use super::run::{Function, Invocation};
 use crate::aws::fit::response;
 use crate::operations::verify::{Verify, failed};
-use crate::operations::{Done, Operation, Run, Stopped};
+use crate::operations::{Done, Operation, OperationError, Run};
 
 impl Function for Verify {
     const UNTOUCHED: &str = ". Nothing was read";
@@ -23,7 +23,11 @@ impl Function for Verify {
 
     /// If a dashboard has sent the event, the response is a view, also for an error. If only some
     /// snapshots could be examined, the view shows the failure and what was found.
-    async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
+    async fn handle(
+        &self,
+        mut event: Value,
+        call: Invocation<'_>,
+    ) -> Result<Value, OperationError> {
         let viewer = call.viewer(&mut event);
         let run = call.run;
         if event.get("Records").is_some() {
@@ -60,9 +64,13 @@ impl Function for Verify {
 }
 
 /// Handles notifications that come as messages of a queue.
-async fn handle_queue(verify: &Verify, event: Value, run: Run<'_>) -> Result<Value, Stopped> {
+async fn handle_queue(
+    verify: &Verify,
+    event: Value,
+    run: Run<'_>,
+) -> Result<Value, OperationError> {
     let delivery: Delivery = read(event)?;
-    let batch = Batch(delivery.records.into_iter().map(message).collect());
+    let batch = MessageBatch(delivery.records.into_iter().map(message).collect());
     let again = verify.notified(&batch, run).await?;
     Ok(delivered_again(&again))
 }
@@ -72,12 +80,14 @@ async fn handle_notification(
     verify: &Verify,
     event: &Value,
     run: Run<'_>,
-) -> Result<Value, Stopped> {
+) -> Result<Value, OperationError> {
     let record = Record {
         message_id: String::new(),
         body: event.to_string(),
     };
-    let again = verify.notified(&Batch(vec![message(record)]), run).await?;
+    let again = verify
+        .notified(&MessageBatch(vec![message(record)]), run)
+        .await?;
     if !again.is_empty() {
         // An error makes Lambda deliver the event again.
         return Err(failed("the notification could not be handled"));
@@ -96,9 +106,9 @@ fn delivered_again(messages: &[String]) -> Value {
 }
 
 /// Reads the notification in a record of the queue.
-fn message(record: Record) -> Message {
-    let notification = serde_json::from_str(&record.body).map_err(|error| error.to_string());
-    Message {
+fn message(record: Record) -> QueueMessage {
+    let notification = serde_json::from_str(&record.body).map_err(|error| error.to_string().into());
+    QueueMessage {
         id: record.message_id,
         notice: notification.and_then(|notification| Notice::read(&notification)),
     }

@@ -1,10 +1,10 @@
 //! Looks at the snapshots that the core must compare to choose the one with the newest data.
 
-use etcd_backup_core::contract::error::Refusal;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::position::DbPosition;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_core::model::raft::DbPosition;
-use etcd_backup_core::model::reading::{Candidate, Choice, Look, Looks, NoChoice};
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_core::model::reading::{Candidate, ChosenSnapshots, Look, Looks, NoChoice};
+use etcd_backup_etcd::files::DataError;
 use futures::future::join_all;
 use tokio::time::Instant;
 
@@ -38,8 +38,8 @@ impl<'a> Chooser<'a> {
     /// snapshot only once.
     pub(crate) async fn decide<Why>(
         &mut self,
-        choose: impl Fn(&Looks) -> Result<Choice, NoChoice<Why>>,
-    ) -> Result<Choice, Why> {
+        choose: impl Fn(&Looks) -> Result<ChosenSnapshots, NoChoice<Why>>,
+    ) -> Result<ChosenSnapshots, Why> {
         loop {
             let unseen = match choose(&self.looks) {
                 Ok(choice) => return Ok(choice),
@@ -65,7 +65,7 @@ impl<'a> Chooser<'a> {
     }
 
     /// How far the database in a snapshot has come. It reads only a few blocks.
-    pub(crate) async fn position_of(&self, snapshot: &SnapshotId) -> Result<DbPosition, Fault> {
+    pub(crate) async fn position_of(&self, snapshot: &SnapshotId) -> Result<DbPosition, DataError> {
         let mounted = MountedSnapshot::open(self.ebs, snapshot, self.limits).await?;
         blocking(move || mounted.db_position()).await?
     }

@@ -5,21 +5,21 @@
 pub(crate) mod backup;
 mod choosing;
 mod deadline;
+mod error;
 pub(crate) mod export;
 pub(crate) mod objects;
 pub(crate) mod restore;
 pub(crate) mod sink;
 pub(crate) mod status;
-mod stopped;
 pub(crate) mod verify;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::FailureKind;
 use serde::Serialize;
 
 pub(crate) use self::deadline::Deadline;
+pub(crate) use self::error::{Cause, Done, OperationError};
 pub(crate) use self::sink::Sink;
-pub(crate) use self::stopped::{Cause, Done, Stopped};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::Configuration;
 
@@ -41,11 +41,19 @@ pub(crate) trait Operation: Sized {
     fn accept(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Request, Text>;
 
     /// Does it.
-    async fn run(&self, request: Self::Request, run: Run<'_>) -> Result<Self::Response, Stopped>;
+    async fn run(
+        &self,
+        request: Self::Request,
+        run: Run<'_>,
+    ) -> Result<Self::Response, OperationError>;
 
     /// Checks the event, and does what it asks for.
-    async fn respond(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Response, Stopped> {
-        let request = self.accept(event, run).map_err(Stopped::invalid)?;
+    async fn respond(
+        &self,
+        event: Self::Event,
+        run: Run<'_>,
+    ) -> Result<Self::Response, OperationError> {
+        let request = self.accept(event, run).map_err(OperationError::invalid)?;
         Box::pin(self.run(request, run)).await
     }
 }
@@ -62,7 +70,8 @@ pub(crate) struct Run<'a> {
 /// Reads settings from these variables.
 pub(crate) fn configured<C: Configuration>(
     variable: impl Fn(&str) -> Option<String>,
-) -> Result<C, Stopped> {
-    C::read(variable)
-        .map_err(|invalid| Stopped::failed(FailureKind::InvalidConfiguration, invalid.to_string()))
+) -> Result<C, OperationError> {
+    C::read(variable).map_err(|invalid| {
+        OperationError::failed(FailureKind::InvalidConfiguration, invalid.to_string())
+    })
 }

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use etcd_backup_core::contract::metric::{Metric, Unit};
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::metric::{Metric, Unit};
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 
 /// Whoever watches a run.
@@ -12,11 +12,11 @@ pub(crate) trait Sink: Sync {
     fn progress(&self, progress: Progress<'_>);
 
     /// Records metrics. If that fails, the run still succeeds, with this warning.
-    fn metrics(&self, records: &[Record]) -> Result<(), Warning>;
+    fn metrics(&self, records: &[MetricRecord]) -> Result<(), Warning>;
 
     /// Records metrics that are not about a single etcd cluster.
     fn totals(&self, figures: &[Figure]) -> Result<(), Warning> {
-        self.metrics(&[Record {
+        self.metrics(&[MetricRecord {
             figures: figures.to_vec(),
             etcd_cluster: None,
         }])
@@ -58,7 +58,7 @@ pub(crate) type Figure = (Metric, f64);
 
 /// Figures of one etcd cluster, or of all.
 #[derive(Debug)]
-pub(crate) struct Record {
+pub(crate) struct MetricRecord {
     pub(crate) figures: Vec<Figure>,
     pub(crate) etcd_cluster: Option<EtcdClusterId>,
 }

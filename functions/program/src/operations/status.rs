@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::console::Event;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::console::Event;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::groups::Group;
 use etcd_backup_core::model::inventory::listing::Listing;
@@ -12,12 +12,12 @@ use etcd_backup_core::status::{Status, assess};
 use tokio::time::{timeout, timeout_at};
 
 use super::sink::Progress;
-use super::{Operation, Run, Stopped};
+use super::{Operation, OperationError, Run};
 use crate::aws::autoscaling::AutoScaling;
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::BackupConfig;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 
 /// A status is still worth having without the groups, so it does not wait long for them.
 const GROUPS_WITHIN: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ impl Operation for Overview {
             .narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
     }
 
-    async fn run(&self, scope: Scope, run: Run<'_>) -> Result<Status, Stopped> {
+    async fn run(&self, scope: Scope, run: Run<'_>) -> Result<Status, OperationError> {
         Ok(self.judge(&observe(&self.ec2, &self.auto_scaling, run).await?, &scope))
     }
 }
@@ -68,16 +68,19 @@ pub(crate) async fn observe(
     ec2: &Ec2,
     auto_scaling: &AutoScaling,
     run: Run<'_>,
-) -> Result<Listing, Stopped> {
+) -> Result<Listing, OperationError> {
     run.sink.progress(Progress::LISTING);
     let both = Box::pin(async {
         let groups = async { Ok(groups(auto_scaling).await) };
         tokio::try_join!(ec2.list_for_dashboard(), groups)
     });
     let Ok(listed) = timeout_at(run.deadline.stop_waiting, both).await else {
-        return Err(Stopped::outside("EC2 did not respond in time: try again"));
+        return Err(OperationError::outside(
+            "EC2 did not respond in time: try again",
+        ));
     };
-    let (mut listing, groups) = listed.map_err(|failure| Stopped::outside(failure.message))?;
+    let (mut listing, groups) =
+        listed.map_err(|failure| OperationError::outside(failure.message))?;
     match groups {
         Ok(groups) => listing.groups = groups,
         // The roles of version 0.5 lack this permission.
@@ -90,8 +93,8 @@ pub(crate) async fn observe(
     Ok(listing)
 }
 
-async fn groups(auto_scaling: &AutoScaling) -> Result<Vec<Group>, Failure> {
+async fn groups(auto_scaling: &AutoScaling) -> Result<Vec<Group>, AwsError> {
     timeout(GROUPS_WITHIN, auto_scaling.groups_with_etcd())
         .await
-        .unwrap_or_else(|_| Err(Failure::no_response("DescribeAutoScalingGroups")))
+        .unwrap_or_else(|_| Err(AwsError::no_response("DescribeAutoScalingGroups")))
 }

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::point::PointState;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use crate::contract::point::PointState;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
@@ -13,7 +14,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::inventory::listing::Listing;
 use crate::model::point::recovery_point::{Flaw, RecoveryPoint};
 use crate::model::snapshot::OurSnapshot;
-use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::marks::NamesInTags;
 
 /// When the first and the last snapshot of a volume were taken.
 #[derive(Debug, Clone, Copy)]
@@ -96,7 +97,7 @@ impl<'a> History<'a> {
     pub(super) fn genuine<'p>(
         &self,
         point: &'p RecoveryPoint,
-    ) -> Result<BTreeSet<&'p SnapshotId>, String> {
+    ) -> Result<BTreeSet<&'p SnapshotId>, Text> {
         let mut runs: BTreeMap<&str, Vec<&OurSnapshot>> = BTreeMap::new();
         for snapshot in &point.snapshots {
             runs.entry(&snapshot.request).or_default().push(snapshot);
@@ -111,7 +112,7 @@ impl<'a> History<'a> {
                 Some(why) => doubts.push(why),
             }
         }
-        Err(doubts.join("; "))
+        Err(doubts.join("; ").into())
     }
 
     /// Why the snapshots of a run must not be taken over, if there is a reason.
@@ -242,7 +243,7 @@ fn agreed<K: Ord, V: Ord>(said: impl Iterator<Item = (K, V)>) -> BTreeMap<K, V> 
 fn without_rival(volumes: &[Volume]) -> Vec<&VolumeId> {
     let mut claims: BTreeMap<MemberRef, Vec<&VolumeId>> = BTreeMap::new();
     for volume in volumes.iter().filter(|volume| !volume.is_leaving()) {
-        let Some(named) = Named::by(&volume.tags) else {
+        let Some(named) = NamesInTags::by(&volume.tags) else {
             continue;
         };
         let Some(Ok(Membership { member, .. })) = named.member.map(Membership::parse) else {

@@ -2,18 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use super::Change;
-use crate::contract::advice::Text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::text;
+
+use super::Retagging;
 use crate::model::ec2::tags::{self, Tags};
-use crate::model::snapshot::marks::{Description, Marks, Named, digest, etcd_cluster_digest, pack};
+use crate::model::snapshot::marks::{
+    Description, Marks, NamesInTags, digest, etcd_cluster_digest, pack,
+};
 use crate::model::snapshot::provenance::{Provenance, provenance};
 use crate::model::snapshot::{OurSnapshot, Snapshot};
-use crate::text;
 
 /// What a snapshot becomes, and how its tags change.
 pub(super) struct Retagged {
     pub ours: OurSnapshot,
-    pub change: Change,
+    pub change: Retagging,
 }
 
 /// The error says why the snapshot cannot be taken over.
@@ -42,7 +45,7 @@ pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, Text> {
     after.tags.retain(|key, _| !remove.contains(key));
     match provenance(&after) {
         Provenance::Ours(ours) => {
-            let change = Change {
+            let change = Retagging {
                 snapshot: snapshot.id.clone(),
                 write,
                 remove,
@@ -59,9 +62,9 @@ pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, Text> {
 
 /// The marks that a backup would write today. Nobody can change a description, so what today's
 /// would say beyond the request becomes a tag.
-fn todays_marks(snapshot: &Snapshot) -> Result<Tags, String> {
+fn todays_marks(snapshot: &Snapshot) -> Result<Tags, Text> {
     let originals = tags::originals(&snapshot.tags);
-    let named = Named::by(&originals).ok_or("it has several etcd tags")?;
+    let named = NamesInTags::by(&originals).ok_or("it has several etcd tags")?;
     let mut marks = pack(&originals);
     let from_kops_tags = [
         (tags::SNAPSHOT_CLUSTER, named.cluster),

@@ -94,7 +94,7 @@ fn slots(plan: &MigrationPlan) -> Vec<String> {
 type Attack = Box<dyn Fn(&mut Vec<Snapshot>)>;
 
 /// Carries out a part of a change.
-fn changed(snapshots: &mut [Snapshot], change: &Change, removes: bool) {
+fn changed(snapshots: &mut [Snapshot], change: &Retagging, removes: bool) {
     let snapshot = snapshots
         .iter_mut()
         .find(|one| one.id == change.snapshot)
@@ -141,7 +141,7 @@ fn what_was_taken_over_counts_as_if_it_were_new() {
 #[test]
 fn a_migration_that_stops_anywhere_continues_and_meanwhile_nothing_is_pruned() {
     let untouched = history();
-    let steps: Vec<(Change, bool)> = planned(&untouched)
+    let steps: Vec<(Retagging, bool)> = planned(&untouched)
         .points
         .into_iter()
         .flat_map(|point| {

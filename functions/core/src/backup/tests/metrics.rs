@@ -1,11 +1,11 @@
 //! The figures of a run.
 
+use etcd_backup_contract::metric::Metric;
 use jiff::SignedDuration;
 
 use super::super::{BackupPlan, DeletionOutcome, EtcdClusterMetrics, MemberOutcome, Request};
 use super::outcomes::{carried_out, reported, reported_as_planned};
 use super::plans::{SLOT, planned, planned_by, scheduled, three_volumes};
-use crate::contract::metric::Metric;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::fixtures::{MEMBERS, main_of_example, point, stood};
 use crate::model::settings::BackupSettings;

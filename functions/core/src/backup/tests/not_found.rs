@@ -1,8 +1,9 @@
 //! Etcd clusters whose volumes are gone, and names for which nothing is found.
 
+use etcd_backup_contract::warning::WarningType;
+
 use super::super::{BackupPlan, Request};
 use super::plans::{NOW, SLOT, deleted, in_words, planned, three_volumes};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::warning::told;

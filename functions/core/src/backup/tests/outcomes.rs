@@ -3,7 +3,8 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    BackupPlan, DeletionOutcome, EtcdClusterOutcome, MemberOutcome, Report, Step, Taken, report,
+    BackupPlan, DeletionOutcome, EtcdClusterOutcome, MemberCall, MemberOutcome, Report, Taken,
+    report,
 };
 use super::plans::NOW;
 use crate::model::ec2::ids::SnapshotId;
@@ -24,7 +25,7 @@ pub(super) fn carried_out(plan: &BackupPlan) -> Vec<EtcdClusterOutcome> {
     for (planned, outcome) in plan.etcd_clusters.iter().zip(&mut outcomes) {
         outcome.deletions.fill(DeletionOutcome::Deleted);
         for ((nth, member), outcome) in (0..).zip(&planned.members).zip(&mut outcome.members) {
-            if let Step::Create(new) = &member.step {
+            if let MemberCall::Create(new) = &member.step {
                 let snapshot =
                     SnapshotId::parse(&format!("snap-new-{}", new.volume)).expect("an id");
                 let started = new.slot.time() + SignedDuration::from_millis(nth * 10);

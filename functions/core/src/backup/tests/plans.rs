@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::super::{BackupPlan, MemberPlan, Request, Step, plan};
+use super::super::{BackupPlan, MemberCall, MemberPlan, Request, plan};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -86,14 +86,14 @@ fn words(plan: &MemberPlan) -> String {
     let member = plan.member.as_ref().map_or("-", |member| member.as_str());
     let volume = plan.volume.as_ref().map_or("-", |volume| volume.as_str());
     let step = match &plan.step {
-        Step::Create(_) => "create".to_owned(),
-        Step::Existing(taken) => format!("existing {}", taken.snapshot),
-        Step::Nothing => "nothing".to_owned(),
+        MemberCall::Create(_) => "create".to_owned(),
+        MemberCall::Existing(taken) => format!("existing {}", taken.snapshot),
+        MemberCall::Nothing => "nothing".to_owned(),
     };
     let problem = plan
         .problem
         .as_ref()
-        .map(|problem| format!(": {}", problem.message()))
+        .map(|problem| format!(": {}", problem.message().as_str()))
         .unwrap_or_default();
     format!("{member} {volume} {step}{problem}")
 }

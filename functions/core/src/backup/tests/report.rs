@@ -1,5 +1,6 @@
 //! The response of a run: outcome, points, members and the sentence of a failure.
 
+use etcd_backup_contract::warning::WarningType;
 use jiff::SignedDuration;
 
 use super::super::{
@@ -7,7 +8,6 @@ use super::super::{
 };
 use super::outcomes::{carried_out, reported, reported_as_planned, untried};
 use super::plans::{SLOT, planned, scheduled, three_volumes};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
@@ -24,7 +24,7 @@ fn members(point: &PointReport) -> Vec<String> {
         let error = member
             .error
             .as_ref()
-            .map(|error| format!(": {error}"))
+            .map(|error| format!(": {}", error.as_str()))
             .unwrap_or_default();
         format!("{name} {} {snapshot}{error}", member.action)
     };
@@ -163,7 +163,7 @@ fn a_failure_names_three_causes_and_counts_the_rest() {
                   (unreadable) of main of other: volume vol-o: tag ";
     assert!(
         failure.starts_with(begins) && failure.ends_with("; and 1 more"),
-        "{failure}"
+        "{failure:?}"
     );
     assert!(!failure.contains('\n'), "one sentence, one line");
 }
@@ -197,11 +197,12 @@ fn a_failure_ends_with_what_to_do_about_lost_members_said_once() {
     };
     assert_eq!(events, main);
     assert!(main.starts_with("restore nothing, ") && cilium.starts_with("restore the whole "));
+    let (cilium, main) = (cilium.as_str(), main.as_str());
     let end = format!(
         ". If etcd's data is lost (cilium of k8s.example.com), {cilium}. If etcd's data is lost \
          (events of k8s.example.com, main of k8s.example.com), {main}"
     );
-    assert!(failure.ends_with(&end), "{failure}");
+    assert!(failure.ends_with(&end), "{failure:?}");
 }
 
 #[test]
@@ -262,7 +263,7 @@ fn snapshots_that_do_not_count_are_the_last_cause() {
         "main of a.example.com has no volumes",
     ];
     let places = causes.map(|cause| failure.find(cause));
-    assert!(places.is_sorted() && places[0].is_some(), "{failure}");
+    assert!(places.is_sorted() && places[0].is_some(), "{failure:?}");
 }
 
 #[test]

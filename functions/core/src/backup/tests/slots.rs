@@ -100,7 +100,7 @@ fn a_redelivery_by_hand_asks_for_nothing_that_would_come_too_late() {
     );
     assert_eq!(
         in_words(&redelivered("2026-11-23T01:46:00Z"))[1],
-        format!("main: b vol-b nothing: {why}")
+        format!("main: b vol-b nothing: {}", why.as_str())
     );
 }
 

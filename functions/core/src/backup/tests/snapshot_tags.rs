@@ -1,8 +1,8 @@
 //! The tags that a snapshot gets, and which of the volume's tags are left out if there is no room.
 
-use crate::contract::warning::WarningType;
+use etcd_backup_contract::warning::WarningType;
 
-use super::super::{BackupPlan, Step};
+use super::super::{BackupPlan, MemberCall};
 use super::plans::{SLOT, in_words, planned, planned_by, scheduled, three_volumes};
 use crate::backup::Request;
 use crate::model::ec2::required_tags;
@@ -15,7 +15,7 @@ use crate::model::snapshot::marks::unpack;
 
 /// The tags of member a's new snapshot.
 fn tags_of_a(plan: &BackupPlan) -> &Tags {
-    let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else {
+    let MemberCall::Create(new) = &plan.etcd_clusters[0].members[0].step else {
         panic!("no snapshot: {:?}", in_words(plan))
     };
     &new.tags
@@ -253,7 +253,7 @@ fn required_tags_take_the_place_of_custom_tags_that_iam_does_not_tell_from_them(
         (packed["team"].as_str(), packed["costcenter"].as_str()),
         ("etcd", "1")
     );
-    let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else {
+    let MemberCall::Create(new) = &plan.etcd_clusters[0].members[0].step else {
         panic!("no snapshot")
     };
     let without_custom_tags = new.needed_tags();

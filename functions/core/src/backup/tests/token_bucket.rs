@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 
-use crate::backup::{Bucket, CallRate};
+use crate::backup::{CallRate, TokenBucket};
 
 const LIMIT: CallRate = CallRate {
     bucket: 100,
@@ -47,14 +47,14 @@ fn run(etcd_clusters: usize, tokens: f64, others: f64) -> Run {
             others,
             filled: Duration::ZERO,
         },
-        Bucket::full(LIMIT),
+        TokenBucket::full(LIMIT),
     );
     let mut run = Run {
         took: Duration::ZERO,
         refused: 0,
         apart: 0,
     };
-    let wait = |bucket: &mut Bucket, calls, now: &mut Duration| {
+    let wait = |bucket: &mut TokenBucket, calls, now: &mut Duration| {
         while let Err(pause) = bucket.take(calls, *now) {
             *now += pause.max(Duration::from_millis(1));
         }
@@ -123,7 +123,7 @@ fn a_bucket_that_was_not_full_costs_no_speed_afterwards() {
 
 #[test]
 fn more_members_than_the_bucket_holds_still_get_their_turn() {
-    let mut bucket = Bucket::full(CallRate {
+    let mut bucket = TokenBucket::full(CallRate {
         bucket: 2,
         refill: 1,
     });
@@ -139,7 +139,7 @@ proptest! {
     /// The wait stays short, however often EC2 refuses calls.
     #[test]
     fn it_always_asks_again_within_half_a_minute(refusals in prop::collection::vec(0_u64..5000, 1..60)) {
-        let mut bucket = Bucket::full(LIMIT);
+        let mut bucket = TokenBucket::full(LIMIT);
         let mut now = Duration::ZERO;
         for pause in refusals {
             now += Duration::from_millis(pause);

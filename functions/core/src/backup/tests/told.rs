@@ -97,7 +97,7 @@ proptest! {
         let advice: usize = advice.map(|lost| lost.advice(None).len()).sum();
         for message in told {
             prop_assert!(message.chars().all(|c| matches!(c, ' '..='~')), "{:?}", message);
-            prop_assert!(message.len() <= 1500 + advice, "{} characters: {}", message.len(), message);
+            prop_assert!(message.len() <= 1500 + advice, "{} characters: {}", message.len(), message.as_str());
         }
     }
 }

@@ -1,12 +1,12 @@
 //! A simulated account: volumes with kops' tags, and the snapshots that `backup` plans for them.
 
+use etcd_backup_contract::restore::RestoreResult;
+use etcd_backup_contract::warning::Warning;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::backup::{self, Request, Trigger};
 use crate::console::Viewer;
-use crate::contract::restore::RestoreResult;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::tags::{self, Tags};
@@ -16,8 +16,7 @@ use crate::model::groups::Group;
 use crate::model::inventory::listing::Listing;
 use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::settings::RestoreSettings;
-use crate::model::settings::{BackupSettings, ForeignSnapshots};
+use crate::model::settings::{BackupSettings, ForeignSnapshots, RestoreSettings};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::restore;
 use crate::status::{Assessment, EtcdClusterDetails, assess};

@@ -1,17 +1,18 @@
 //! Everybody who can write a tag writes into somebody else's dashboard. The tag must be shown as
 //! text, whatever it contains.
 
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::printable;
+use etcd_backup_contract::verify::{MemberReport, Outcome, VerifyResult};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use serde_json::json;
 
 use super::account::{Account, viewer};
 use crate::console::{etcd_cluster, interrupted, overview, point, refused, restore, verified};
-use crate::contract::advice::Remedy;
-use crate::contract::findings::Findings;
-use crate::contract::verify::{MemberReport, Outcome, VerifyResult};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::ec2::{printable, tags};
 use crate::model::raft::verdict::Verdict;
 use crate::status::EtcdClusterDetails;
 
@@ -111,7 +112,7 @@ fn what_others_wrote_is_text_in_every_view() {
         restore(&viewer, &planned),
         interrupted(
             &viewer,
-            &crate::text![sentence(), Remedy::again()],
+            &etcd_backup_contract::text![sentence(), Remedy::again()],
             &planned,
         ),
         refused(&viewer, &sentence().into()),

@@ -1,12 +1,12 @@
 //! The events that buttons send, and the confirmations that the viewer reads first.
 
+use etcd_backup_contract::restore::{Event, RestoreResult};
 use serde_json::{Value, json};
 
 use super::account::{Account, now, viewer};
 use crate::console::badge::Badge;
 use crate::console::words::prose;
 use crate::console::{Viewer, etcd_cluster, overview, point, restore};
-use crate::contract::restore::{Event, RestoreResult};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::restores::under_way::NextEvents;

@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::warning::WarningType;
 use serde_json::{Value, json};
 
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
-use crate::contract::advice::Text;
-use crate::contract::error::Refusal;
-use crate::contract::findings::Findings;
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::fixtures::{our_snapshot, point};
@@ -101,7 +101,7 @@ fn an_event_says_what_is_meant_or_is_refused_by_its_field() {
         ),
     ] {
         let why = accepted(&event).expect_err(field);
-        assert!(why.starts_with(field), "{event}: {why}");
+        assert!(why.starts_with(field), "{event}: {why:?}");
     }
     assert!(
         accepted(&json!({"clusters": "x"}))

@@ -3,20 +3,17 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::warning::WarningType;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::warning::warns;
 use crate::model::fixtures::{main_of_example, point};
-use crate::model::reading::Observed;
-use crate::model::store::contents::Backup;
-use crate::model::store::contents::Control;
-use crate::model::store::contents::Spec;
-use crate::model::store::contents::Store;
+use crate::model::reading::ListedSnapshots;
+use crate::model::store::contents::{Backup, Control, Spec, Store, UnreadableStore};
 
 fn at(time: &str) -> Timestamp {
     time.parse().expect("a time")
@@ -32,7 +29,7 @@ fn backup(name: &str, at_time: Option<&str>, maker: Maker, bytes: u64) -> Backup
     }
 }
 
-fn stores(backups: Vec<Backup>) -> BTreeMap<EtcdClusterId, Result<Store, String>> {
+fn stores(backups: Vec<Backup>) -> BTreeMap<EtcdClusterId, Result<Store, UnreadableStore>> {
     [(
         main_of_example(),
         Ok(Store {
@@ -54,13 +51,13 @@ fn both_kinds_are_listed_newest_first() {
             ..backup("half", None, Maker::EtcdVolumeBackup, 5)
         },
     ];
-    let observed = Observed {
+    let observed = ListedSnapshots {
         snapshots: [
             point(SLOT, &COMPLETED).observed(),
             point(OLDER, &COMPLETED).observed(),
         ]
         .concat(),
-        ..Observed::default()
+        ..ListedSnapshots::default()
     };
     let scope = Scope {
         clusters: ClusterSet::All,
@@ -91,7 +88,11 @@ fn both_kinds_are_listed_newest_first() {
         at("2026-11-23T03:00:00Z"),
     );
     assert_eq!(one.backups.len(), 1);
-    let failed = [(main_of_example(), Err("AccessDenied".to_owned()))].into();
+    let failed = [(
+        main_of_example(),
+        Err(UnreadableStore::because("AccessDenied")),
+    )]
+    .into();
     let result = list(&observed, &failed, &scope, 1, at("2026-11-23T03:00:00Z"));
     assert!(
         warns(
@@ -154,7 +155,7 @@ fn refusals(plan: &RestorePlan) -> Vec<&'static str> {
 
 #[test]
 fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
-    let with = |store: &Store, spec: Result<Option<Spec<'static>>, String>, found| {
+    let with = |store: &Store, spec: Result<Option<Spec<'static>>, UnreadableStore>, found| {
         let observed = ObservedStore {
             store,
             spec,
@@ -171,7 +172,7 @@ fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
             "the store has no `control/etcd-cluster-spec`. Is it",
         ),
         (
-            Err("not a JSON object".to_owned()),
+            Err(UnreadableStore::because("not a JSON object")),
             "`control/etcd-cluster-spec` cannot be read: not a JSON object. Every",
         ),
     ] {
@@ -310,7 +311,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
         "v3.0.20260512 or newer",
         "restore volumes instead",
     ] {
-        assert!(told.contains(words), "{words}: {told}");
+        assert!(told.contains(words), "{words}: {told:?}");
     }
     let (_, event) = told
         .split_once("to the `export` function: ")
@@ -383,7 +384,7 @@ fn an_export_says_first_which_etcd_manager_can_restore_it_where_not_each_can() {
 
 /// Looks after these stores of etcd clusters that had recovery points for three days.
 fn watched_all<const N: usize>(
-    stores: [(&str, Result<Store, String>); N],
+    stores: [(&str, Result<Store, UnreadableStore>); N],
     time: &str,
 ) -> WatchReport {
     let stores = stores.map(|(name, store)| {
@@ -486,7 +487,7 @@ fn each_day_another_etcd_clusters_backup_is_read_first() {
 
 #[test]
 fn a_store_that_cannot_be_listed_fails_the_look_and_no_other_store() {
-    let denied = || Err("AccessDenied".to_owned());
+    let denied = || Err(UnreadableStore::because("AccessDenied"));
     let report = watched_all([("main", denied()), ("events", Ok(Store::default()))], SLOT);
     assert_eq!(report.result.stores.len(), 1);
     assert!(report.failure.expect("a failure").contains("AccessDenied"));

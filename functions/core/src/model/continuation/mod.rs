@@ -9,29 +9,14 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::position::Ancestry;
+
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::raft::findings::position;
 use crate::model::raft::verdict::Verdict;
 use crate::model::raft::{LogEnd, Position, can_start_alone, quorum};
 use crate::model::store::version::Version;
-
-/// What a member's earlier copy is to a member that has gone on since. The crate `etcd` finds that
-/// out from their logs.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ancestry {
-    /// The later member has had all that the copy knows to be committed.
-    Ancestor,
-    /// The copy is so far behind that it gets the later member's whole database.
-    Overwritten,
-    /// They are of two timelines.
-    Differs {
-        /// An entry in which they differ.
-        index: u64,
-    },
-    /// The logs have no entry in common that would show either.
-    Unproven,
-}
 
 /// Two snapshots whose [`Ancestry`] matters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,47 +1,42 @@
 //! Commands that name a cluster or its instances.
 
-use super::ids::InstanceId;
-use crate::contract::advice::{Shell, Tool};
-use crate::contract::recover::{Recover, Way};
-use crate::model::ec2::ids::Cluster;
+use etcd_backup_contract::advice::{Shell, Tool};
+use etcd_backup_contract::recover::{Recover, Way};
 
-impl Recover {
-    /// Recovers what this cluster has lost, or goes on with its recovery.
-    #[must_use]
-    pub fn of(cluster: &Cluster) -> Self {
-        Self {
-            cluster: Some(cluster.to_string()),
-            ..Self::default()
-        }
-    }
+use super::ids::{Cluster, InstanceId};
 
-    /// Goes on in this direction.
-    #[must_use]
-    pub fn going(cluster: &Cluster, way: Way) -> Self {
-        Self {
-            undo: way == Way::Back,
-            ..Self::of(cluster)
-        }
+/// Recovers what this cluster has lost, or goes on with its recovery.
+#[must_use]
+pub fn recover(cluster: &Cluster) -> Recover {
+    Recover {
+        cluster: Some(cluster.to_string()),
+        ..Recover::default()
     }
 }
 
-impl Shell {
-    /// `kops VERB cluster`. Without the name, kops would take the cluster of kubectl's current
-    /// context.
-    #[must_use]
-    pub fn kops(verb: &str, cluster: &Cluster, flags: &[&str]) -> Self {
-        Self::new(
-            Tool::Kops,
-            [&[verb, "cluster", "--name", cluster.as_str()], flags].concat(),
-        )
+/// Goes on with this cluster's recovery in this direction.
+#[must_use]
+pub fn go_on(cluster: &Cluster, way: Way) -> Recover {
+    Recover {
+        undo: way == Way::Back,
+        ..recover(cluster)
     }
+}
 
-    /// `aws ec2 terminate-instances` of these instances.
-    pub fn terminate<'i>(instances: impl IntoIterator<Item = &'i InstanceId>) -> Self {
-        let mut arguments = vec!["ec2", "terminate-instances", "--instance-ids"];
-        for instance in instances {
-            arguments.push(instance.as_str());
-        }
-        Self::new(Tool::Aws, arguments)
+/// `kops VERB cluster`. Without the name, kops would take the cluster of kubectl's current context.
+#[must_use]
+pub fn kops(verb: &str, cluster: &Cluster, flags: &[&str]) -> Shell {
+    Shell::new(
+        Tool::Kops,
+        [&[verb, "cluster", "--name", cluster.as_str()], flags].concat(),
+    )
+}
+
+/// `aws ec2 terminate-instances` of these instances.
+pub fn terminate<'i>(instances: impl IntoIterator<Item = &'i InstanceId>) -> Shell {
+    let mut arguments = vec!["ec2", "terminate-instances", "--instance-ids"];
+    for instance in instances {
+        arguments.push(instance.as_str());
     }
+    Shell::new(Tool::Aws, arguments)
 }

@@ -3,13 +3,13 @@
 
 use std::fmt::Display;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::{defaults, field};
+
 use super::ids::{EtcdCluster, EtcdClusterId};
 use super::scope::ClusterSet;
 use super::slot::Slot;
-use crate::contract::advice::{Text, about};
-use crate::contract::defaults;
-use crate::contract::fields::FieldName;
-use crate::field;
 
 /// Which recovery point an event names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

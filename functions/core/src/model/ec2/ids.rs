@@ -2,9 +2,8 @@
 
 use std::fmt;
 
+use etcd_backup_contract::printable;
 use serde::{Deserialize, Deserializer, Serialize, de};
-
-use super::printable;
 
 /// The text is not a valid identifier. The message says what is accepted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

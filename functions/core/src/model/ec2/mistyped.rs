@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Remedy, Text, fields};
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::text;
+
 use super::ids::EtcdClusterId;
 use super::scope::{ClusterSet, Scope};
-use crate::contract::advice::{Remedy, Text, fields};
-use crate::contract::restore::Event;
-use crate::text;
 
 /// The most letters that may be wrong, missing, added or swapped.
 const MOST_MISTAKES: usize = 2;

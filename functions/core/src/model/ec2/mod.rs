@@ -1,12 +1,11 @@
 //! EC2's words in the project's own types: ids, tags and volumes, and what kops writes into them.
 
-mod commands;
+pub mod commands;
 pub mod digest;
 pub(crate) mod fields;
 pub mod ids;
 pub(crate) mod mistyped;
 pub(crate) mod outcomes;
-pub mod printable;
 pub mod recorded_volume;
 pub mod required_tags;
 pub mod scope;

@@ -1,7 +1,8 @@
 //! Tags that an account's policies require on everything that is created in it. The operator lists
 //! them as `key=value,...`.
 
-use super::printable;
+use etcd_backup_contract::printable;
+
 use super::tags::{self, Tags};
 
 /// Most characters of a tag's key.

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::field;
+
 use super::ids::{Cluster, EtcdCluster, EtcdClusterId};
-use crate::contract::advice::{Text, about};
-use crate::field;
 
 /// The kops clusters that the function looks after (`CLUSTERS`).
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::ids::{EtcdClusterId, Member};
-use crate::contract::advice::{Text, join};
-use crate::contract::warning::{Warning, WarningType};
 
 /// Collects the members that need a warning. Those with the same cause share its message.
 pub(crate) struct SharedWarnings<Cause> {

@@ -6,9 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::ids::{InstanceId, VolumeId};
 use super::volume::Volume;
-use crate::contract::warning::{Warning, WarningType};
 
 /// The failed checks of a region.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

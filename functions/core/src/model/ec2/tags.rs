@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use etcd_backup_contract::printable;
+
 use super::ids::{EtcdClusterId, Member};
-use super::printable;
 
 /// A resource's tags.
 pub type Tags = BTreeMap<String, String>;

@@ -1,10 +1,11 @@
 //! Makes warnings and events about a cluster, an etcd cluster or a member.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::ids::{Cluster, EtcdClusterId, MemberRef};
 use super::scope::{ClusterSet, Scope};
-use crate::contract::advice::Text;
-use crate::contract::restore::{Event, Mode};
-use crate::contract::warning::{Warning, WarningType};
 
 impl Scope {
     /// A warning about this scope. It names the cluster if there is only one.

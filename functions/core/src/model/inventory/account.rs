@@ -19,7 +19,7 @@ use crate::model::recovery::record::Record;
 use crate::model::recovery::unfinished::{Unfinished, unfinished};
 use crate::model::restores::under_way::{UnderWay, under_way};
 use crate::model::snapshot::OurSnapshot;
-use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::marks::NamesInTags;
 
 /// What an account has of the etcd clusters of a scope.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ impl<'a> Inventory<'a> {
         let mut existing = Existing::of(&snapshots);
         let with_volumes = volumes
             .iter()
-            .filter_map(|volume| Named::by(&volume.tags)?.etcd_cluster());
+            .filter_map(|volume| NamesInTags::by(&volume.tags)?.etcd_cluster());
         existing.names.extend(with_volumes);
         existing.uncounted.retain(|etcd_cluster, uncounted| {
             // If others of its cluster have volumes, nobody misses an etcd cluster that was removed

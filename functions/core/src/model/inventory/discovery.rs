@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{printable, text};
 use jiff::Timestamp;
 
 use super::problem::MemberProblem;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
-use crate::model::ec2::printable;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::ec2::volume::Volume;
-use crate::text;
 
 /// What the tags of all volumes say.
 #[derive(Debug, Default)]

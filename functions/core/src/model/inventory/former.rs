@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::backup::Event;
-use crate::contract::links;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::backup::Event;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
+
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::snapshot::provenance::{Doubt, Doubtful};
-use crate::text;
 
 /// What to do about such snapshots.
 pub(crate) fn take_them_over() -> Text {

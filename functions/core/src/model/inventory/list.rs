@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::point::SetReport;
+use etcd_backup_contract::restore::{
+    ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
+};
+use etcd_backup_contract::warning::Warning;
 use jiff::{SignedDuration, Timestamp};
 
 use super::listing::Listing;
 use super::uncounted::Existing;
-use crate::contract::point::SetReport;
-use crate::contract::restore::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
 use crate::model::point::recovery_point::{RecoveryPoint, group, millis};

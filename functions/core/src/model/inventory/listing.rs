@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::own_and_doubtful::OwnAndDoubtful;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;

@@ -76,7 +76,7 @@ impl NewSnapshot {
 
 /// Who takes snapshots, and for which slot. All snapshots of one run share it.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Occasion<'a> {
+pub(crate) struct BackupRun<'a> {
     /// The id of the invocation or of the recovery. The descriptions contain it.
     pub id: &'a str,
     pub slot: Slot,
@@ -97,7 +97,7 @@ pub(crate) struct Prepared {
     pub lost: Vec<String>,
 }
 
-impl Occasion<'_> {
+impl BackupRun<'_> {
     /// Prepares the snapshot of a member's volume. The error says why it cannot be taken.
     pub(crate) fn prepare(
         &self,

@@ -5,16 +5,16 @@ use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::inventory::former::migration_warnings;
 use crate::model::recovery::record::Record;
-use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::marks::NamesInTags;
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 use crate::model::snapshot::{OurSnapshot, Snapshot};
 
@@ -28,7 +28,7 @@ pub struct OwnAndDoubtful {
     /// Snapshots that have our mark, but are not ours.
     pub doubtful: Vec<Doubtful>,
     /// Snapshots that others took or copied, if their tags name an etcd cluster.
-    pub others: Vec<Other>,
+    pub others: Vec<ForeignSnapshot>,
     /// The records of recoveries, which are in the tags of our snapshots.
     pub recoveries: Vec<Record>,
     common: Common,
@@ -36,7 +36,7 @@ pub struct OwnAndDoubtful {
 
 /// A snapshot of an etcd cluster that this tool did not take.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Other {
+pub struct ForeignSnapshot {
     /// The snapshot.
     pub snapshot: SnapshotId,
     /// When it was taken or copied, according to EC2.
@@ -132,7 +132,7 @@ impl OwnAndDoubtful {
                 self.doubtful.push(doubtful);
             }
             provenance @ (Provenance::Copy | Provenance::Foreign) => {
-                if let Some(mut other) = Other::read(snapshot, &provenance) {
+                if let Some(mut other) = ForeignSnapshot::read(snapshot, &provenance) {
                     share(&mut self.common.etcd_clusters, &mut other.etcd_cluster);
                     self.others.push(other);
                 }
@@ -141,10 +141,10 @@ impl OwnAndDoubtful {
     }
 }
 
-impl Other {
+impl ForeignSnapshot {
     /// `None` if the snapshot's tags name no etcd cluster.
     fn read(snapshot: &Snapshot, provenance: &Provenance) -> Option<Self> {
-        let named = Named::by(&snapshot.tags)?;
+        let named = NamesInTags::by(&snapshot.tags)?;
         let membership = named.member.and_then(|value| Membership::parse(value).ok());
         let slot = snapshot.tags.get(tags::RECOVERY_POINT);
         Some(Self {

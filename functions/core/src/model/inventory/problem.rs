@@ -1,10 +1,11 @@
 //! What can be wrong with a member.
 
-use crate::contract::advice::{Shell, Text, Tool, switch};
+use etcd_backup_contract::advice::{Shell, Text, Tool, switch};
+use etcd_backup_contract::{field, printable, text};
+
 use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
-use crate::model::ec2::{printable, tags};
-use crate::{field, text};
 
 /// What is wrong with a member, or with a volume that claims one.
 #[derive(Debug, Clone, PartialEq, Eq)]

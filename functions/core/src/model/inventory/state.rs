@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Text;
 use jiff::Timestamp;
 
 use super::discovery::{FoundEtcdCluster, FoundMember};
@@ -11,7 +12,6 @@ use super::problem::MemberProblem;
 use super::prune::{Protections, PrunePlan, plan_prune};
 use super::slot_snapshots::SlotSnapshots;
 use super::uncounted::Uncounted;
-use crate::contract::advice::Text;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;

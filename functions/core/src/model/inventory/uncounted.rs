@@ -5,13 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, iter};
 
+use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, valued};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, links, text};
 use jiff::{SignedDuration, Timestamp};
 
-use super::own_and_doubtful::{Other, OwnAndDoubtful};
-use crate::contract::advice::{Remedy, Shell, Text, Tool, valued};
-use crate::contract::links;
-use crate::contract::restore::{Event, Mode};
-use crate::contract::warning::{Warning, WarningType};
+use super::own_and_doubtful::{ForeignSnapshot, OwnAndDoubtful};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::{mistyped, tags};
@@ -20,7 +20,6 @@ use crate::model::settings::ForeignSnapshots;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::marks::etcd_cluster_digest;
 use crate::model::snapshot::provenance::{Doubt, Doubtful};
-use crate::{field, text};
 
 /// How far apart other tools take the snapshots of one backup.
 const SAME_MOMENT: SignedDuration = SignedDuration::from_hours(1);
@@ -59,7 +58,7 @@ struct Entry<'a> {
     snapshot: &'a SnapshotId,
     started: Timestamp,
     doubtful: Option<&'a Doubtful>,
-    other: Option<&'a Other>,
+    other: Option<&'a ForeignSnapshot>,
 }
 
 /// Snapshots that do not count for the same reason.
@@ -200,8 +199,8 @@ impl<'a> From<&'a Doubtful> for Entry<'a> {
     }
 }
 
-impl<'a> From<&'a Other> for Entry<'a> {
-    fn from(other: &'a Other) -> Self {
+impl<'a> From<&'a ForeignSnapshot> for Entry<'a> {
+    fn from(other: &'a ForeignSnapshot) -> Self {
         let reason = if other.is_marked {
             Reason::Copy
         } else {
@@ -354,8 +353,11 @@ impl<'a> Group<'a> {
     }
 
     /// Each member's newest snapshot of the same backup as `newest`.
-    fn newest_of_each_member_beside(&self, newest: &Other) -> BTreeMap<&'a Member, &'a Other> {
-        let mut members: BTreeMap<&Member, &Other> = BTreeMap::new();
+    fn newest_of_each_member_beside(
+        &self,
+        newest: &ForeignSnapshot,
+    ) -> BTreeMap<&'a Member, &'a ForeignSnapshot> {
+        let mut members: BTreeMap<&Member, &ForeignSnapshot> = BTreeMap::new();
         for other in self.all().filter_map(|entry| entry.other) {
             let is_of_same_backup = match newest.slot {
                 Some(slot) => other.slot == Some(slot),

@@ -1,8 +1,9 @@
 //! Whether protokube, etcd-manager and kops would find the right volume for each member.
 
-use crate::contract::restore::Acceptance;
+use etcd_backup_contract::printable;
+use etcd_backup_contract::restore::Acceptance;
+
 use crate::model::ec2::ids::{MemberRef, VolumeId, Zone};
-use crate::model::ec2::printable;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::{etcd_manager, is_among, kops, listed, live, protokube};

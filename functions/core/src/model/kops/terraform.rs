@@ -1,9 +1,10 @@
 //! The volumes in the state of Terraform, for clusters that kops makes with it.
 
-use crate::contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::text;
+
 use crate::model::ec2::ids::MemberRef;
 use crate::model::ec2::tags::Tags;
-use crate::text;
 
 /// Whether a volume's tags show that Terraform manages it.
 pub(crate) fn is_named_in(tags: &Tags) -> bool {

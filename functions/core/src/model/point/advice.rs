@@ -1,14 +1,13 @@
 //! What to do about a recovery point that cannot be restored as it is.
 
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::links;
-use crate::contract::restore::{Event, Mode};
-use crate::contract::verify;
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::{links, text, verify};
+
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Agreement;
 use crate::model::raft::set::Contradiction;
-use crate::text;
 
 /// What the operator can do about members that contradict each other, as the end of a message.
 /// `replace`: the operator allows that live volumes are retired.

@@ -1,21 +1,22 @@
-//! A backup that has failed before there were any figures. `backup` announces a failed run so, and
-//! `verify` a snapshot that has failed later.
+//! The detail of the event `Etcd Backup Failed`, if there is no result of a whole run. `backup`
+//! sends it when a run fails early, and `verify` when a snapshot fails later.
 
-use crate::contract::advice::Text;
-use crate::contract::backup::{BackupResult, Outcome, PointReport};
-use crate::contract::warning::Warning;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::backup::{BackupResult, Outcome, PointReport};
+use etcd_backup_contract::warning::Warning;
+
 use crate::model::ec2::slot::Slot;
 
 /// The detail of the event `Etcd Backup Failed`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FailedBackup {
+pub struct BackupFailedDetail {
     /// The response that a run would have given.
     pub result: BackupResult,
     /// Why it failed, in one sentence.
     pub failure: Text,
 }
 
-impl FailedBackup {
+impl BackupFailedDetail {
     pub(crate) fn new(
         slot: Slot,
         points: Vec<PointReport>,

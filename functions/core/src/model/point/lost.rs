@@ -6,19 +6,18 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::{links, text};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::recovery_point::RecoveryPoint;
-use crate::contract::advice::{Shell, Text, Tool};
-use crate::contract::links;
-use crate::contract::recover::Recover;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::quorum;
 use crate::model::snapshot::OurSnapshot;
-use crate::text;
 
 const NOTHING: &str = "restore nothing, because the members that still have their volumes are a \
                        quorum, with newer data than any snapshot";
@@ -181,7 +180,7 @@ impl Leftovers {
         if self.nodes.is_empty() {
             START.into()
         } else {
-            text![START, ": ", Shell::terminate(&self.nodes)]
+            text![START, ": ", commands::terminate(&self.nodes)]
         }
     }
 }
@@ -254,7 +253,7 @@ impl Lost {
             steps.extend(join_empty(self.members.len(), &self.leftovers, cluster));
             return steps;
         }
-        let recover = cluster.map(Recover::of).unwrap_or_default();
+        let recover = cluster.map(commands::recover).unwrap_or_default();
         vec![
             RESTORE.into(),
             text![
@@ -282,7 +281,7 @@ pub(crate) fn join_empty(
     cluster: Option<&Cluster>,
 ) -> Vec<Text> {
     let update: Text = match cluster {
-        Some(cluster) => Shell::kops("update", cluster, &["--yes"]).into(),
+        Some(cluster) => commands::kops("update", cluster, &["--yes"]).into(),
         None => "`kops update cluster --name <cluster> --yes`".into(),
     };
     let blank = text![
@@ -414,18 +413,18 @@ mod tests {
             let advice = lost(members, of).advice(None);
             assert!(
                 advice.contains(said),
-                "{members} of {of}, {runs_etcd}: {advice}"
+                "{members} of {of}, {runs_etcd}: {advice:?}"
             );
             let restores = said == RESTORE;
             assert_eq!(
                 advice.starts_with("restore nothing, "),
                 !restores,
-                "{members} of {of}: {advice}"
+                "{members} of {of}: {advice:?}"
             );
             assert_eq!(
                 advice.ends_with("run `etcd-backup recover`"),
                 restores,
-                "{members} of {of}: {advice}"
+                "{members} of {of}: {advice:?}"
             );
         }
     }
@@ -451,7 +450,7 @@ mod tests {
         assert!(
             removal.starts_with("Only if the member is not healthy")
                 && removal.contains("remove <old id>"),
-            "{removal}"
+            "{removal:?}"
         );
     }
 
@@ -474,13 +473,13 @@ mod tests {
             let advice = lost
                 .with_leftovers(&volumes, &main_of_example())
                 .advice(None);
-            assert_eq!(advice.contains(START), !may_have_joined, "{advice}");
+            assert_eq!(advice.contains(START), !may_have_joined, "{advice:?}");
             if may_have_joined {
                 assert!(
                     advice.contains(CHECK_JOINED)
                         && advice.contains(FIND_OLD_ID)
                         && !advice.contains(REMOVE_ALL),
-                    "{advice}"
+                    "{advice:?}"
                 );
             }
         }
@@ -511,7 +510,7 @@ mod tests {
             // Its first letter may be large or small.
             assert!(
                 runbook.contains(&step[1..]),
-                "docs/repairs.md does not say: {step}"
+                "docs/repairs.md does not say: {step:?}"
             );
         }
         assert!(

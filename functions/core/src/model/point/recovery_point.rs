@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use etcd_backup_contract::point::PointState;
 use jiff::{SignedDuration, Timestamp};
-
-pub use crate::contract::point::PointState;
 
 use super::usable::{Unusable, why_unusable};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};

@@ -15,19 +15,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::notification::DataReplaced;
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
 use jiff::SignedDuration;
 
 use super::recovery_point::RecoveryPoint;
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::links;
-use crate::contract::notification::DataReplaced;
-use crate::contract::restore::{Event, Mode};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::{Position, quorum};
 use crate::model::snapshot::OurSnapshot;
-use crate::text;
 
 /// How long retention keeps the last point of a replaced volume, and the last one before data were
 /// replaced. kops makes a *blank* volume when it finds none (`EBSVolume.Find`, kops-volumes).
@@ -35,7 +34,7 @@ pub(crate) const KEPT_FOR: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// What `verify` found in a recovery point.
 #[derive(Debug)]
-pub(crate) struct Contents<'a> {
+pub(crate) struct PointFindings<'a> {
     /// The point.
     pub slot: Slot,
     members: BTreeMap<&'a Member, MemberContents<'a>>,
@@ -58,7 +57,7 @@ impl MemberContents<'_> {
     }
 }
 
-impl<'a> Contents<'a> {
+impl<'a> PointFindings<'a> {
     /// `None` if the point does not count, or if fewer members than a quorum have a known position.
     /// Then it says nothing about the whole etcd cluster.
     pub(crate) fn of(point: &'a RecoveryPoint) -> Option<Self> {
@@ -137,7 +136,8 @@ pub struct Replacement {
 /// comes first.
 #[must_use]
 pub fn replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
-    let contents: Vec<Contents<'_>> = points.iter().rev().filter_map(Contents::of).collect();
+    let contents: Vec<PointFindings<'_>> =
+        points.iter().rev().filter_map(PointFindings::of).collect();
     let mut replacements = Vec::new();
     for pair in contents.windows(2) {
         if let [before, after] = pair
@@ -188,7 +188,7 @@ fn volumes(point: &RecoveryPoint) -> BTreeSet<&VolumeId> {
 }
 
 /// How the furthest members of two points differ, e.g. `revision 4 instead of 9000`.
-fn differences(before: &Contents<'_>, after: &Contents<'_>) -> String {
+fn differences(before: &PointFindings<'_>, after: &PointFindings<'_>) -> String {
     let (Some(old), Some(new)) = (before.furthest(), after.furthest()) else {
         return String::new();
     };
@@ -416,7 +416,7 @@ mod tests {
             ": cluster id c2 instead of c1, revision 12 instead of 500.",
             r#""recovery_point": "2026-11-23T01:00:00Z", "replace": true}"#,
         ] {
-            assert!(told.message.contains(said), "{}", told.message);
+            assert!(told.message.contains(said), "{:?}", told.message);
         }
     }
 

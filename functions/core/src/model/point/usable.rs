@@ -3,9 +3,8 @@
 //! The rules take plain values, because the terminal also applies them to the list that a deployed
 //! function has returned.
 
+use etcd_backup_contract::point::{PointState, Verdict};
 use jiff::Timestamp;
-
-use crate::contract::point::{PointState, Verdict};
 
 /// Why a recovery point does not count.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::contradict::{can_be_of_one_history, can_start_alone};
 use super::furthest::Rank;
-use super::judge::{Judgement, judge};
+use super::judge::{SetJudgement, judge};
 use super::position::Position;
 use crate::model::ec2::ids::Member;
 
@@ -65,7 +65,8 @@ fn that_can_start(
     let group: BTreeMap<Member, Position> = agreeing
         .map(|(member, position)| (member.clone(), position.clone()))
         .collect();
-    let starts = group.len() < expected && matches!(judge(expected, &group), Judgement::Ordered(_));
+    let starts =
+        group.len() < expected && matches!(judge(expected, &group), SetJudgement::Ordered(_));
     if starts {
         group.into_keys().collect()
     } else {

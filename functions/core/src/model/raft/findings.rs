@@ -1,8 +1,8 @@
 //! A member's position and its verdict, from what was read in its snapshot.
 
+use etcd_backup_contract::findings::Findings;
 use jiff::Timestamp;
 
-use crate::contract::findings::Findings;
 use crate::model::raft::position::{LogEnd, Position, Voters};
 use crate::model::raft::set::PositionUnknown;
 use crate::model::raft::verdict::{Verdict, Verified};
@@ -39,18 +39,16 @@ fn complete_position(found: &Findings) -> Option<Position> {
     })
 }
 
-impl Findings {
-    /// As a snapshot's tag says it.
-    pub(crate) fn verified(&self, now: Timestamp) -> Verified {
-        let verified = Verified {
-            full: self.full,
-            database_full: self.database_full,
-            position: position(self).ok(),
-            ..Verified::new(self.verdict, now)
-        };
-        match &self.reason {
-            Some(reason) if self.verdict != Verdict::Ok => verified.because(reason),
-            _ => verified,
-        }
+/// The findings as a snapshot's tag says them.
+pub(crate) fn verified(found: &Findings, now: Timestamp) -> Verified {
+    let verified = Verified {
+        full: found.full,
+        database_full: found.database_full,
+        position: position(found).ok(),
+        ..Verified::new(found.verdict, now)
+    };
+    match &found.reason {
+        Some(reason) if found.verdict != Verdict::Ok => verified.because(reason),
+        _ => verified,
     }
 }

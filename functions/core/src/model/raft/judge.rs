@@ -9,7 +9,7 @@ use crate::model::ec2::ids::Member;
 
 /// The result for a set whose positions are all known.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Judgement {
+pub enum SetJudgement {
     /// It can be started in this order.
     Ordered(Order),
     /// There is no safe order, for these reasons: the members contradict each other, or none surely
@@ -66,10 +66,10 @@ pub fn quorum(members: usize) -> usize {
 ///   last, if the others are a quorum. They lose what only its log has, and it has to be replaced,
 ///   as if it had no snapshot.
 #[must_use]
-pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement {
+pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> SetJudgement {
     let contradictions = contradictions(members);
     if !contradictions.is_empty() {
-        return Judgement::Contradicts(contradictions);
+        return SetJudgement::Contradicts(contradictions);
     }
     let voters = members
         .values()
@@ -82,7 +82,7 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
         .collect();
     all.sort_by_key(|peer| (Reverse(peer.position.last), peer.member));
     if all.len() < quorum {
-        return Judgement::TooFew {
+        return SetJudgement::TooFew {
             members: members.len(),
             quorum,
         };
@@ -91,7 +91,7 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
     let longest = all[0];
     if let Some(unsure) = not_held(longest, &all) {
         let longest = longest.member;
-        return Judgement::Contradicts(vec![format!(
+        return SetJudgement::Contradicts(vec![format!(
             "{unsure}, though {longest} has the longest log. So no order of starting the members \
              is safe"
         )]);
@@ -109,7 +109,7 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
             "etcd-manager cannot start {unable_member}, so a quorum of the others starts first"
         );
         let stages = vec![names(first), names(&[rest, &unable].concat())];
-        return Judgement::Ordered(Order {
+        return SetJudgement::Ordered(Order {
             stages,
             any_order: false,
             why,
@@ -124,7 +124,7 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
     let mut leaders = all.iter().filter(|peer| could_lead(peer.position));
     let unsafe_leader = leaders
         .find_map(|leader| not_held(*leader, &all).or_else(|| of_older_term(*leader, longest)));
-    Judgement::Ordered(match unsafe_leader {
+    SetJudgement::Ordered(match unsafe_leader {
         Some(why) => {
             let (first, rest) = all.split_at(quorum);
             Order {

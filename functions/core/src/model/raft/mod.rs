@@ -21,7 +21,6 @@ pub mod verdict;
 
 pub use agree::Agreement;
 pub(crate) use contradict::can_start_alone;
-pub use furthest::DbPosition;
 pub(crate) use furthest::Rank;
-pub use judge::{Judgement, Order, judge, quorum};
+pub use judge::{Order, SetJudgement, judge, quorum};
 pub use position::{InvalidPosition, LogEnd, Position, Voters};

@@ -7,11 +7,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use etcd_backup_contract::point::{SetOrder, SetReport};
+
 use super::agree::{Agreement, agreement};
-use super::judge::{Judgement, Order, judge};
+use super::judge::{Order, SetJudgement, judge};
 use super::position::Position;
 use super::verdict::Verdict;
-use crate::contract::point::{SetOrder, SetReport};
 use crate::model::ec2::ids::{Member, SnapshotId};
 
 /// How a set can be started.
@@ -111,7 +112,7 @@ impl Set {
         }
         match judge(expected, &known) {
             // A contradiction between some members does not depend on the others.
-            Judgement::Contradicts(why) => Self::Contradicts(Contradiction {
+            SetJudgement::Contradicts(why) => Self::Contradicts(Contradiction {
                 why,
                 agreement: agreement(expected, &known),
             }),
@@ -119,8 +120,8 @@ impl Set {
                 why: unknown.join("; "),
                 unread,
             },
-            Judgement::Ordered(order) => Self::Ordered(order),
-            Judgement::TooFew { members, quorum } => {
+            SetJudgement::Ordered(order) => Self::Ordered(order),
+            SetJudgement::TooFew { members, quorum } => {
                 let why = format!(
                     "only {members} of {expected} members can be used, and a quorum needs {quorum}"
                 );

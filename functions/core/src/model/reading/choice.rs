@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::position::DbPosition;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::members::{PassedOver, Readable};
-use crate::contract::advice::Text;
-use crate::contract::error::Refusal;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::slot::Slot;
-use crate::model::raft::DbPosition;
-use crate::text;
 
 /// A snapshot whose database could be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,7 +45,7 @@ impl From<Readable<'_>> for Candidate {
 
 /// The snapshots to read, all of one recovery point.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub struct ChosenSnapshots {
     /// The one with the newest data is first. Never empty.
     pub candidates: Vec<Candidate>,
     /// The other members of the point.
@@ -58,7 +58,7 @@ pub struct Choice {
     pub warnings: Vec<Warning>,
 }
 
-impl Choice {
+impl ChosenSnapshots {
     /// The candidate with the newest data.
     #[must_use]
     pub fn best(&self) -> &Candidate {

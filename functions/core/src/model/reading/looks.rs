@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::contract::error::Refusal;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::position::DbPosition;
+
 use crate::model::ec2::ids::SnapshotId;
-use crate::model::raft::DbPosition;
 
 /// The looks of one run. They add to the tags that `verify` has written.
 pub type Looks = BTreeMap<SnapshotId, Look>;

@@ -3,18 +3,20 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::Observed;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::position::DbPosition;
+use etcd_backup_contract::text;
+
+use super::ListedSnapshots;
 use super::looks::{Look, Looks};
-use crate::contract::advice::Text;
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::{RecoveryPoint, position};
 use crate::model::raft::set::PositionUnknown;
 use crate::model::raft::verdict::Verdict;
-use crate::model::raft::{DbPosition, Rank, quorum};
+use crate::model::raft::{Rank, quorum};
 use crate::model::snapshot::OurSnapshot;
-use crate::text;
 
 /// The members of a recovery point.
 pub(super) struct Members<'a> {
@@ -90,7 +92,7 @@ impl PassedOver {
 }
 
 impl<'a> Members<'a> {
-    pub(super) fn of(point: &'a RecoveryPoint, observed: &Observed, looks: &Looks) -> Self {
+    pub(super) fn of(point: &'a RecoveryPoint, observed: &ListedSnapshots, looks: &Looks) -> Self {
         let chosen = point.chosen();
         let mut readable = Vec::new();
         let mut passed_over = BTreeMap::new();
@@ -153,7 +155,7 @@ impl<'a> Members<'a> {
 /// It begins with the judgement that `plan` and `recover` have of a member.
 fn judge<'a>(
     snapshot: Option<&'a OurSnapshot>,
-    observed: &Observed,
+    observed: &ListedSnapshots,
     looks: &Looks,
 ) -> Result<Readable<'a>, PassedOver> {
     let snapshot = snapshot.ok_or(PassedOver::NoSnapshot)?;

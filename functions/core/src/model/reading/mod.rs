@@ -15,17 +15,17 @@ mod timeline;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-pub use self::choice::{Candidate, Choice, NoChoice, newer_point_skipped};
+pub use self::choice::{Candidate, ChosenSnapshots, NoChoice, newer_point_skipped};
 pub use self::looks::{Look, Looks};
 pub use self::members::PassedOver;
 use self::members::Readable;
-pub use self::points::{PointDate, Points};
-use crate::contract::advice::{Text, about};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::Warning;
-use crate::field;
+pub use self::points::{PointDate, ReadablePoints};
 use crate::model::ec2::fields::WhichPoint;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
@@ -36,14 +36,14 @@ use crate::model::snapshot::provenance::{Provenance, provenance};
 
 /// What was listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Observed {
+pub struct ListedSnapshots {
     /// The snapshots.
     pub snapshots: Vec<Snapshot>,
     /// Snapshots that could not be read.
     pub unreadable: Vec<Warning>,
 }
 
-impl Observed {
+impl ListedSnapshots {
     fn find(&self, id: &SnapshotId) -> Option<&Snapshot> {
         self.snapshots.iter().find(|snapshot| snapshot.id == *id)
     }
@@ -106,11 +106,11 @@ pub enum WhichSnapshot {
 /// Chooses the snapshots whose database could be read. If the best one cannot be used after all,
 /// the caller notes that in `looks`, and asks again.
 pub fn choose(
-    observed: &Observed,
+    observed: &ListedSnapshots,
     which: &WhichSnapshot,
     clusters: &ClusterSet,
     looks: &Looks,
-) -> Result<Choice, NoChoice<Refusal>> {
+) -> Result<ChosenSnapshots, NoChoice<Refusal>> {
     let (etcd_cluster, point, member) = match which {
         WhichSnapshot::Snapshot(id) => return Ok(choose_by_id(observed, id, clusters, looks)?),
         WhichSnapshot::Point {
@@ -119,7 +119,7 @@ pub fn choose(
             member,
         } => (etcd_cluster, point, member.as_ref()),
     };
-    let points = Points::of(observed, etcd_cluster);
+    let points = ReadablePoints::of(observed, etcd_cluster);
     if let WhichPoint::Slot(slot) = point {
         return points.named(*slot, member, looks);
     }
@@ -132,11 +132,11 @@ pub fn choose(
 
 /// The snapshot with this id, which must be ours, of a cluster that is looked after, and readable.
 fn choose_by_id(
-    observed: &Observed,
+    observed: &ListedSnapshots,
     id: &SnapshotId,
     clusters: &ClusterSet,
     looks: &Looks,
-) -> Result<Choice, Refusal> {
+) -> Result<ChosenSnapshots, Refusal> {
     if let Some(Look::Refused(refusal)) = looks.get(id) {
         return Err(refusal.clone());
     }
@@ -171,7 +171,7 @@ fn choose_by_id(
         snapshot: &ours,
         position: None,
     };
-    Ok(Choice {
+    Ok(ChosenSnapshots {
         candidates: vec![readable.into()],
         passed_over: BTreeMap::new(),
         skipped: Vec::new(),

@@ -2,26 +2,26 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use super::Observed;
-use super::choice::{Candidate, Choice, NoChoice};
+use super::ListedSnapshots;
+use super::choice::{Candidate, ChosenSnapshots, NoChoice};
 use super::looks::{Look, Looks};
 use super::members::{Members, PassedOver, Readable};
 use super::timeline::{Volumes, is_settled_by, why_outdated};
-use crate::contract::advice::Text;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
-use crate::{field, text};
 
 /// The recovery points of one etcd cluster, for those who read a database.
-pub struct Points {
+pub struct ReadablePoints {
     etcd_cluster: EtcdClusterId,
-    observed: Observed,
+    observed: ListedSnapshots,
     newest_first: Vec<Point>,
     /// About snapshots that are no part of any point.
     warnings: Vec<Warning>,
@@ -52,11 +52,11 @@ enum Named<'a> {
     Member(&'a Member),
 }
 
-impl Points {
+impl ReadablePoints {
     /// Sorts the points by their last snapshots. A scheduled backup that comes late has an earlier
     /// slot than one that was taken by hand in the meantime, but the newer data.
     #[must_use]
-    pub fn of(observed: &Observed, etcd_cluster: &EtcdClusterId) -> Self {
+    pub fn of(observed: &ListedSnapshots, etcd_cluster: &EtcdClusterId) -> Self {
         let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
         let records = snapshots.recoveries.clone();
         let (ours, about_doubtful) = snapshots.within(|other| other == etcd_cluster);
@@ -111,7 +111,7 @@ impl Points {
         is_meant: impl Fn(Slot) -> bool,
         member: Option<&Member>,
         looks: &Looks,
-    ) -> Result<Choice, NoChoice<Vec<Refusal>>> {
+    ) -> Result<ChosenSnapshots, NoChoice<Vec<Refusal>>> {
         let named = member.map_or(Named::Nothing, Named::Member);
         let mut skipped = Vec::new();
         for (place, point) in self.newest_first.iter().enumerate() {
@@ -119,7 +119,7 @@ impl Points {
                 continue;
             }
             match self.choose(place, named, looks) {
-                Ok(choice) => return Ok(Choice { skipped, ..choice }),
+                Ok(choice) => return Ok(ChosenSnapshots { skipped, ..choice }),
                 Err(NoChoice::Unseen(snapshots)) => return Err(NoChoice::Unseen(snapshots)),
                 Err(NoChoice::Refused(refusal)) => skipped.push(refusal),
             }
@@ -128,7 +128,7 @@ impl Points {
     }
 
     /// The newest data in a point that no person has named. It passes over members that are behind.
-    pub fn current(&self, slot: Slot, looks: &Looks) -> Result<Choice, NoChoice<Refusal>> {
+    pub fn current(&self, slot: Slot, looks: &Looks) -> Result<ChosenSnapshots, NoChoice<Refusal>> {
         self.choose(self.place_of(slot)?, Named::Nothing, looks)
     }
 
@@ -138,7 +138,7 @@ impl Points {
         slot: Slot,
         member: Option<&Member>,
         looks: &Looks,
-    ) -> Result<Choice, NoChoice<Refusal>> {
+    ) -> Result<ChosenSnapshots, NoChoice<Refusal>> {
         let named = member.map_or(Named::Point, Named::Member);
         self.choose(self.place_of(slot)?, named, looks)
     }
@@ -150,7 +150,7 @@ impl Points {
         place: usize,
         named: Named<'_>,
         looks: &Looks,
-    ) -> Result<Choice, NoChoice<Refusal>> {
+    ) -> Result<ChosenSnapshots, NoChoice<Refusal>> {
         let mut members = self.members(place, looks)?;
         let is_wanted = |readable: &Readable<'_>| match named {
             Named::Member(member) => readable.snapshot.member_ref.member == *member,
@@ -192,7 +192,7 @@ impl Points {
         if current.is_empty() {
             return Err(why_unusable(&members, named).into());
         }
-        Ok(Choice {
+        Ok(ChosenSnapshots {
             candidates: current.into_iter().map(Candidate::from).collect(),
             passed_over: members.passed_over,
             skipped: Vec::new(),

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::position::DbPosition;
+
 use super::members::{Members, PassedOver};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::raft::{DbPosition, quorum};
+use crate::model::raft::quorum;
 use crate::model::recovery::record::Record;
 use crate::model::snapshot::OurSnapshot;
 

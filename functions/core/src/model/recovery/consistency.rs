@@ -1,10 +1,10 @@
 //! Whether the volumes still agree with a record. People, kops and Terraform can change them at any
 //! time, and the record does not notice.
 
+use etcd_backup_contract::recover::Way;
 use jiff::{SignedDuration, Timestamp};
 
 use super::record::{FIRST_STAGE, Milestone, Record, RecordedMember, RestoredEtcdCluster};
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
 use crate::model::kops::discovery::{claimants, claims};

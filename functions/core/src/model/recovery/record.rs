@@ -3,10 +3,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::recover::{Recover, Way};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId,
 };
@@ -478,7 +479,7 @@ impl Record {
             initialization_rate: self.intent.rate,
             replace: true,
             again: true,
-            ..Recover::of(&self.cluster)
+            ..commands::recover(&self.cluster)
         }
     }
 }

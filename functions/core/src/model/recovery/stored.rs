@@ -21,6 +21,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::recover::Way;
 use jiff::Timestamp;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -29,7 +30,6 @@ use serde_json::json;
 use super::record::{
     FIRST_STAGE, Intent, MemberIntent, Milestone, Reached, Record, Undo, UnprovenMember,
 };
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};

@@ -1,7 +1,8 @@
 //! The record in a snapshot's tags.
 
+use etcd_backup_contract::recover::Way;
+
 use super::history;
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::fixtures::our_snapshot;

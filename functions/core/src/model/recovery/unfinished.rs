@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::history;
 use super::record::Record;
-use crate::contract::advice::Text;
-use crate::contract::recover::{Recover, Way};
-use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::text;
 
 /// A recovery that is under way.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +73,7 @@ impl Unfinished {
             return text![
                 "A recovery has stopped the control-plane nodes, and cannot go on: {why}. To \
                  start them on the old volumes, ",
-                Recover::going(&self.cluster, Way::Back),
+                commands::go_on(&self.cluster, Way::Back),
             ];
         }
         let what = match self.way {
@@ -84,11 +85,11 @@ impl Unfinished {
         if self.may_keep_api_down {
             advice.push("It stops the control-plane nodes, so the Kubernetes API may be down. ");
             if self.way == Way::Forward {
-                let undo = Recover::going(&self.cluster, Way::Back);
+                let undo = commands::go_on(&self.cluster, Way::Back);
                 advice.push(text!["To take it back, ", undo, ". "]);
             }
         }
-        let go_on = Recover::going(&self.cluster, self.way);
+        let go_on = commands::go_on(&self.cluster, self.way);
         text![advice, "To go on from any machine, ", go_on]
     }
 

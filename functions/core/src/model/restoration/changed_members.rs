@@ -3,16 +3,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::{Step, Text, join};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::membership::tags_before_retirement;
 use super::source::Sources;
-use crate::contract::advice::{Shell, Step, Text, join};
-use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags::{Membership, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::live;
 use crate::model::restore_marks::id::RestoreId;
-use crate::text;
 
 /// How the cluster's spec differs from the restored etcd, as far as the volumes show it.
 #[derive(Debug)]
@@ -76,9 +78,9 @@ impl<'s> ChangedMembers<'s> {
              make a new plan. To give them nodes, add the members to the cluster's spec \
              (`etcdClusters`, `etcdMembers`), each with a control-plane instance group in its \
              zone: ",
-            Shell::kops("edit", cluster, &[]),
+            commands::kops("edit", cluster, &[]),
             ", ",
-            Shell::kops("update", cluster, &["--yes"]),
+            commands::kops("update", cluster, &["--yes"]),
         ]);
         Some(step.with("Otherwise nobody mounts their volumes, and etcd may have no quorum"))
     }
@@ -97,7 +99,7 @@ impl<'s> ChangedMembers<'s> {
         let step = Step::new(text![
             "Before kops runs again, the cluster's spec must list these members of `{name}`: \
              {expected} (`etcdClusters`, `etcdMembers`): ",
-            Shell::kops("edit", cluster, &[]),
+            commands::kops("edit", cluster, &[]),
         ]);
         if self.unknown.is_empty() {
             return step;

@@ -7,19 +7,18 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Text, join, valued};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, links, printable, text};
+
 use super::source::Sources;
-use crate::contract::advice::{Text, join, valued};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::links;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::ec2::printable;
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::{is_among, listed, live, members};
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::retirement::originals;
 use crate::model::restores::under_way::under_way;
-use crate::{field, text};
 
 /// The tags that a volume had before this restore retired it. `None` for any other volume.
 pub(super) fn tags_before_retirement(volume: &Volume, id: &RestoreId) -> Option<Tags> {

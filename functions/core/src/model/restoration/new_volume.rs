@@ -1,6 +1,7 @@
 //! The call that makes a volume from a snapshot.
 
-use crate::contract::restore::VolumeSettings;
+use etcd_backup_contract::restore::VolumeSettings;
+
 use crate::model::ec2::ids::{SnapshotId, Zone};
 use crate::model::ec2::tags::{self, Tags};
 

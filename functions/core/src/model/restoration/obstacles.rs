@@ -1,18 +1,18 @@
 //! What stands in the way of one member's restore, whatever the operator allows.
 
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{printable, text};
 use jiff::Timestamp;
 
 use super::planned_volume::{PlannedVolume, VolumeTemplate};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{MemberRef, VolumeId};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::ec2::{printable, tags};
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::retirement::{self, placeholder};
 use crate::model::restores::under_way::{rivals, under_way};
 use crate::model::snapshot::Snapshot;
-use crate::text;
 
 /// A refusal for each volume that another restore than `id` is making for the member. It says how
 /// to finish or undo that restore.

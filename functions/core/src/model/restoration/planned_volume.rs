@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::field;
 use jiff::Timestamp;
 
 use super::encryption::DefaultEncryption;
@@ -10,9 +13,6 @@ use super::overrides::Overrides;
 use super::source::Source;
 use super::stages::Stages;
 use super::volume_settings::settings;
-use crate::contract::advice::about;
-use crate::contract::error::Refusal;
-use crate::field;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::required_tags::custom_tags_beside;
 use crate::model::ec2::tags::{self, Tags};

@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::text;
+
 use super::source::{Source, Sources};
-use crate::contract::advice::Remedy;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::Mode;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::lost::with_data;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::raft::verdict::Verified;
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
-use crate::text;
 
 /// The recovery points of one etcd cluster.
 pub(crate) struct RecoveryPoints<'a> {

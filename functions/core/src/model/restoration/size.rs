@@ -1,11 +1,12 @@
 //! New volumes that are larger than the old ones.
 
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
 use super::source::{Source, Sources};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
-use crate::{field, text};
 
 /// The size that the new volumes need, because an old one was full.
 pub(crate) struct Enlargement {

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::advice::join;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::join;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::tags::{self, Membership, Tags};

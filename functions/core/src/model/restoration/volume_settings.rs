@@ -1,11 +1,12 @@
 //! The type, size and speed of a new volume: what was recorded, unless the operator asks for
 //! something else.
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::field;
+use etcd_backup_contract::restore::VolumeSettings;
+
 use super::encryption::{DefaultEncryption, Encryption};
 use super::overrides::Overrides;
-use crate::contract::advice::{Text, about};
-use crate::contract::restore::VolumeSettings;
-use crate::field;
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::volume::{
     iops_range, sizes, takes_iops, takes_throughput, throughput_range,

@@ -2,19 +2,19 @@
 //!
 //! The removed tags are saved in other tags of the volume itself. `packing` has their format.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 pub(crate) use super::packing::originals;
 use super::packing::pack;
 use super::role::Role;
-use crate::contract::advice::Text;
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::restore_marks::id::RestoreId;
-use crate::text;
 
 /// A change of one volume's tags: write tags, see them written, and only then remove others. In
 /// this order nothing is ever lost.

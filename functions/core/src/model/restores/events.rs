@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode};
+
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 
 /// The event that undoes a restore: `made` has the new volume of each member, and `old` the volumes

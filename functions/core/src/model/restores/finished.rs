@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::restore::Event;
+
 use super::made::{undo_event, volumes_of_restore};
-use crate::contract::restore::Event;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, MemberRef};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::printable;
+use etcd_backup_contract::restore::Event;
 use jiff::SignedDuration;
 
-use crate::contract::restore::Event;
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
-use crate::model::ec2::printable;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::restore_marks::id::RestoreId;

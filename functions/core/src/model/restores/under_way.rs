@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{printable, text};
+
 use super::made::{old_volumes, undo_event, volumes_of_restore};
-use crate::contract::advice::{Remedy, Text, join};
-use crate::contract::restore::{Event, Mode};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
-use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
 use crate::model::raft::quorum;
@@ -15,7 +16,6 @@ use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restores::events::{names, volume_names};
 use crate::model::snapshot::OurSnapshot;
-use crate::text;
 
 /// An unfinished restore. Its volumes wait for the next stage, or for somebody who continues it.
 #[derive(Debug, Clone, PartialEq, Eq)]

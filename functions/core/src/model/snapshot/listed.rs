@@ -1,10 +1,10 @@
 //! An EBS snapshot, as EC2 lists it.
 
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::printable;
 use jiff::Timestamp;
 
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
-use crate::model::ec2::printable;
 use crate::model::ec2::tags::Tags;
 
 /// An EBS snapshot's state.

@@ -1,13 +1,12 @@
 //! Tells the operator what was found in a snapshot that is restored although it is not `ok`.
 
-use crate::contract::advice::Text;
-use crate::contract::links;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, printable, text};
+
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::model::ec2::printable;
 use crate::model::ec2::shared_warning::{Affected, SharedWarnings};
 use crate::model::raft::verdict::{Verdict, Verified};
-use crate::text;
 
 /// Collects the findings about the snapshots of one etcd cluster.
 pub(crate) struct NotOk(SharedWarnings<Finding>);

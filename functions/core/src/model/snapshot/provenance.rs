@@ -6,21 +6,19 @@
 //! tag counts only if it does not contradict these.
 
 use std::collections::BTreeSet;
-
 use std::sync::Arc;
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::listed::Snapshot;
-use super::marks::{Description, Marks, Named, Unmarked, digest};
+use super::marks::{Description, Marks, NamesInTags, Unmarked, digest};
 use super::ours::OurSnapshot;
-use crate::contract::advice::Text;
-use crate::contract::links;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
 use crate::model::ec2::tags;
-use crate::text;
 
 /// The volume id that EC2 gives to copies of snapshots.
 const OF_A_COPY: &str = "vol-ffffffff";
@@ -197,7 +195,7 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
     Provenance::Doubtful(Doubtful {
         snapshot: snapshot.id.clone(),
         started: snapshot.started,
-        etcd_cluster: Named::by(&snapshot.tags).and_then(Named::etcd_cluster),
+        etcd_cluster: NamesInTags::by(&snapshot.tags).and_then(NamesInTags::etcd_cluster),
         slot: snapshot
             .tags
             .get(tags::RECOVERY_POINT)

@@ -2,9 +2,21 @@
 
 use std::cmp::Reverse;
 
+use etcd_backup_contract::export::Maker;
 use jiff::Timestamp;
 
-use crate::contract::export::Maker;
+/// Why a store, or a file in it, cannot be read. This is a finding about the store, and the plan
+/// decides what follows from it.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct UnreadableStore(String);
+
+impl UnreadableStore {
+    /// `cause` is the error of S3, or of the file's format.
+    pub fn because(cause: impl std::fmt::Display) -> Self {
+        Self(cause.to_string())
+    }
+}
 
 /// A backup in a store.
 #[derive(Debug, Clone, PartialEq, Eq)]

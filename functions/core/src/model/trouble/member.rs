@@ -1,6 +1,7 @@
 //! The trouble of one member, as AWS or its snapshots show it.
 
-use crate::contract::status::{MemberTrouble, TroubleKind};
+use etcd_backup_contract::status::{MemberTrouble, TroubleKind};
+
 use crate::model::ec2::ids::{Cluster, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
 use crate::model::ec2::volume::Volume;

@@ -6,11 +6,11 @@ mod steps;
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::status::{Need, TroubleKind};
 pub(crate) use member::Signs;
 pub use member::Trouble;
 pub(crate) use steps::read_a_new_point;
 
-use crate::contract::status::{Need, TroubleKind};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::volume::Volume;
 use crate::model::point::lost::Lost;

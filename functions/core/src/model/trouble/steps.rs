@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, join};
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::status::{Need, TroubleKind};
+use etcd_backup_contract::{backup, links, text};
+
 use super::Troubles;
 use super::member::{Cause, Trouble};
-use crate::contract::advice::{Remedy, Shell, Text, Tool, join};
-use crate::contract::recover::Recover;
-use crate::contract::status::{Need, TroubleKind};
-use crate::contract::{backup, links};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, VolumeFault};
 use crate::model::ec2::volume::Volume;
@@ -15,7 +17,6 @@ use crate::model::groups::Group;
 use crate::model::point::advice::verify_newest;
 use crate::model::point::lost::{Leftovers, Lost, join_empty};
 use crate::model::point::symptom::Symptom;
-use crate::text;
 
 /// etcd-manager does not sync these files, so they reach the disk late (`writeState`).
 const IF_FIRST_MINUTE: &str = "If all members are healthy, skip to the last step: a snapshot from \
@@ -153,7 +154,7 @@ fn in_an_outage(
         let roll_back = Recover {
             etcd_cluster: Some(etcd_cluster.name.to_string()),
             replace: true,
-            ..Recover::of(&etcd_cluster.cluster)
+            ..commands::recover(&etcd_cluster.cluster)
         };
         steps.push(text![
             "If they do not come back, go back to a recovery point. To see what that would do, ",
@@ -228,7 +229,7 @@ fn against_impairment(trouble: &Trouble) -> Option<Text> {
             "Look at the AWS Health Dashboard. If {zone} is down, the member comes back with it (",
             links::A_ZONE_IS_LOST,
             "). If only the host is bad, terminate the node, and its group starts another: ",
-            Shell::terminate([node]),
+            commands::terminate([node]),
         ],
         Impairment::Volume(VolumeFault::Stalled) => text![
             "{id} is not lost, and EBS may repair it. Look at its events in the EC2 console, and \
@@ -244,7 +245,7 @@ fn against_impairment(trouble: &Trouble) -> Option<Text> {
         Impairment::Node(node) => text![
             "If {node} stays impaired, terminate it. Its group starts another node on the same \
              volumes: ",
-            Shell::terminate([node]),
+            commands::terminate([node]),
         ],
     })
 }
@@ -266,11 +267,11 @@ fn to_enlarge(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> 
         let twice = size.saturating_mul(2);
         steps.push(text![
             "Set `volumeSize: {twice}` for each member of `{name}` in the cluster's spec: ",
-            Shell::kops("edit", cluster, &[]),
+            commands::kops("edit", cluster, &[]),
         ]);
         steps.push(text![
             "Let kops enlarge the volumes: ",
-            Shell::kops("update", cluster, &["--yes"])
+            commands::kops("update", cluster, &["--yes"])
         ]);
     }
     steps.push(reboot_the_nodes(troubles));

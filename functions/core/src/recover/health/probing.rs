@@ -1,14 +1,14 @@
 //! Decides which probes are taken, and which are of no use any more.
 
+use etcd_backup_contract::recover::Way;
 use jiff::SignedDuration;
 
 use super::evidence::{EtcdHealth, MemberHealth};
 use super::proof::Baseline;
 use super::watcher::Watcher;
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
-use crate::recover::action::{Call, Due, call_all, try_all};
+use crate::recover::action::{AwsCall, Due, call_all, try_all};
 use crate::recover::probes::{self, ProbeKind};
 
 /// EC2 takes no second snapshot of a volume sooner (`SnapshotCreationPerVolumeRateExceeded`).
@@ -54,7 +54,7 @@ impl Watcher<'_> {
             }
         }
         match self.record.way() {
-            Way::Forward => call_all(to_take.into_iter().map(Call::Snapshot))?,
+            Way::Forward => call_all(to_take.into_iter().map(AwsCall::Snapshot))?,
             // An undo can end without the proof, also if EC2 refuses the snapshots of one zone.
             Way::Back => try_all(to_take)?,
         }

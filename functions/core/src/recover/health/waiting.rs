@@ -1,13 +1,13 @@
 //! Says what a run waits for while members are not proven.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::{links, text};
+
 use super::evidence::{EtcdHealth, MemberHealth, Probe};
 use super::watcher::Watcher;
-use crate::contract::advice::Text;
-use crate::contract::links;
 use crate::model::ec2::volume::Volume;
 use crate::model::snapshot::{Snapshot, not_ok};
 use crate::recover::action::{Action, Due};
-use crate::text;
 
 /// Why a member is not proven. The one that is furthest from running comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

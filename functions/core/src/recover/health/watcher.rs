@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::recover::Way;
 use jiff::Timestamp;
 
 use super::evidence::{EtcdHealth, MemberHealth, Probe};
 use super::proof::Baseline;
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::{LogEnd, Position};

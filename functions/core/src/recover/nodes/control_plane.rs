@@ -1,10 +1,11 @@
 //! Which groups and instances are the control plane, and which sizes its groups have.
 
-use crate::contract::recover::GroupReport;
+use etcd_backup_contract::recover::GroupReport;
+
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
 use crate::model::recovery::record::{Milestone, Record, Size, Sizes};
-use crate::recover::action::Call;
+use crate::recover::action::AwsCall;
 use crate::recover::observed::Observed;
 use crate::recover::observed::instances::{Instance, InstanceState};
 
@@ -50,13 +51,13 @@ pub(crate) fn sizes_to_record(observed: &Observed, before: Option<&Record>) -> S
 }
 
 /// The call that gives a group this size.
-pub(super) fn resize(group: &Group, size: Size) -> Call {
+pub(super) fn resize(group: &Group, size: Size) -> AwsCall {
     let max = if group.max < size.desired {
         Some(size.desired)
     } else {
         None
     };
-    Call::Resize {
+    AwsCall::Resize {
         group: group.name.clone(),
         size,
         max,

@@ -3,15 +3,16 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Shell, Text, Tool, join};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{printable, text};
+
 use super::control_plane::{ControlPlane, resize};
-use crate::contract::advice::{Shell, Text, Tool, join};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::Zone;
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::ec2::{printable, tags};
 use crate::model::groups::{Group, Launch};
-use crate::recover::action::Call;
-use crate::text;
+use crate::recover::action::AwsCall;
 
 /// Without these processes, a group does not replace an instance that EC2 has terminated.
 const REPLACING_PROCESSES: [&str; 4] = ["HealthCheck", "Launch", "ReplaceUnhealthy", "Terminate"];
@@ -175,10 +176,10 @@ impl ControlPlane<'_> {
 
     /// Calls like those that stop the nodes, to ask AWS whether it would allow them. Each group
     /// keeps its size in these.
-    pub(crate) fn calls_to_ask(self) -> Vec<Call> {
+    pub(crate) fn calls_to_ask(self) -> Vec<AwsCall> {
         let terminations = self
             .alive_nodes()
-            .map(|node| Call::Terminate(node.id.clone()));
+            .map(|node| AwsCall::Terminate(node.id.clone()));
         let resizings = self.groups().map(|group| resize(group, group.size));
         terminations.chain(resizings).collect()
     }

@@ -1,16 +1,16 @@
 //! Starts the control-plane nodes, and says why one has not come.
 
+use etcd_backup_contract::advice::{Shell, Tool};
+use etcd_backup_contract::{printable, text};
+
 use super::control_plane::{ControlPlane, GroupSizes, resize};
-use crate::contract::advice::{Shell, Tool};
 use crate::model::ec2::ids::Zone;
-use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::{FailedLaunch, Group};
 use crate::model::recovery::consistency::LAG;
 use crate::model::recovery::record::{Milestone, Size};
 use crate::recover::action::{Action, Due, call_all};
 use crate::recover::observed::instances::Instance;
-use crate::text;
 
 impl<'a> ControlPlane<'a> {
     /// Gives the groups the sizes in which they start.

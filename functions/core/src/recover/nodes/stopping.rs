@@ -2,17 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::{links, text};
+
 use super::control_plane::{ControlPlane, resize};
-use crate::contract::advice::{Shell, Text, join};
-use crate::contract::links;
-use crate::contract::recover::Way;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{InstanceId, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::{Group, Lifecycle};
 use crate::model::recovery::record::Size;
-use crate::recover::action::{Action, Call, Due, call_all};
+use crate::recover::action::{Action, AwsCall, Due, call_all};
 use crate::recover::observed::instances::{Instance, InstanceState};
-use crate::text;
 
 impl<'a> ControlPlane<'a> {
     /// Sets the groups to 0, and terminates their instances through EC2. That passes protection
@@ -174,13 +175,13 @@ impl<'a> ControlPlane<'a> {
                  {volumes}, which an undo would need"
             ]);
         }
-        help.push(text![": ", Shell::terminate([id]).with("--force")]);
+        help.push(text![": ", commands::terminate([id]).with("--force")]);
         Action::wait_with_help(text!["{id} in {zone} is shutting down"], help)
     }
 }
 
-fn terminate(node: &Instance) -> Call {
-    Call::Terminate(node.id.clone())
+fn terminate(node: &Instance) -> AwsCall {
+    AwsCall::Terminate(node.id.clone())
 }
 
 fn wait_for_detachment(Volume { id, zone, .. }: &Volume) -> Action {

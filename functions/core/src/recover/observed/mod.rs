@@ -5,12 +5,13 @@ pub(super) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::position::Ancestry;
 use jiff::Timestamp;
 
 use self::instances::Instance;
-use self::stores::Store;
-use crate::contract::findings::Findings;
-use crate::model::continuation::{Ancestry, Comparison};
+use self::stores::ControlFiles;
+use crate::model::continuation::Comparison;
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId};
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags;
@@ -23,6 +24,7 @@ use crate::model::restoration::encryption::DefaultEncryption;
 use crate::model::settings::{BackupSettings, RestoreSettings};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::model::store::contents;
+use crate::model::store::contents::UnreadableStore;
 
 /// The settings of the functions whose work a recovery does.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,9 +60,9 @@ pub struct Observed {
     pub launches: BTreeMap<String, Launch>,
     /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not
     /// checked.
-    pub stores: BTreeMap<EtcdCluster, Result<Store, String>>,
+    pub stores: BTreeMap<EtcdCluster, Result<ControlFiles, UnreadableStore>>,
     /// The backups in each store, or why they cannot be listed. Empty unless they may matter.
-    pub backups: BTreeMap<EtcdCluster, Result<contents::Store, String>>,
+    pub backups: BTreeMap<EtcdCluster, Result<contents::Store, UnreadableStore>>,
     /// What was read in snapshots.
     pub found: BTreeMap<SnapshotId, Findings>,
     /// The probes of survivors that were read in depth, each with the time of its last write.

@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 
-use crate::model::store::contents::Control;
+use crate::model::store::contents::{Control, UnreadableStore};
 
 /// The store of one etcd cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Store {
+pub struct ControlFiles {
     /// Its place: `s3://…`.
     pub place: String,
     /// The same with placeholders for the two names, as the setting `STORE` has it.
@@ -16,7 +16,7 @@ pub struct Store {
     /// The marker and the commands.
     pub control: Control,
     /// Its spec, or why that cannot be read.
-    pub spec: Result<StoreSpec, String>,
+    pub spec: Result<StoreSpec, UnreadableStore>,
     /// When the spec was last written.
     pub spec_written: Option<Timestamp>,
 }

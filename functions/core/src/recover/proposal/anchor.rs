@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Shell, Tool};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
 use serde_json::{Value, json};
 
 use super::proposer::Proposer;
-use crate::contract::advice::{Shell, Tool};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::tags;
 use crate::model::recovery::record::{Intent, Record};
 use crate::model::snapshot::Snapshot;
-use crate::text;
 
 /// A new record, on the restored snapshot that has most room for it. There must be room for its
 /// undo too, because a recovery that cannot be undone must not begin.

@@ -1,12 +1,13 @@
 //! The ways by `plan` and `apply`, for what a recovery cannot do.
 
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::restore::{Event, Mode};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::text;
+
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::recovery::record::Record;
 use crate::recover::points::MAIN;
-use crate::text;
 
 /// How to restore by hand what this recovery would restore.
 #[must_use]

@@ -1,24 +1,26 @@
 //! Chooses the recovery point of an etcd cluster. It has the points read one by one, the newest
 //! first, until one is fit.
 
+use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::by_hand::{plan_of_a_quorum, restore_by_hand};
 use super::proposed::{NoProposal, read_if_any};
 use super::request::Request;
-use crate::contract::advice::{Remedy, Text, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::recover::Recover;
-use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::findings::verified;
 use crate::model::raft::quorum;
 use crate::model::snapshot::not_ok::NotOk;
 use crate::model::snapshot::{OurSnapshot, Snapshot, not_ok};
 use crate::recover::points::{Points, is_up_to};
-use crate::text;
 
 /// How many newer points are read only to see whether they have a sound quorum. The operator waits
 /// meanwhile.
@@ -108,7 +110,7 @@ impl Points<'_> {
                 at: Some(point.slot.time()),
                 replace: request.replace,
                 again: request.again,
-                ..Recover::of(&etcd_cluster.cluster)
+                ..commands::recover(&etcd_cluster.cluster)
             };
             message.push(text![
                 "To restore it anyway, and to repair the files on the new nodes, ",
@@ -247,7 +249,7 @@ impl Points<'_> {
                 not_ok.add(
                     &snapshot.id,
                     &snapshot.member_ref.member,
-                    &findings.verified(now),
+                    &verified(findings, now),
                 );
             }
         }

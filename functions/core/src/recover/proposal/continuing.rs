@@ -3,12 +3,14 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Remedy, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+
 use super::candidates::Candidates;
 use super::proposed::{NoProposal, Reading, read_if_any};
 use super::proposer::Proposer;
 use super::targets::Target;
-use crate::contract::advice::{Remedy, join};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::continuation::{
     Continuation, Evidence, Examined, NoContinuation, Reasons, Unfit, continuation, may_be_restored,
 };
@@ -24,7 +26,6 @@ use crate::model::snapshot::{OurSnapshot, SnapshotState};
 use crate::recover::points::Points;
 use crate::recover::survivors::probing;
 use crate::recover::timeline::Timeline;
-use crate::text;
 
 /// How many points are tried. The operator waits meanwhile.
 const MOST_TRIED: usize = 8;

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Shell, Tool};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
 use serde_json::{Value, json};
 
 use super::proposed::NoProposal;
-use crate::contract::advice::{Shell, Tool};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
@@ -16,7 +17,6 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::marks::unpack;
 use crate::recover::points::Points;
-use crate::text;
 
 /// What is left of an etcd cluster.
 #[derive(Debug, Clone)]

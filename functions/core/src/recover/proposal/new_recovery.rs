@@ -2,17 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::warning::WarningType;
+
 use super::anchor::anchored;
 use super::planning::{Planned, plan};
 use super::proposed::{NoProposal, Proposed};
 use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::targets::{Target, Targets, targets};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Intent, Milestone};
-use crate::recover::action::Call;
+use crate::recover::action::AwsCall;
 use crate::recover::nodes::sizes_to_record;
 use crate::recover::survivors::probing::{self, Unjudged};
 
@@ -43,11 +44,11 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
     for (name, planned) in all_planned {
         for volume in &planned.unjudged {
             let probe = probing::new_probe(observed, volume, settings);
-            asked.push(Call::Snapshot(probe));
+            asked.push(AwsCall::Snapshot(probe));
         }
         etcd.insert(name, planned.restored);
         warnings.extend(planned.warnings);
-        asked.extend(planned.retirement.map(Call::Retag));
+        asked.extend(planned.retirement.map(AwsCall::Retag));
     }
     for Target { points, .. } in &left_lost {
         let message = format!(
@@ -70,9 +71,11 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
     // be given up.
     let mut begin = Vec::new();
     for other in records.iter().filter(|other| !other.has(Milestone::Ended)) {
-        begin.push(Call::Record(other.milestone_tags(Milestone::Ended, *now)));
+        begin.push(AwsCall::Record(
+            other.milestone_tags(Milestone::Ended, *now),
+        ));
     }
-    begin.push(Call::Record(record.intent_tags()));
+    begin.push(AwsCall::Record(record.intent_tags()));
     check_readiness(
         proposer,
         Draft {

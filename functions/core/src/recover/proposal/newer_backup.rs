@@ -1,12 +1,11 @@
 //! Looks in etcd-manager's store for lost data that are newer than those on which etcd will run.
 //! etcd-manager backs up every 15 minutes, and a recovery point is taken every hour.
 
+use etcd_backup_contract::export::Maker;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::export::Maker;
-use crate::contract::links;
-use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::lost::is_blank;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -14,7 +13,6 @@ use crate::model::recovery::record::{NewerBackup, RestoredEtcdCluster};
 use crate::model::restore_marks::role::Role;
 use crate::recover::points::Points;
 use crate::recover::timeline::Timeline;
-use crate::text;
 
 /// The clock of etcd's history ticks every few seconds, and is that of another node. A backup that
 /// is only so much later may have nothing more.

@@ -1,12 +1,14 @@
 //! Refuses to choose by itself where the newest point may not have the data that the operator
 //! wants. She then names a time.
 
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::recover::{Recover, Way};
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -14,7 +16,6 @@ use crate::model::point::replaced_data::{self, KEPT_FOR};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::model::snapshot::OurSnapshot;
 use crate::recover::points::Points;
-use crate::text;
 
 /// Refuses a point that has other data than the points shortly before it.
 pub(super) fn refuse_if_data_were_replaced(
@@ -33,7 +34,7 @@ pub(super) fn refuse_if_data_were_replaced(
         etcd_cluster: Some(name.to_string()),
         at: Some(slot.time()),
         replace: true,
-        ..Recover::of(cluster)
+        ..commands::recover(cluster)
     };
     let message = text![
         format!(
@@ -97,7 +98,7 @@ pub(super) fn refuse_if_data_were_discarded(
         at: Some(at),
         replace: request.replace,
         again: request.again,
-        ..Recover::of(cluster)
+        ..commands::recover(cluster)
     };
     let message = text![
         "the newest point of {name} has data that the last recovery has discarded, so --at must \

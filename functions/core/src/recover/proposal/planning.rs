@@ -3,6 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::by_hand::restore_by_hand;
 use super::continuing::{Attempt, Continuing, attempt};
 use super::newer_backup;
@@ -10,9 +15,6 @@ use super::other_data::{refuse_if_data_were_discarded, refuse_if_data_were_repla
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
 use super::targets::Target;
-use crate::contract::advice::{Text, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
@@ -23,7 +25,6 @@ use crate::model::restore_marks::retirement::TagChange;
 use crate::model::snapshot::OurSnapshot;
 use crate::recover::restoration::{BesideSurvivors, Checked, Restoration, RestoredMember};
 use crate::recover::timeline::Timeline;
-use crate::text;
 
 /// What a new recovery would do with one etcd cluster.
 pub(super) struct Planned {

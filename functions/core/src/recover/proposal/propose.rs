@@ -1,15 +1,18 @@
 //! Decides whether a request goes on with the last recovery, reports it, or begins a new one.
 
+use etcd_backup_contract::advice::{Remedy, Text, join, switch};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
+
 use super::new_recovery::new_recovery;
 use super::proposed::{NoProposal, Proposed};
 use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::request::Request;
 use super::undo::undo;
-use crate::contract::advice::{Remedy, Text, join, switch};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::fields::flag;
-use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record};
@@ -18,7 +21,6 @@ use crate::model::restore_marks::id::RestoreId;
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::outage::Outage;
 use crate::recover::points::MAIN;
-use crate::text;
 
 /// Decides what a request leads to. A new recovery gets this id, whose time is now.
 #[must_use]
@@ -138,7 +140,7 @@ fn go_on(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProposa
         let message = text![
             outage.message(),
             ". If the zone is down, this recovery cannot go on. To take it back, ",
-            Recover::going(&record.cluster, Way::Back)
+            commands::go_on(&record.cluster, Way::Back)
         ];
         return Err(Refusal::new(RefusalKind::ZoneImpaired, message).into());
     }
@@ -163,7 +165,7 @@ fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
     {
         message.push(text![
             "To take it back, ",
-            Recover::going(&record.cluster, Way::Back),
+            commands::go_on(&record.cluster, Way::Back),
             ". "
         ]);
     }

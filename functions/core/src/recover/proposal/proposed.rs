@@ -1,11 +1,12 @@
 //! What can be said about a request.
 
-use crate::contract::error::Refusal;
-use crate::contract::recover::Response;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::recover::Response;
+
 use crate::model::continuation::Comparison;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::recovery::record::Record;
-use crate::recover::action::Call;
+use crate::recover::action::AwsCall;
 use crate::recover::survivors::probing::Unjudged;
 
 /// What can be said about a request.
@@ -40,9 +41,9 @@ pub struct Proposal {
     /// For the operator, who has to confirm it.
     pub response: Response,
     /// Calls like those that it will make. AWS must allow them.
-    pub asked: Vec<Call>,
+    pub asked: Vec<AwsCall>,
     /// The calls that begin it, one after the other.
-    pub begin: Vec<Call>,
+    pub begin: Vec<AwsCall>,
     /// The survivors that need a probe before it can be confirmed.
     pub unjudged: Option<Unjudged>,
 }

@@ -5,6 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::request::Request;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::tags;
+use crate::model::raft::findings::verified;
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::model::restore_marks::id::RestoreId;
@@ -77,7 +78,7 @@ fn with_own_verdicts(observed: &Observed, now: Timestamp) -> Vec<Snapshot> {
         if tagged != Some(Verdict::Corrupt) {
             snapshot.tags.insert(
                 tags::VERIFIED.to_owned(),
-                findings.verified(now).to_string(),
+                verified(findings, now).to_string(),
             );
         }
     }

@@ -1,16 +1,19 @@
 //! The checks that a recovery and its undo have in common: the nodes, the stores, and the calls
 //! that AWS must allow.
 
+use etcd_backup_contract::advice::join;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
+
 use super::by_hand::by_hand;
 use super::proposed::{NoProposal, Proposal, Proposed, read_if_any, refuse_if_any};
 use super::proposer::Proposer;
-use crate::contract::advice::join;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::recover::{Recover, Way};
-use crate::contract::warning::Warning;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::Zone;
 use crate::model::recovery::record::{Milestone, Record, RestoredEtcdCluster};
-use crate::recover::action::Call;
+use crate::recover::action::AwsCall;
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::probes::{ProbeKind, Probes};
@@ -18,16 +21,15 @@ use crate::recover::report::planned::{self, NodeEffect};
 use crate::recover::stores::{self, Versions};
 use crate::recover::survivors::probing::Unjudged;
 use crate::recover::volumes::Volumes;
-use crate::text;
 
 /// A proposal before these checks.
 pub(super) struct Draft {
     /// As it will be when the run has begun.
     pub record: Record,
     /// Calls that AWS must allow, besides those that the checks add.
-    pub asked: Vec<Call>,
+    pub asked: Vec<AwsCall>,
     /// The calls that begin it.
-    pub begin: Vec<Call>,
+    pub begin: Vec<AwsCall>,
     pub warnings: Vec<Warning>,
     pub unjudged: Option<Unjudged>,
 }
@@ -80,7 +82,7 @@ pub(super) fn check_readiness(
         let message = text![
             why,
             ". To do that, ",
-            Recover::going(&record.cluster, Way::Back)
+            commands::go_on(&record.cluster, Way::Back)
         ];
         return Err(Refusal::new(RefusalKind::VolumeAttached, message).into());
     }
@@ -115,11 +117,13 @@ pub(super) fn check_readiness(
             .planned_volumes()
             .map_err(|why| Refusal::new(RefusalKind::NoSuchRecoveryPoint, why))?;
         for planned_volume in planned_volumes.into_values() {
-            asked.push(Call::Create(Box::new(planned_volume.new)));
+            asked.push(AwsCall::Create(Box::new(planned_volume.new)));
         }
     }
     // Any milestone would do: it only shows that the record may be written.
-    asked.push(Call::Record(record.milestone_tags(Milestone::Ended, now)));
+    asked.push(AwsCall::Record(
+        record.milestone_tags(Milestone::Ended, now),
+    ));
 
     let mut response = planned::response(observed, &record, effect, warnings);
     if let Some(unjudged) = &unjudged {
@@ -151,7 +155,7 @@ fn effect_on_nodes(volumes: Volumes<'_>) -> NodeEffect {
 }
 
 /// A probe of any of the recovery's volumes, to ask EC2 whether it would allow probes.
-fn probe_to_ask(volumes: Volumes<'_>) -> Option<Call> {
+fn probe_to_ask(volumes: Volumes<'_>) -> Option<AwsCall> {
     let Volumes {
         observed,
         record,
@@ -160,7 +164,7 @@ fn probe_to_ask(volumes: Volumes<'_>) -> Option<Call> {
     } = volumes;
     let volume = record.volumes().find_map(|id| observed.volume(id))?;
     let probes = Probes::new(observed, record, ProbeKind::AfterStart);
-    Some(Call::Snapshot(probes.new_probe(&volume.id, settings)))
+    Some(AwsCall::Snapshot(probes.new_probe(&volume.id, settings)))
 }
 
 /// What is in the way in the stores.

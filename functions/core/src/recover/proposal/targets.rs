@@ -2,6 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Remedy, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::{links, text};
+
 use super::by_hand::plan_of_a_quorum;
 use super::loss::Loss;
 use super::other_data::refuse_if_data_were_replaced;
@@ -9,17 +15,12 @@ use super::proposed::{NoProposal, refuse_if_any};
 use super::proposer::Proposer;
 use super::request::Request;
 use super::troubles::refuse_if_in_trouble;
-use crate::contract::advice::{Remedy, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::links;
-use crate::contract::recover::Recover;
-use crate::contract::restore::Event;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
 use crate::model::inventory::missed::MISSED_FOR;
 use crate::model::raft::quorum;
 use crate::recover::outage::Outage;
 use crate::recover::points::{MAIN, Points};
-use crate::text;
 
 /// An etcd cluster, with its recovery points and what it has lost.
 pub(super) struct Target<'a> {
@@ -162,7 +163,7 @@ fn nothing_lost(proposer: &Proposer<'_>, sound: &[Target<'_>]) -> Result<Refusal
     let mut roll_back = Recover {
         at: request.at,
         replace: true,
-        ..Recover::of(cluster)
+        ..commands::recover(cluster)
     };
     if !request.etcd_clusters.is_empty() {
         let named: Vec<&str> = request

@@ -1,15 +1,16 @@
 //! Refuses with the remedy if etcd has its volumes and does not work. Going back in time would
 //! lose data then, and seldom help.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::text;
+
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
 use super::targets::Target;
-use crate::contract::advice::Text;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::status::Need;
 use crate::model::point::symptom::symptom;
 use crate::model::trouble::{Signs, Trouble, Troubles};
-use crate::text;
 
 /// Says what `status` says about the most urgent of these etcd clusters, which all have the volumes
 /// of a quorum.

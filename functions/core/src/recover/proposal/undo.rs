@@ -1,17 +1,19 @@
 //! Says what the undo of the last recovery would do.
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::recover::{Recover, Way};
+use etcd_backup_contract::text;
+
 use super::proposed::{NoProposal, Proposed};
 use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
-use crate::contract::advice::{Text, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::commands;
 use crate::model::recovery::consistency::Contradiction;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record, Undo};
 use crate::recover::nodes::sizes_to_record;
 use crate::recover::observed::Observed;
-use crate::text;
 
 /// Proposes to begin an undo, or to go on with one.
 pub(super) fn undo(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
@@ -37,7 +39,7 @@ pub(super) fn undo(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
         ])),
         Some(Contradiction::Gone(why)) if has_begun => Err(nothing_to_undo(text![
             "the undo cannot go on: {why}. To restore etcd instead, ",
-            Recover::of(cluster)
+            commands::recover(cluster)
         ])),
         None if has_begun => check_readiness(proposer, Draft::of(record.clone())),
         // A recovery that has lost a new volume is just what an undo is for.
@@ -87,7 +89,7 @@ fn too_few_old_volumes(observed: &Observed, record: &Record) -> NoProposal {
             Recover {
                 replace: true,
                 again: true,
-                ..Recover::of(&record.cluster)
+                ..commands::recover(&record.cluster)
             }
         ]);
     }

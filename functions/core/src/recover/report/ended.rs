@@ -1,9 +1,10 @@
 //! The result of a recovery or an undo that has ended.
 
+use etcd_backup_contract::recover::{Outcome, Response, Way};
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::response::of_record;
 use super::{follow_up, undo_limits};
-use crate::contract::recover::{Outcome, Response, Way};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::recover::observed::Observed;
 

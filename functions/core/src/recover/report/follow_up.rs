@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Part, Remedy, Step, Text, join};
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::{export, objects, text, variable};
+
 use super::workers::replace_workers;
-use crate::contract::advice::{Part, Remedy, Shell, Step, Text, join};
-use crate::contract::recover::Way;
-use crate::contract::{export, objects, variable};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
@@ -16,7 +18,6 @@ use crate::model::recovery::record::{Record, RecordedMember};
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::survivors::snapshots::{self as survivors, Revisions};
-use crate::text;
 
 /// The steps after etcd has started on other volumes. The most important one comes last, and ends
 /// the screen.
@@ -261,7 +262,7 @@ fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec<Step> {
         {
             step.push(text![
                 ". When you have applied that plan, terminate the node of etcd-manager's leader: ",
-                Shell::terminate(&first.volume.attached_to)
+                commands::terminate(&first.volume.attached_to)
             ]);
         }
         steps.push(Step::new(step));

@@ -2,8 +2,10 @@
 
 pub(super) mod ended;
 mod follow_up;
+mod left_nodes;
 pub(super) mod planned;
 pub(super) mod response;
 pub(super) mod stopped;
 mod undo_limits;
+mod ways_on;
 mod workers;

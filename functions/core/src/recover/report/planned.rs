@@ -1,18 +1,19 @@
 //! The result that the operator confirms.
 
+use etcd_backup_contract::advice::join;
+use etcd_backup_contract::recover::{Outcome, Response, Way};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::response::of_record;
 use super::undo_limits;
-use crate::contract::advice::join;
-use crate::contract::recover::{Outcome, Recover, Response, Way};
-use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::commands;
 use crate::model::recovery::record::{Milestone, Record};
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::run::job::PATIENCE;
 use crate::recover::stores::Versions;
-use crate::text;
 
 /// What a run still has to do to the control-plane nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,7 +102,7 @@ fn warning_of_stopped_nodes(observed: &Observed, record: &Record) -> Option<Warn
     if record.way() == Way::Forward {
         message.push(text![
             ". To take the recovery back instead, ",
-            Recover::going(&record.cluster, Way::Back)
+            commands::go_on(&record.cluster, Way::Back)
         ]);
     }
     Some(Warning::new(WarningType::RestoreUnderWay, message))

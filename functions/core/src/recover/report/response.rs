@@ -1,8 +1,9 @@
 //! What all results of `recover` have in common.
 
-use crate::contract::advice::Steps;
-use crate::contract::error::Refusal;
-use crate::contract::recover::{Change, EtcdClusterReport, Outcome, Response, Way};
+use etcd_backup_contract::advice::Steps;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::recover::{Change, EtcdClusterReport, Outcome, Response, Way};
+
 use crate::model::ec2::ids::{Cluster, EtcdCluster};
 use crate::model::recovery::record::{Milestone, Record, RecordedMember};
 use crate::recover::nodes::ControlPlane;

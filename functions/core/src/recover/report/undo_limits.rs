@@ -1,14 +1,15 @@
 //! Warns where an undo does less than an operator may expect.
 
-use crate::contract::advice::{Text, join};
-use crate::contract::links;
-use crate::contract::recover::{Recover, Way};
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
+
+use crate::model::ec2::commands;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::recovery::record::{Milestone, Record};
 use crate::recover::observed::Observed;
-use crate::text;
 
 /// The warnings before a recovery or an undo begins.
 pub(super) fn before_beginning(observed: &Observed, record: &Record) -> Vec<Warning> {
@@ -86,7 +87,7 @@ fn withdrawal_of_a_running_etcd(record: &Record) -> Option<Warning> {
     Some(warning(text![
         "the restored etcd may be running by now, and this undo would stop it. To check whether \
          it runs, and to keep it, ",
-        Recover::of(&record.cluster)
+        commands::recover(&record.cluster)
     ]))
 }
 

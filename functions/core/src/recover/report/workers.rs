@@ -1,16 +1,16 @@
 //! Whether the worker nodes must be replaced after a recovery or an undo.
 
+use etcd_backup_contract::advice::{Shell, Step};
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::contract::advice::{Shell, Step};
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::InstanceId;
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags;
+use crate::model::ec2::{commands, tags};
 use crate::model::recovery::record::{Milestone, Record, RestoredEtcdCluster};
 use crate::recover::observed::Observed;
 use crate::recover::observed::instances::{Instance, InstanceState};
-use crate::text;
 
 /// The etcd cluster that only the API servers watch.
 const EVENTS: &str = "events";
@@ -18,7 +18,7 @@ const EVENTS: &str = "events";
 /// etcd's revisions go back, so a client that watches from a later one misses changes
 /// (kubernetes#107457).
 pub(super) fn replace_workers(observed: &Observed, record: &Record) -> Vec<Step> {
-    let roll = Shell::kops(
+    let roll = commands::kops(
         "rolling-update",
         &record.cluster,
         &["--instance-group-roles", "node", "--force", "--yes"],
@@ -32,7 +32,7 @@ pub(super) fn replace_workers(observed: &Observed, record: &Record) -> Vec<Step>
         steps.push(Step::new(text![
             "Terminate the nodes that were launched after the time of the restored data. \
              Kubernetes does not know them, and their Auto Scaling groups replace them: ",
-            Shell::terminate(unknown)
+            commands::terminate(unknown)
         ]));
     }
     steps.push(Step::new(text![

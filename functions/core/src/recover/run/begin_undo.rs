@@ -1,10 +1,11 @@
 //! Begins an undo. It checks the old volumes and the stores before anything changes: if etcd cannot
 //! run on the old volumes, the restored one must go on.
 
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
 use jiff::SignedDuration;
 
 use super::context::Run;
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, MemberRef, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::quorum;
@@ -15,7 +16,6 @@ use crate::recover::nodes::sizes_to_record;
 use crate::recover::observed::Observed;
 use crate::recover::probes::{self, ProbeKind, Probes};
 use crate::recover::stores::{self, Versions};
-use crate::text;
 
 /// A probe of an undo that never began counts for this long. Somebody may have used the old volume
 /// since.

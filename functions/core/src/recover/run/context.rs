@@ -1,11 +1,11 @@
 //! What one decision of a run depends on, and the steps that both directions have in common.
 
+use etcd_backup_contract::error::Refusal;
 use jiff::Timestamp;
 
 use super::job::Job;
-use crate::contract::error::Refusal;
 use crate::model::recovery::record::{Milestone, Record};
-use crate::recover::action::{Action, Call, Due};
+use crate::recover::action::{Action, AwsCall, Due};
 use crate::recover::health::Watcher;
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::{Observed, Settings};
@@ -80,7 +80,7 @@ impl<'a> Run<'a> {
     ///
     /// `asked` are calls like those of the cut-over. If AWS would deny one, or a probe, the
     /// milestone is not written, and so no node is stopped.
-    pub(super) fn go_down(self, mut asked: Vec<Call>) -> Due {
+    pub(super) fn go_down(self, mut asked: Vec<AwsCall>) -> Due {
         let Self {
             observed,
             record,
@@ -96,12 +96,12 @@ impl<'a> Run<'a> {
         if let Some(volume) = volumes.find(|volume| !volume.is_retired()) {
             let probe = Probes::new(observed, record, ProbeKind::AfterStart)
                 .new_probe(&volume.id, settings);
-            asked.push(Call::Snapshot(probe));
+            asked.push(AwsCall::Snapshot(probe));
         }
         Err(Action::Call {
             asked,
             optional: Vec::new(),
-            needed: vec![Call::Record(record.milestone_tags(Milestone::Down, now))],
+            needed: vec![AwsCall::Record(record.milestone_tags(Milestone::Down, now))],
         })
     }
 

@@ -4,13 +4,14 @@
 //! again on the volumes that they had, without waiting for the node or the volume that the run has
 //! waited for in vain.
 
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::begin_undo::{Initiator, begin_undo};
 use super::context::Run;
 use super::job::Job;
 use super::next::{all_steps, into_next};
-use crate::contract::recover::Way;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::volume::VolumeState;
 use crate::model::recovery::consistency::Contradiction;
@@ -19,7 +20,6 @@ use crate::model::recovery::record::{Milestone, Record, SECOND_STAGE};
 use crate::recover::action::{Action, Due, Next, Phase};
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::probes;
-use crate::text;
 
 /// Decides the next action of a run that has given up. It is `Done` at once if the run has left no
 /// node stopped, or if tags have changed since the nodes ran. A `Stop` says why the nodes have to

@@ -1,8 +1,8 @@
 //! What one run of the command works on, and how long it waits.
 
+use etcd_backup_contract::recover::Way;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::recover::Way;
 use crate::model::restore_marks::id::RestoreId;
 use crate::recover::action::Phase;
 

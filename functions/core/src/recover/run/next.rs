@@ -1,6 +1,8 @@
 //! Decides the next action. It first makes sure that the run's record is the one that counts, and
 //! then follows its direction.
 
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::begin_undo::{Initiator, begin_undo};
@@ -9,14 +11,12 @@ use super::forward::forward;
 use super::job::{Job, PATIENCE};
 use super::proving::prove;
 use super::undo::undo;
-use crate::contract::recover::Way;
 use crate::model::recovery::consistency::LAG;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record};
-use crate::recover::action::{Action, Call, Due, Next, Phase, call_all};
+use crate::recover::action::{Action, AwsCall, Due, Next, Phase, call_all};
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::probes;
-use crate::text;
 
 /// Decides the next action.
 #[must_use]
@@ -121,7 +121,7 @@ fn give_up_all_but_one(run: Run<'_>, records: &[Record]) -> Due {
     let losers = records
         .iter()
         .filter(|record| record.id != winner.id && !record.has(Milestone::Ended));
-    call_all(losers.map(|loser| Call::Record(loser.milestone_tags(Milestone::Ended, run.now))))
+    call_all(losers.map(|loser| AwsCall::Record(loser.milestone_tags(Milestone::Ended, run.now))))
 }
 
 /// The run's record was given up. If the one that has won does just what the operator has

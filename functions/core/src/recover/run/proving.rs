@@ -1,14 +1,15 @@
 //! The end of a recovery or of its undo: probes prove first a quorum, and then each member.
 
+use etcd_backup_contract::recover::Way;
 use jiff::Timestamp;
 
 use super::context::Run;
-use crate::contract::recover::Way;
 use crate::model::recovery::record::{Milestone, UnprovenMember};
 use crate::recover::action::{Action, Due, Phase};
 use crate::recover::health::EtcdHealth;
 
-/// The nodes must have been started. It ends with the milestone `Proven`.
+/// The nodes must have been started. It ends with the milestone `Proven`. As in every step, `Err`
+/// holds the next action, so that `?` returns the first thing that is left to do.
 pub(super) fn prove(run: Run<'_>, phase: Phase) -> Due {
     let record = run.record;
     let watcher = run.watcher();

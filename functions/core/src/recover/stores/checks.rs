@@ -1,14 +1,14 @@
 //! What in a store would make etcd-manager destroy the data on which the members start.
 
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{links, text};
+
 use super::versions::Versions;
-use crate::contract::advice::{Shell, Text, Tool};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::links;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::record::Record;
 use crate::recover::observed::Observed;
-use crate::recover::observed::stores::Store;
-use crate::text;
+use crate::recover::observed::stores::ControlFiles;
 
 /// What is in the way if the nodes start in the record's direction. The snapshots [to
 /// read](Versions::snapshots_to_read) must be read.
@@ -67,7 +67,7 @@ fn unfit(message: Text) -> Refusal {
     Refusal::new(RefusalKind::StoreNotEtcdManagers, message)
 }
 
-fn waiting_command(Store { place, bucket, .. }: &Store, key: &str) -> Refusal {
+fn waiting_command(ControlFiles { place, bucket, .. }: &ControlFiles, key: &str) -> Refusal {
     let message = text![
         "a command for etcd-manager waits in {place}. etcd-manager would carry it out when it \
          starts, and replace all data. Delete it: ",
@@ -76,7 +76,7 @@ fn waiting_command(Store { place, bucket, .. }: &Store, key: &str) -> Refusal {
     Refusal::new(RefusalKind::CommandPending, message)
 }
 
-fn missing_marker(Store { place, .. }: &Store) -> Refusal {
+fn missing_marker(ControlFiles { place, .. }: &ControlFiles) -> Refusal {
     unfit(text![
         "{place} lacks `control/etcd-cluster-created`, or that file is empty. etcd-manager would \
          move all data away, and start an empty etcd. Check --store. If the store is right, write \
@@ -91,7 +91,7 @@ fn other_members(
     observed: &Observed,
     record: &Record,
     name: &EtcdCluster,
-    store: &Store,
+    store: &ControlFiles,
 ) -> Option<Text> {
     let in_data = record.intent.etcd.get(name)?.all_members().len();
     // An undo without a quorum of old volumes brings no etcd back, so the spec need not fit.

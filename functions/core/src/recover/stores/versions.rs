@@ -11,21 +11,20 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use crate::contract::advice::Text;
-use crate::contract::links;
-use crate::contract::recover::{Recover, Way};
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::recover::{Recover, Way};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, printable, text};
+
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
-use crate::model::ec2::printable;
 use crate::model::recovery::record::Record;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::model::store::version::{is_newer_minor, upgrades_in_place};
 use crate::recover::action::{Action, Due, try_all};
-use crate::recover::observed::stores::Store;
+use crate::recover::observed::stores::ControlFiles;
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::points::Points;
 use crate::recover::probes::{self, ProbeKind, Probes};
-use crate::text;
 
 /// The versions of one recovery, in the record's direction.
 #[derive(Clone, Copy)]
@@ -37,7 +36,7 @@ pub(crate) struct Versions<'a> {
 /// An etcd cluster whose spec can be read.
 struct Specified<'a> {
     name: &'a EtcdCluster,
-    store: &'a Store,
+    store: &'a ControlFiles,
     /// The version of etcd in the spec.
     version: &'a str,
 }
@@ -61,7 +60,7 @@ struct Reading<'a> {
 impl Reading<'_> {
     /// Whether it shows the version that its volume has now. A snapshot from before the spec was
     /// written may not: the spec may have named a newer version in between.
-    fn is_conclusive(&self, store: &Store) -> bool {
+    fn is_conclusive(&self, store: &ControlFiles) -> bool {
         let is_probe = self.snapshot.ours().is_none();
         is_probe
             || store

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::recover::{Recover, Way};
+use etcd_backup_contract::text;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::advice::{Text, join};
-use crate::contract::recover::{Recover, Way};
 use crate::model::ec2::ids::{EtcdCluster, SnapshotId, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::recovery::record::Milestone;
@@ -17,7 +18,6 @@ use crate::recover::points::Points;
 use crate::recover::probes::{self, RECORD_AHEAD_BY};
 use crate::recover::run::job::{Job, PATIENCE};
 use crate::recover::timeline::command_to_go_back;
-use crate::text;
 
 const DESCRIPTION: &str = "etcd-volume-backup probe=survivor";
 /// What stands in the tag of these probes in place of a recovery's id.

@@ -10,7 +10,7 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::discovery::{FoundMember, discover};
-use crate::model::inventory::new_snapshot::{NewSnapshot, Occasion, Trigger};
+use crate::model::inventory::new_snapshot::{BackupRun, NewSnapshot, Trigger};
 use crate::model::recovery::record::Record;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::settings::BackupSettings;
@@ -31,7 +31,7 @@ pub(crate) fn snapshots(
         clusters: clusters.clone(),
         etcd_cluster: None,
     };
-    let occasion = Occasion {
+    let occasion = BackupRun {
         id: recovery.as_str(),
         slot: Slot::at(now),
         trigger: Trigger::Manual,

@@ -1,11 +1,11 @@
 //! Recoveries during which something never happens.
 
+use etcd_backup_contract::advice::{Part, Remedy};
 use proptest::prelude::*;
 
 use super::super::{Outcome, Request, Response};
 use super::operator::{roll_back, undo};
 use super::world::{Never, Pace, World};
-use crate::contract::advice::{Part, Remedy};
 use crate::model::ec2::ids::{EtcdCluster, InstanceId};
 use crate::model::recovery::record::Size;
 

@@ -7,10 +7,10 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
 use crate::model::recovery::stored::RecordTags;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::settings::ForeignSnapshots;
-use crate::model::settings::{BackupSettings, RestoreSettings};
+use crate::model::settings::{BackupSettings, ForeignSnapshots, RestoreSettings};
 use crate::recover::{
-    self, Action, Call, Job, Next, Observed, Proposal, Proposed, Request, Response, Settings, Stop,
+    self, Action, AwsCall, Job, Next, Observed, Proposal, Proposed, Request, Response, Settings,
+    StopReason,
 };
 
 /// No run needs so many actions. A loop that gets there would never end.
@@ -203,7 +203,7 @@ impl Run {
             Action::Adopt(other) => self.job.id = other.clone(),
             Action::Stop { probes, .. } | Action::Refuse { probes, .. } => {
                 for probe in probes {
-                    world.make(&Call::Delete(probe.clone()));
+                    world.make(&AwsCall::Delete(probe.clone()));
                 }
             }
             Action::Done => {}
@@ -235,7 +235,7 @@ impl Run {
                 recover::stopped(
                     &world.aws,
                     &self.job,
-                    Stop {
+                    StopReason {
                         why,
                         nodes_stay_down,
                     },
@@ -295,24 +295,24 @@ fn in_words(action: &Action, world: &World) -> String {
     }
 }
 
-fn call_in_words(call: &Call, world: &World) -> String {
+fn call_in_words(call: &AwsCall, world: &World) -> String {
     match call {
-        Call::Record(RecordTags { tags, .. }) => format!(
+        AwsCall::Record(RecordTags { tags, .. }) => format!(
             "record {}",
             tags.keys().next().unwrap().split('/').nth(3).unwrap()
         ),
-        Call::Create(new) => format!("make {}", new.tags[tags::LINEAGE]),
-        Call::Retag(change) if change.write.contains_key(tags::RETIRED_AT) => {
+        AwsCall::Create(new) => format!("make {}", new.tags[tags::LINEAGE]),
+        AwsCall::Retag(change) if change.write.contains_key(tags::RETIRED_AT) => {
             format!("save tags of {}", change.volume)
         }
-        Call::Retag(change) if change.write.is_empty() => format!("untag {}", change.volume),
-        Call::Retag(change) => format!("tag {}", change.volume),
-        Call::Snapshot(new) if new.tags.contains_key(tags::PROBE) => {
+        AwsCall::Retag(change) if change.write.is_empty() => format!("untag {}", change.volume),
+        AwsCall::Retag(change) => format!("tag {}", change.volume),
+        AwsCall::Snapshot(new) if new.tags.contains_key(tags::PROBE) => {
             format!("probe {}", new.volume)
         }
-        Call::Snapshot(new) => format!("snapshot {}", new.volume),
-        Call::Delete(_) => "delete a probe".to_owned(),
-        Call::Resize { group, size, .. } => {
+        AwsCall::Snapshot(new) => format!("snapshot {}", new.volume),
+        AwsCall::Delete(_) => "delete a probe".to_owned(),
+        AwsCall::Resize { group, size, .. } => {
             let group = world
                 .aws
                 .groups
@@ -325,6 +325,6 @@ fn call_in_words(call: &Call, world: &World) -> String {
                 size.desired
             )
         }
-        Call::Terminate(node) => format!("terminate {node}"),
+        AwsCall::Terminate(node) => format!("terminate {node}"),
     }
 }

@@ -1,11 +1,12 @@
 //! Recoveries while EC2's status checks find something impaired.
 
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::warning::WarningType;
+
 use super::super::{Outcome, Request};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::{Never, World};
-use crate::contract::error::RefusalKind;
-use crate::contract::warning::WarningType;
 use crate::model::ec2::status_checks::VolumeFault;
 
 #[test]

@@ -1,15 +1,15 @@
 //! A recovery that continues from survivors. In the recovery point, member c has the longest log.
 
+use etcd_backup_contract::advice::{Part, Remedy, Text};
+use etcd_backup_contract::export::Maker;
+use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::position::Ancestry;
 use jiff::Timestamp;
 
 use super::super::{Outcome, Proposed, Request, Response};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::{Never, POINT, World};
-use crate::contract::advice::{Part, Remedy, Text};
-use crate::contract::export::Maker;
-use crate::contract::findings::{EtcdId, Findings};
-use crate::model::continuation::Ancestry;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};

@@ -1,10 +1,11 @@
 //! `recover` without `--replace`, if etcd has its volumes and does not work.
 
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::findings::Findings;
+
 use super::super::Request;
 use super::bad_days::words;
 use super::world::{POINT, World};
-use crate::contract::error::RefusalKind;
-use crate::contract::findings::Findings;
 use crate::model::raft::verdict::Verdict;
 
 /// The refusal, which must not suggest going back in time.

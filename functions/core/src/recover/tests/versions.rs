@@ -4,11 +4,12 @@
 //! minor version, it moves the data to `data-trashcan/`, and builds a new etcd from a dump. That
 //! was seen with etcd 3.4 and 3.5.
 
+use etcd_backup_contract::advice::{Part, Remedy, Text};
+
 use super::super::{Outcome, Request};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::World;
-use crate::contract::advice::{Part, Remedy, Text};
 use crate::model::ec2::ids::EtcdCluster;
 
 /// A cluster whose etcd was upgraded from 3.5 to 3.6 after its recovery point.

@@ -8,15 +8,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::position::Ancestry;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    Call, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle,
-    NewSnapshot, Observed, Reading, Store,
+    AwsCall, ControlFiles, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch,
+    Lifecycle, NewSnapshot, Observed, Reading,
 };
-use crate::contract::findings::{EtcdId, Findings};
-use crate::contract::point::Verdict;
-use crate::model::continuation::Ancestry;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -202,7 +202,7 @@ impl World {
             self.disks.insert(volume.id.clone(), disk);
             self.aws.volumes.push(volume);
         }
-        let store = Store {
+        let store = ControlFiles {
             place: format!("s3://state/{CLUSTER}/backups/etcd/{etcd}"),
             template: "s3://state/{cluster}/backups/etcd/{etcd_cluster}".to_owned(),
             bucket: "state".to_owned(),
@@ -323,7 +323,7 @@ impl World {
             .unwrap()
     }
 
-    pub(super) fn store(&mut self, etcd: &str) -> &mut Store {
+    pub(super) fn store(&mut self, etcd: &str) -> &mut ControlFiles {
         self.aws
             .stores
             .get_mut(&name_of(etcd))
@@ -411,9 +411,9 @@ impl World {
         }
     }
 
-    pub(super) fn make(&mut self, call: &Call) {
+    pub(super) fn make(&mut self, call: &AwsCall) {
         match call {
-            Call::Record(RecordTags {
+            AwsCall::Record(RecordTags {
                 snapshot: anchor,
                 tags,
             }) => {
@@ -425,8 +425,8 @@ impl World {
                     .unwrap();
                 anchor.tags.extend(tags.clone());
             }
-            Call::Create(new) => self.create_volume(new),
-            Call::Retag(TagChange {
+            AwsCall::Create(new) => self.create_volume(new),
+            AwsCall::Retag(TagChange {
                 volume,
                 write,
                 take,
@@ -435,9 +435,9 @@ impl World {
                 tags.extend(write.clone());
                 tags.retain(|key, _| !take.contains_key(key));
             }
-            Call::Snapshot(new) => self.take_snapshot(new),
-            Call::Delete(probe) => self.aws.snapshots.retain(|snapshot| snapshot.id != *probe),
-            Call::Resize { group, size, .. } => {
+            AwsCall::Snapshot(new) => self.take_snapshot(new),
+            AwsCall::Delete(probe) => self.aws.snapshots.retain(|snapshot| snapshot.id != *probe),
+            AwsCall::Resize { group, size, .. } => {
                 self.aws
                     .groups
                     .iter_mut()
@@ -445,7 +445,7 @@ impl World {
                     .unwrap()
                     .size = *size;
             }
-            Call::Terminate(node) => self.shut_down(node),
+            AwsCall::Terminate(node) => self.shut_down(node),
         }
     }
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::text;
+
 use super::generations::Volumes;
 use super::retiring::{Retiree, write_first};
 use crate::model::ec2::ids::VolumeId;
@@ -9,18 +11,17 @@ use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::recovery::record::Milestone;
 use crate::model::restore_marks::retirement::{TagChange, discovery, give_back};
-use crate::recover::action::{Action, Call, Due, call_all};
-use crate::text;
+use crate::recover::action::{Action, AwsCall, Due, call_all};
 
 impl<'a> Volumes<'a> {
     /// A call like those that give the old volumes their tags back, to ask EC2 whether it would
     /// allow them. Policies treat the members alike, so one is enough.
-    pub(crate) fn cut_back_calls_to_ask(self) -> Due<Vec<Call>> {
+    pub(crate) fn cut_back_calls_to_ask(self) -> Due<Vec<AwsCall>> {
         Ok(self
             .give_backs()?
             .into_iter()
             .take(1)
-            .map(Call::Retag)
+            .map(AwsCall::Retag)
             .collect())
     }
 
@@ -45,7 +46,7 @@ impl<'a> Volumes<'a> {
         )?;
         let changes = self.give_backs()?;
         write_first(&changes)?;
-        call_all(changes.into_iter().map(Call::Retag))
+        call_all(changes.into_iter().map(AwsCall::Retag))
     }
 
     /// What an undo retires: the new volumes, and after the cut-over all others that a member would

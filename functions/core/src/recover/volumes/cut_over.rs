@@ -2,29 +2,30 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::text;
+
 use super::generations::{MemberVolume, Volumes};
 use super::retiring::{Retiree, write_first};
-use crate::contract::advice::Shell;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::kops::discovery::claimants;
 use crate::model::recovery::record::{FIRST_STAGE, RecordedMember};
 use crate::model::restore_marks::retirement::discovery;
-use crate::recover::action::{Action, Call, Due};
-use crate::text;
+use crate::recover::action::{Action, AwsCall, Due};
 
 impl Volumes<'_> {
     /// Calls like those of the cut-over, to ask EC2 whether it would allow them. Policies treat the
     /// members alike, so one new volume and one old one are enough.
-    pub(crate) fn cut_over_calls_to_ask(self) -> Due<Vec<Call>> {
+    pub(crate) fn cut_over_calls_to_ask(self) -> Due<Vec<AwsCall>> {
         let planned_volumes = self.planned_volumes().map_err(Action::stop)?;
         let mut calls = Vec::new();
         if let Some(new) = self.new_volumes().first()
             && let Some(planned_volume) = planned_volumes.get(new.member.snapshot)
         {
-            calls.push(Call::Retag(planned_volume.tagging(new.volume)));
+            calls.push(AwsCall::Retag(planned_volume.tagging(new.volume)));
         }
         if let Some(old) = self.old_volumes().first() {
-            calls.push(Call::Retag(self.retirement(&replaced(old))?));
+            calls.push(AwsCall::Retag(self.retirement(&replaced(old))?));
         }
         Ok(calls)
     }
@@ -95,7 +96,7 @@ impl Volumes<'_> {
                     "{id}, the old volume of {member_ref}, is attached to {node}. An etcd that runs \
                      on this volume must not connect to the restored members. Terminate that \
                      instance at once: ",
-                    Shell::terminate([node]),
+                    commands::terminate([node]),
                 ]));
             }
         }
@@ -134,7 +135,7 @@ impl Volumes<'_> {
             taggings.push(planned_volume.tagging(volume));
             let labelling = planned_volume.labelling(volume);
             if !labelling.write.is_empty() || !labelling.take.is_empty() {
-                labellings.push(Call::Retag(labelling));
+                labellings.push(AwsCall::Retag(labelling));
             }
         }
         write_first(&taggings)?;
@@ -143,7 +144,7 @@ impl Volumes<'_> {
         Err(Action::Call {
             asked: Vec::new(),
             optional: labellings,
-            needed: taggings.into_iter().map(Call::Retag).collect(),
+            needed: taggings.into_iter().map(AwsCall::Retag).collect(),
         })
     }
 

@@ -1,13 +1,13 @@
 //! The old volumes of a recovery and its new ones, as EC2 lists them now.
 
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::contract::advice::{Text, join};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claims;
 use crate::model::recovery::record::{FIRST_STAGE, Milestone, Record, RecordedMember};
 use crate::recover::observed::{Observed, Settings};
-use crate::text;
 
 /// The volumes of one recovery.
 #[derive(Clone, Copy)]

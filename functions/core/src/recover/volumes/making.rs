@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::text;
+
 use super::generations::Volumes;
-use crate::contract::advice::Text;
 use crate::model::ec2::ids::{EtcdCluster, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
@@ -12,10 +14,9 @@ use crate::model::recovery::record::RestoredEtcdCluster;
 use crate::model::restoration::overrides::Overrides;
 use crate::model::restoration::planned_volume::PlannedVolume;
 use crate::model::snapshot::Snapshot;
-use crate::recover::action::{Action, Call, Due, NewSnapshot, call_all, try_all};
+use crate::recover::action::{Action, AwsCall, Due, NewSnapshot, call_all, try_all};
 use crate::recover::restoration::{Restoration, RestoredMember};
 use crate::recover::survivors::snapshots as survivors;
-use crate::text;
 
 impl Volumes<'_> {
     /// Snapshots the volumes that have survived a loss, and that the recovery will retire. Their
@@ -86,7 +87,7 @@ impl Volumes<'_> {
             let mut calls = Vec::new();
             for (snapshot, planned_volume) in self.planned_volumes().map_err(Action::stop)? {
                 if !observed.created.contains_key(&snapshot) {
-                    calls.push(Call::Create(Box::new(planned_volume.new)));
+                    calls.push(AwsCall::Create(Box::new(planned_volume.new)));
                 }
             }
             call_all(calls)?;

@@ -6,7 +6,7 @@ use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::recovery::record::Record;
 use crate::model::restore_marks::retirement::{TagChange, discovery, retire};
-use crate::recover::action::{Action, Call, Due, call_all};
+use crate::recover::action::{Action, AwsCall, Due, call_all};
 
 /// A volume that no member may find.
 pub(super) struct Retiree<'a> {
@@ -47,7 +47,7 @@ impl Volumes<'_> {
             }
         }
         write_first(&changes)?;
-        call_all(changes.into_iter().map(Call::Retag))
+        call_all(changes.into_iter().map(AwsCall::Retag))
     }
 
     /// What is left to do to retire one volume. It stops the run if the tags do not fit.
@@ -68,7 +68,7 @@ impl Volumes<'_> {
 pub(super) fn write_first(changes: &[TagChange]) -> Due {
     let unwritten = changes.iter().filter(|change| !change.write.is_empty());
     call_all(unwritten.map(|change| {
-        Call::Retag(TagChange {
+        AwsCall::Retag(TagChange {
             take: Tags::new(),
             ..change.clone()
         })

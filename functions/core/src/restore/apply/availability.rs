@@ -1,7 +1,7 @@
 //! After an apply has made its volumes: whether they can be used.
 
 use super::lookup::{find, has_work_for};
-use super::step_check::StepCheck;
+use super::step_check::StepDecision;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
 use crate::model::restoration::member_plan::NewVolumes;
@@ -24,8 +24,8 @@ impl RestorePlan {
         made: &NewVolumes,
         volumes: &[Volume],
         unlisted: Unlisted,
-    ) -> StepCheck {
-        let mut step_check = StepCheck::Clear;
+    ) -> StepDecision {
+        let mut step_check = StepDecision::Clear;
         for (member, id) in made {
             // A volume that is live may be attached, and this run has nothing to do with it any
             // more.
@@ -34,7 +34,9 @@ impl RestorePlan {
             }
             step_check = step_check.or_worse(match (find(volumes, id), unlisted) {
                 (Some(volume), _) => usable(member, volume),
-                (None, Unlisted::MayBeLate) => StepCheck::Wait(format!("{id} is not listed yet")),
+                (None, Unlisted::MayBeLate) => {
+                    StepDecision::Wait(format!("{id} is not listed yet"))
+                }
                 (None, Unlisted::IsGone) => vanished(self, member, id),
             });
         }
@@ -43,26 +45,26 @@ impl RestorePlan {
 }
 
 /// Whether a member's new volume, which EC2 lists, can be used.
-fn usable(member: &Member, volume: &Volume) -> StepCheck {
+fn usable(member: &Member, volume: &Volume) -> StepDecision {
     if volume.is_retired() {
-        return StepCheck::undone(member, &volume.id);
+        return StepDecision::undone(member, &volume.id);
     }
     match volume.state {
-        VolumeState::Available | VolumeState::InUse => StepCheck::Clear,
-        VolumeState::Creating => StepCheck::Wait(format!("{} is still `creating`", volume.id)),
-        _ => StepCheck::Withdraw(format!("member {member}: {}", failed(volume))),
+        VolumeState::Available | VolumeState::InUse => StepDecision::Clear,
+        VolumeState::Creating => StepDecision::Wait(format!("{} is still `creating`", volume.id)),
+        _ => StepDecision::Withdraw(format!("member {member}: {}", failed(volume))),
     }
 }
 
 /// A new volume is gone. If it had a KMS key, the message names that as the likely reason.
-fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> StepCheck {
+fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> StepDecision {
     let why = format!("member {member}: its volume {id} has vanished");
     let planned = plan
         .members
         .iter()
         .find(|planned| planned.member_ref.member == *member);
     let key = planned.and_then(|planned| planned.new.settings.kms_key.as_ref());
-    StepCheck::Withdraw(match key {
+    StepDecision::Withdraw(match key {
         Some(key) => {
             format!("{why}: EC2 deletes a new volume if it may not use its KMS key ({key})")
         }

@@ -1,6 +1,7 @@
 //! The tag changes of the cut-over: the old volumes lose kops' tags, and then the new ones get
 //! them.
 
+use etcd_backup_contract::advice::Text;
 use jiff::Timestamp;
 
 use super::lookup::new_volume_of;
@@ -30,7 +31,7 @@ impl RestorePlan {
         made: &NewVolumes,
         volumes: &[Volume],
         now: Timestamp,
-    ) -> Result<Vec<(Member, TagChange)>, String> {
+    ) -> Result<Vec<(Member, TagChange)>, Text> {
         // Nothing is retired if the new volume cannot take its place.
         self.taggings(made, volumes)?;
 
@@ -64,7 +65,7 @@ impl RestorePlan {
         &self,
         made: &NewVolumes,
         volumes: &[Volume],
-    ) -> Result<Vec<(Member, TagChange)>, String> {
+    ) -> Result<Vec<(Member, TagChange)>, Text> {
         let mut taggings = Vec::new();
         for plan in self.tagged_by_now() {
             if plan.state == MemberState::Live {
@@ -117,26 +118,27 @@ impl Replacement<'_> {
         restore: &RestorePlan,
         volume: &Volume,
         now: Timestamp,
-    ) -> Result<TagChange, String> {
+    ) -> Result<TagChange, Text> {
         if volume.is_attached() && !restore.allow_attached {
             return Err(format!(
                 "{} has been attached since the plan: detach it, or make a new plan that allows \
                  attached volumes",
                 volume.id
-            ));
+            )
+            .into());
         }
         let retirement = if self.joins_empty {
             retirement::retire_emptied(volume, &restore.id, self.new, now)
         } else {
             retirement::retire(volume, Some(&restore.id), self.new, now)
         };
-        retirement.map_err(|error| format!("{}: {error}", volume.id))
+        retirement.map_err(|error| format!("{}: {error}", volume.id).into())
     }
 }
 
 /// The change that gives a new volume to its member: it gets kops' tags, unless an earlier try has
 /// written them, and then loses the restore's marks.
-fn tagging(plan: &MemberPlan, volume: &Volume, made: &NewVolumes) -> Result<TagChange, String> {
+fn tagging(plan: &MemberPlan, volume: &Volume, made: &NewVolumes) -> Result<TagChange, Text> {
     let kops_tags = plan.kops_tags();
     let mut write = Tags::new();
     if !tags::has(&volume.tags, &kops_tags) {
@@ -146,7 +148,8 @@ fn tagging(plan: &MemberPlan, volume: &Volume, made: &NewVolumes) -> Result<TagC
             return Err(format!(
                 "{} is `{}`, not `available`: detach it",
                 volume.id, volume.state
-            ));
+            )
+            .into());
         }
         write = kops_tags;
         write.extend(restored_volumes_mark(made));

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::contract::restore::{Acceptance, StepName, StepState};
-use crate::contract::warning::Warning;
+use etcd_backup_contract::restore::{Acceptance, StepName, StepState};
+use etcd_backup_contract::warning::Warning;
+
 use crate::model::ec2::ids::Member;
 use crate::model::restoration::member_plan::NewVolumes;
 

@@ -1,7 +1,8 @@
 //! The KMS keys that the new volumes turn out to have.
 
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::lookup::new_volume_of;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::encryption::comparable;
 use crate::model::restoration::member_plan::{MemberPlan, NewVolumes};

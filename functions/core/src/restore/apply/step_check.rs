@@ -1,10 +1,12 @@
 //! Between two steps of an apply: compares what EC2 now lists with the plan.
 
+use etcd_backup_contract::advice::join;
+use etcd_backup_contract::printable;
+
 use super::lookup::find;
-use crate::contract::advice::join;
 use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{claimants, claims, is_among, live};
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes};
 use crate::model::restore_marks::retirement::discovery;
@@ -13,7 +15,7 @@ use crate::restore::plan::restore_plan::RestorePlan;
 
 /// Whether the restore may take its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StepCheck {
+pub enum StepDecision {
     /// Yes.
     Clear,
     /// Not yet: EC2 does not show the last change.
@@ -27,7 +29,7 @@ pub enum StepCheck {
     Over(String),
 }
 
-impl StepCheck {
+impl StepDecision {
     /// The worse of two findings, because one problem is a problem of the whole restore. Of two
     /// that are equally bad, it is the later one.
     pub(super) fn or_worse(self, later: Self) -> Self {
@@ -77,13 +79,13 @@ impl RestorePlan {
         made: &NewVolumes,
         volumes: &[Volume],
         phase: ApplyPhase,
-    ) -> StepCheck {
+    ) -> StepDecision {
         let check = Check {
             restore: self,
             volumes,
             phase,
         };
-        let mut step_check = StepCheck::Clear;
+        let mut step_check = StepDecision::Clear;
         for member in &self.members {
             step_check = step_check.or_worse(check.restored_member(member, made));
         }
@@ -103,16 +105,16 @@ struct Check<'a> {
 
 impl Check<'_> {
     /// Checks a member that gets a new volume.
-    fn restored_member(&self, plan: &MemberPlan, made: &NewVolumes) -> StepCheck {
+    fn restored_member(&self, plan: &MemberPlan, made: &NewVolumes) -> StepDecision {
         let member_ref = &plan.member_ref;
         let Some(new) = made.get(&member_ref.member) else {
-            return StepCheck::Wait(format!("{member_ref} has no volume yet"));
+            return StepDecision::Wait(format!("{member_ref} has no volume yet"));
         };
         let so_far = self
             .new_volume(plan, new)
             .or_worse(self.retired_are_detached(&plan.old, &plan.retired))
             .or_worse(self.rival_restores(member_ref, new));
-        if matches!(so_far, StepCheck::Withdraw(_) | StepCheck::Over(_)) {
+        if matches!(so_far, StepDecision::Withdraw(_) | StepDecision::Over(_)) {
             return so_far;
         }
         so_far
@@ -121,20 +123,20 @@ impl Check<'_> {
     }
 
     /// Checks that EC2 lists the member's new volume, and shows the tags that it has got.
-    fn new_volume(&self, plan: &MemberPlan, new: &VolumeId) -> StepCheck {
+    fn new_volume(&self, plan: &MemberPlan, new: &VolumeId) -> StepDecision {
         let Some(volume) = find(self.volumes, new) else {
-            return StepCheck::Wait(format!("EC2 does not list {new} yet"));
+            return StepDecision::Wait(format!("EC2 does not list {new} yet"));
         };
         if volume.is_retired() {
-            return StepCheck::undone(&plan.member_ref.member, new);
+            return StepDecision::undone(&plan.member_ref.member, new);
         }
         let was_just_tagged = self.phase == ApplyPhase::Tagged
             && plan.stage <= self.restore.stage
             && plan.state < MemberState::Live;
         if was_just_tagged && !tags::has(&volume.tags, &plan.kops_tags()) {
-            return StepCheck::Wait(format!("EC2 does not show the tags of {new} yet"));
+            return StepDecision::Wait(format!("EC2 does not show the tags of {new} yet"));
         }
-        StepCheck::Clear
+        StepDecision::Clear
     }
 
     /// Decides who withdraws if another restore makes a volume for the same member.
@@ -142,14 +144,14 @@ impl Check<'_> {
     /// Both restores mark their volumes before they look for others, so at least one of them sees
     /// the other. The one whose volume cannot be discovered yet withdraws; in a tie, the later plan
     /// does. The other one waits until that has happened.
-    fn rival_restores(&self, member_ref: &MemberRef, new: &VolumeId) -> StepCheck {
+    fn rival_restores(&self, member_ref: &MemberRef, new: &VolumeId) -> StepDecision {
         let is_tagged = |volume: &Volume| claims(&volume.tags, member_ref);
         let own_is_tagged = self
             .volumes
             .iter()
             .any(|volume| volume.id == *new && is_tagged(volume));
 
-        let mut step_check = StepCheck::Clear;
+        let mut step_check = StepDecision::Clear;
         for (rival, volume) in rivals(self.volumes, member_ref, Some(&self.restore.id)) {
             let why = format!("restore {rival} is making {} for {member_ref}", volume.id);
             let is_tie = own_is_tagged == is_tagged(volume);
@@ -160,13 +162,13 @@ impl Check<'_> {
                 is_tagged(volume)
             };
             if rival_wins {
-                return StepCheck::Withdraw(why);
+                return StepDecision::Withdraw(why);
             }
             let why = format!("{why} and has not withdrawn yet");
             step_check = step_check.or_worse(if is_tie {
-                StepCheck::WaitForRival(why)
+                StepDecision::WaitForRival(why)
             } else {
-                StepCheck::Wait(why)
+                StepDecision::Wait(why)
             });
         }
         step_check
@@ -174,7 +176,7 @@ impl Check<'_> {
 
     /// Checks that no volume claims the member that the plan does not know. Those of rivals are
     /// left to [`Self::rival_restores`].
-    fn other_claimants(&self, plan: &MemberPlan, new: &VolumeId) -> StepCheck {
+    fn other_claimants(&self, plan: &MemberPlan, new: &VolumeId) -> StepDecision {
         let member_ref = &plan.member_ref;
         for volume in claimants(self.volumes, member_ref) {
             if volume.id == *new || plan.old.contains(&volume.id) {
@@ -183,17 +185,17 @@ impl Check<'_> {
             let is_of_rival = rivals(self.volumes, member_ref, Some(&self.restore.id))
                 .any(|(_, rival)| rival.id == volume.id);
             if !is_of_rival {
-                return StepCheck::Withdraw(format!(
+                return StepDecision::Withdraw(format!(
                     "{} now has the tags of {member_ref}",
                     volume.id
                 ));
             }
         }
-        StepCheck::Clear
+        StepDecision::Clear
     }
 
     /// Checks a member that only has to lose its old volumes.
-    fn emptied_member(&self, plan: &EmptiedPlan) -> StepCheck {
+    fn emptied_member(&self, plan: &EmptiedPlan) -> StepDecision {
         self.stays_empty(plan)
             .or_worse(self.retired_are_detached(&plan.old, &plan.retired))
             .or_worse(self.removed_tags_are_gone(&plan.member_ref, &plan.old, None))
@@ -203,15 +205,15 @@ impl Check<'_> {
     /// kops makes for it is right. But if another restore gives it old data before the others are
     /// tagged, this restore withdraws. The other one cannot do so: no mark tells it who joins
     /// empty.
-    fn stays_empty(&self, plan: &EmptiedPlan) -> StepCheck {
+    fn stays_empty(&self, plan: &EmptiedPlan) -> StepDecision {
         if !plan.joins || self.phase == ApplyPhase::Tagged {
-            return StepCheck::Clear;
+            return StepDecision::Clear;
         }
         let member_ref = &plan.member_ref;
         if let Some((rival, volume)) =
             rivals(self.volumes, member_ref, Some(&self.restore.id)).next()
         {
-            return StepCheck::Withdraw(format!(
+            return StepDecision::Withdraw(format!(
                 "restore {rival} is making {} for {member_ref}",
                 volume.id
             ));
@@ -219,28 +221,28 @@ impl Check<'_> {
         for volume in claimants(self.volumes, member_ref) {
             let is_old = plan.old.contains(&volume.id) || plan.retired.contains(&volume.id);
             if volume.snapshot.is_some() && !is_old {
-                return StepCheck::Withdraw(format!(
+                return StepDecision::Withdraw(format!(
                     "{member_ref} must be replaced by a blank member, but {} now has its tags, and \
                      old data",
                     volume.id
                 ));
             }
         }
-        StepCheck::Clear
+        StepDecision::Clear
     }
 
     /// Checks that nobody has attached a retired volume. An etcd that runs on it keeps running
     /// although its tags were removed, and must not meet the restored members.
     ///
     /// `old`: the volumes that this run retires. `retired`: those that an earlier try has retired.
-    fn retired_are_detached(&self, old: &[VolumeId], retired: &[VolumeId]) -> StepCheck {
+    fn retired_are_detached(&self, old: &[VolumeId], retired: &[VolumeId]) -> StepDecision {
         if self.restore.allow_attached || self.phase == ApplyPhase::Tagged {
-            return StepCheck::Clear;
+            return StepDecision::Clear;
         }
         for volume in self.volumes {
             let was_just_retired = self.phase == ApplyPhase::Retired && old.contains(&volume.id);
             if volume.is_attached() && (was_just_retired || retired.contains(&volume.id)) {
-                return StepCheck::Wait(format!(
+                return StepDecision::Wait(format!(
                     "{}, which is retired, is attached ({}): detach it, or take its control-plane \
                      node down",
                     volume.id,
@@ -248,7 +250,7 @@ impl Check<'_> {
                 ));
             }
         }
-        StepCheck::Clear
+        StepDecision::Clear
     }
 
     /// Checks that EC2 no longer shows a tag by which kops' programs find a retired volume. After
@@ -258,9 +260,9 @@ impl Check<'_> {
         member_ref: &MemberRef,
         old: &[VolumeId],
         new: Option<&VolumeId>,
-    ) -> StepCheck {
+    ) -> StepDecision {
         if self.phase == ApplyPhase::Created {
-            return StepCheck::Clear;
+            return StepDecision::Clear;
         }
         for volume in self.volumes {
             // The client token may have led to a volume that is already live. Then the new volume
@@ -270,24 +272,24 @@ impl Check<'_> {
             }
             let had_tags_removed = claims(&volume.tags, member_ref) || volume.is_retired();
             if had_tags_removed && !discovery(&volume.tags).is_empty() {
-                return StepCheck::Wait(format!(
+                return StepDecision::Wait(format!(
                     "EC2 still shows tags of {} that were removed",
                     volume.id
                 ));
             }
         }
-        StepCheck::Clear
+        StepDecision::Clear
     }
 
     /// Checks that nobody makes, or has made since the plan, a volume with old data for a member
     /// that the restored etcd does not know.
-    fn unknown_members(&self) -> StepCheck {
+    fn unknown_members(&self) -> StepDecision {
         if self.phase == ApplyPhase::Tagged {
-            return StepCheck::Clear;
+            return StepDecision::Clear;
         }
         let restore = self.restore;
         let withdraw = |volume: &VolumeId, member: &str| {
-            StepCheck::Withdraw(format!(
+            StepDecision::Withdraw(format!(
                 "{volume} has old data of member {}, which the restored etcd does not know",
                 printable::value(member)
             ))
@@ -309,6 +311,6 @@ impl Check<'_> {
                 }
             }
         }
-        StepCheck::Clear
+        StepDecision::Clear
     }
 }

@@ -1,19 +1,18 @@
 //! Events that may only continue a restore that has begun, and the way back if they cannot.
 
+use etcd_backup_contract::advice::{Remedy, about};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::{field, links, text};
 use jiff::SignedDuration;
 
 use super::phase::{Phase, one_lacks_its_volume};
 use super::situation::Situation;
-use crate::contract::advice::{Remedy, about};
-use crate::contract::error::Refusal;
-use crate::contract::links;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::{MemberPlan, MemberState};
 use crate::model::restores::made::{undo_event, volumes_of_restore};
 use crate::restore::request::accept::PLAN_FIRST;
 use crate::restore::request::accepted::{RestoreRequest, WhichSnapshots};
-use crate::{field, text};
 
 /// How long a plan can be applied. An event that stayed in a console must not retire live volumes
 /// months later.

@@ -1,10 +1,12 @@
 //! The reasons against giving the members their new volumes, and what the operator should know
 //! before. Volumes for inspection go to no member, so there are none for them.
 
+use etcd_backup_contract::advice::join;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
 use super::situation::Situation;
-use crate::contract::advice::join;
-use crate::contract::error::Refusal;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::kops::discovery::claimants;
@@ -17,7 +19,6 @@ use crate::model::restoration::warnings::{
 };
 use crate::restore::request::accepted::Allow;
 use crate::restore::steps::left_behind::LeftBehind;
-use crate::{field, text};
 
 /// Why the restored members must not meet the volumes that stay.
 pub(super) fn refusals(situation: &Situation<'_>) -> Vec<Refusal> {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::restore::{Event, Mode};
+
 use super::restore_plan::RestorePlan;
-use crate::contract::restore::{Event, Mode};
 use crate::model::ec2::ids::Member;
 use crate::model::restoration::stages::Stages;
 use crate::model::restores::events::{names, volume_names};

@@ -1,15 +1,15 @@
 //! The reasons why a later stage must not be tagged yet. Its members may only join when those of
 //! the first stage run, and no etcd with newer data does.
 
+use etcd_backup_contract::advice::{Remedy, about, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, text};
 use jiff::SignedDuration;
 
 use super::situation::Situation;
-use crate::contract::advice::{Remedy, about, join};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::restoration::member_plan::{MemberPlan, MemberState};
 use crate::model::restore_marks::id::RestoreId;
 use crate::restore::request::accepted::Allow;
-use crate::{field, text};
 
 /// How long the volumes of the first stage must have been attached before the next stage is tagged.
 /// etcd-manager mounts a volume and starts etcd within that time.

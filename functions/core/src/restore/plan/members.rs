@@ -1,9 +1,11 @@
 //! Plans each member, and finds what is in its way.
 
+use etcd_backup_contract::advice::{Remedy, Text, about, switch};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, text};
+
 use super::progress::{Progress, is_younger_than_plan, progress};
 use super::situation::Situation;
-use crate::contract::advice::{Remedy, Text, about, switch};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState};
@@ -13,7 +15,6 @@ use crate::model::restoration::old_volumes::OldVolumes;
 use crate::model::restoration::planned_volume::{PlannedVolume, VolumeTemplate};
 use crate::model::restore_marks::retirement::is_retired_for;
 use crate::restore::request::accepted::Allow;
-use crate::{field, text};
 
 /// Plans the members that get a new volume, and adds what is in their way to `refusals`.
 pub(super) fn plan_restored_members(

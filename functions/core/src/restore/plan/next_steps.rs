@@ -1,11 +1,12 @@
 //! Which of the operator's steps a plan shows.
 
+use etcd_backup_contract::advice::{Remedy, Step, Steps, Text};
+use etcd_backup_contract::text;
+
 use super::restore_plan::RestorePlan;
-use crate::contract::advice::{Remedy, Step, Steps, Text};
 use crate::model::point::lost::Lost;
 use crate::model::restoration::member_plan::NewVolumes;
 use crate::restore::steps::planned::PlannedStep;
-use crate::text;
 
 impl RestorePlan {
     /// The steps before and after the apply. There are none if something else has to be decided

@@ -3,18 +3,19 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Remedy, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::VolumeSettings;
+use etcd_backup_contract::text;
+
 use super::begun::with_way_back;
 use super::restore_plan::RestorePlan;
-use crate::contract::advice::{Remedy, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::VolumeSettings;
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::MemberState;
 use crate::restore::request::accepted::{Pins, RestoreRequest};
-use crate::text;
 
 /// The edition of the digest's contents. If it changes, older plans have to be made again.
 const EDITION: u8 = 2;

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Acceptance;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::begun::{check_may_make_volumes, check_unpinned_has_begun, with_way_back};
@@ -13,9 +16,6 @@ use super::restore_plan::RestorePlan;
 use super::situation::Situation;
 use super::stages::{Staging, decide_stages};
 use super::{cut_over, later_stage};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::Acceptance;
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::Generation;

@@ -1,9 +1,11 @@
 //! Reads from the volumes how far a restore has come with a member, so that the same event
 //! continues where it stopped.
 
+use etcd_backup_contract::printable;
+
 use crate::model::ec2::ids::MemberRef;
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
-use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::claims;
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::retirement::originals;

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::{Acceptance, Event};
+use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
 
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::{Acceptance, Event};
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::kops::acceptance::Expected;

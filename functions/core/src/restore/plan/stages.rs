@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::contract::advice::{Remedy, Text, about, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, Text, about, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{verify_event, ways_out};
@@ -12,7 +14,6 @@ use crate::model::raft::set::{Contradiction, Set};
 use crate::model::restoration::stages::Stages;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
 use crate::restore::selection::selected::Selection;
-use crate::{field, text};
 
 /// The stages of a restore, and what speaks against them.
 pub(super) struct Staging {

@@ -1,13 +1,14 @@
 //! Turns an event into a request. The error names the wrong field and what is accepted.
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::restore::{Event, Mode};
+
 use super::accepted::Request;
 pub use super::fields::accepts;
 use super::fields::{ApplyFields, ListFields, PinnedFields, PlanFields, UndoFields};
 use super::plan_or_apply::{apply_request, plan_request};
 pub(crate) use super::stages::PLAN_FIRST;
 use super::undo::undo_request;
-use crate::contract::advice::{Text, about};
-use crate::contract::restore::{Event, Mode};
 use crate::model::ec2::fields::limit;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::restore_marks::id::RestoreId;

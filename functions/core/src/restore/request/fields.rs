@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::contract::fields::FieldName;
-use crate::contract::restore::{Event, Mode};
-use crate::field;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::restore::{Event, Mode};
 
 /// Defines a struct with some fields of the [`Event`], each of them optional. A field that the
 /// event lacks, or has with another type, does not compile.
@@ -33,7 +33,7 @@ macro_rules! part_of_event {
 /// The name of the first of these fields that is present: `first_present!(fields.zone, …)`.
 macro_rules! first_present {
     ($($part:ident . $field:ident),+ $(,)?) => {
-        [$(($crate::field!(restore.$field), $part.$field.is_some()),)+]
+        [$((etcd_backup_contract::field!(restore.$field), $part.$field.is_some()),)+]
             .into_iter()
             .find(|(_, is_present)| *is_present)
             .map(|(name, _)| name)

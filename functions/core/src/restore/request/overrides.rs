@@ -1,9 +1,10 @@
 //! Checks the fields that give the new volumes other settings than the recorded ones.
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::FieldName;
+
 use super::fields::PlanFields;
-use crate::contract::advice::{Text, about};
-use crate::contract::fields::FieldName;
-use crate::field;
 use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::restoration::overrides::Overrides;
 

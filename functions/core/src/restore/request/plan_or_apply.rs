@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Text, about, valued};
+use etcd_backup_contract::{defaults, field, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::accepted::{Allow, Apply, RestoreRequest, WhichPoint, WhichSnapshots};
@@ -11,13 +13,10 @@ use super::fields::{ApplyFields, PinnedFields, PlanFields, first_present};
 use super::overrides::overrides;
 use super::stages::{PLAN_FIRST, stage_to_apply};
 use super::which::which_snapshots;
-use crate::contract::advice::{Text, about, valued};
-use crate::contract::defaults;
 use crate::model::ec2::fields::parsed;
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::restore_marks::id::RestoreId;
-use crate::{field, text};
 
 /// How far apart the clocks of two Lambdas may be.
 const LAMBDAS_DIFFER: SignedDuration = SignedDuration::from_mins(5);

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::{defaults, field};
+
 use super::accepted::{Apply, Pins};
 use super::fields::{ApplyFields, PinnedFields};
 use super::values::{member_names, snapshots_by_member, volume_ids};
-use crate::contract::advice::{Text, about};
-use crate::contract::defaults;
-use crate::contract::fields::FieldName;
-use crate::field;
 use crate::model::ec2::ids::Member;
 use crate::model::recovery::record::FIRST_STAGE;
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::field;
+
 use super::accepted::UndoRequest;
 use super::fields::UndoFields;
 use super::values::{etcd_cluster_id, volume_ids};
-use crate::contract::advice::{Text, about};
-use crate::field;
 use crate::model::ec2::fields::parsed;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::scope::ClusterSet;

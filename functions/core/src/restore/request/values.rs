@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::advice::Text;
-use crate::contract::fields::FieldName;
-use crate::field;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::FieldName;
+
 use crate::model::ec2::fields::{self, parsed};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
 use crate::model::ec2::scope::ClusterSet;

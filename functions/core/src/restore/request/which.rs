@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::{field, text};
+
 use super::accepted::{Described, NamedSet, WhichPoint, WhichSnapshots};
 use super::fields::{PinnedFields, PlanFields, first_present};
 use super::values::{etcd_cluster_id, member_names, snapshots_by_member};
-use crate::contract::advice::{Text, about};
 use crate::model::ec2::fields::{WhichPoint as NamedPoint, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, Zone};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags::Membership;
-use crate::{field, text};
 
 /// What the event restores. Beside `snapshot` or `recovery_point`, the field `snapshots` chooses
 /// nothing: there it is what an apply's plan showed.

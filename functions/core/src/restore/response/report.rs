@@ -1,10 +1,13 @@
 //! Makes the response from a plan and from what was done.
 
+use etcd_backup_contract::advice::Steps;
+use etcd_backup_contract::point::SetReport;
+use etcd_backup_contract::restore::{
+    Event, MemberReport, Outcome, RestoreResult, StepName, StepReport,
+};
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::steps::{restore_steps, undo_steps};
-use crate::contract::advice::Steps;
-use crate::contract::point::SetReport;
-use crate::contract::restore::{Event, MemberReport, Outcome, RestoreResult, StepName, StepReport};
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;

@@ -1,6 +1,7 @@
 //! The steps that a response lists, and how far each of them is.
 
-use crate::contract::restore::{StepName, StepReport, StepState};
+use etcd_backup_contract::restore::{StepName, StepReport, StepState};
+
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::restoration::member_plan::MemberState;
 use crate::restore::apply::done::Done;

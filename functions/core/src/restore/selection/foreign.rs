@@ -1,9 +1,11 @@
 //! Whether a snapshot may be restored although this tool may not have taken it.
 
+use etcd_backup_contract::advice::{Remedy, Text, switch};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::WarningType;
+use etcd_backup_contract::{field, text};
+
 use super::selected::Selection;
-use crate::contract::advice::{Remedy, Text, switch};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::shared_warning::{Affected, SharedWarnings};
 use crate::model::ec2::tags;
 use crate::model::restoration::source::Source;
@@ -11,7 +13,6 @@ use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Provenance, provenance};
 use crate::restore::request::accepted::{Allow, RestoreRequest};
-use crate::{field, text};
 
 /// Why a snapshot is not certainly ours.
 #[derive(PartialEq)]

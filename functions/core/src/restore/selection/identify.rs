@@ -1,18 +1,18 @@
 //! Finds out whose a snapshot is that an event names by its id.
 
-use crate::contract::advice::{Text, about};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::fields::FieldName;
-use crate::contract::links;
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::{field, links, text};
+
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, SnapshotId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::restoration::source::Source;
 use crate::model::snapshot::Snapshot;
-use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::marks::NamesInTags;
 use crate::restore::request::accepted::Described;
-use crate::{field, text};
 
 /// A snapshot whose member is known.
 pub(super) struct Identified<'a> {
@@ -66,7 +66,7 @@ pub(super) fn identify<'a>(
     zone_choice: ZoneChoice<'_>,
     clusters: &ClusterSet,
 ) -> Result<Identified<'a>, Refusal> {
-    let Some(tagged) = Named::by(&snapshot.tags) else {
+    let Some(tagged) = NamesInTags::by(&snapshot.tags) else {
         let why = format!(
             "{} has several tags `{}<name>`; remove all but one",
             snapshot.id,

@@ -1,9 +1,11 @@
 //! Finds the recovery point that `latest` stands for.
 
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::restore::Mode;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
@@ -13,7 +15,6 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
 use crate::model::restoration::point::RecoveryPoints;
-use crate::text;
 
 /// How many of the skipped points are reported with their reasons.
 const MOST_SKIPPED_SHOWN: usize = 3;

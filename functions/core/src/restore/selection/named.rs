@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{about, join};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::{field, text};
 use jiff::SignedDuration;
 
 use super::foreign::check_provenances;
 use super::identify::{Identified, ZoneChoice, find_snapshot, identify};
 use super::selected::Selection;
-use crate::contract::advice::{about, join};
-use crate::contract::error::Refusal;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
@@ -18,7 +19,6 @@ use crate::model::restoration::source::{Source, Sources};
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::Snapshot;
 use crate::restore::request::accepted::{Described, NamedSet, RestoreRequest};
-use crate::{field, text};
 
 /// Selects a single snapshot.
 pub(super) fn select_snapshot<'a>(

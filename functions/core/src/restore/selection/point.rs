@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{about, join, valued};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, text};
+
 use super::latest::{Requirements, latest, newer_uncounted, newer_unread};
 use super::selected::{RollBack, Selection};
-use crate::contract::advice::{about, join, valued};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::former;
@@ -17,7 +19,6 @@ use crate::model::raft::set::Set;
 use crate::model::restoration::point::{RecoveryPoints, decided_or_best};
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::restore::request::accepted::{Allow, RestoreRequest, WhichPoint};
-use crate::{field, text};
 
 /// Finds the point, and selects the `named` members of it, or else all.
 pub(super) fn select_point<'a>(

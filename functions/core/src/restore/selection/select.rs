@@ -1,11 +1,13 @@
 //! Selects the snapshots of a request, however it names them, and checks that each can be used.
 
+use etcd_backup_contract::advice::{Text, valued};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, text};
+
 use super::identify::{ZoneChoice, find_snapshot, identify};
 use super::named::{select_set, select_snapshot};
 use super::point::select_point;
 use super::selected::Selection;
-use crate::contract::advice::{Text, valued};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
@@ -14,7 +16,6 @@ use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::not_ok::NotOk;
 use crate::model::snapshot::{Snapshot, not_ok};
 use crate::restore::request::accepted::{Allow, RestoreRequest, WhichSnapshots};
-use crate::{field, text};
 
 /// The etcd cluster that a request is about. A snapshot's tags name it, or else the event must.
 pub fn subject(

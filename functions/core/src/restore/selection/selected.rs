@@ -1,9 +1,9 @@
 //! The snapshots that were selected for a request, and what was learnt on the way.
 
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
 
-use crate::contract::error::Refusal;
-use crate::contract::warning::Warning;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::set::Set;
 use crate::model::restoration::source::Sources;

@@ -1,10 +1,11 @@
 //! What etcd's clients need after it went back in time.
 
-use crate::contract::advice::{Shell, Step};
-use crate::contract::links;
+use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::{links, text};
+
+use crate::model::ec2::commands;
 use crate::model::raft::quorum;
 use crate::restore::selection::selected::{RollBack, Selection};
-use crate::text;
 
 /// The etcd cluster in which the API servers keep their addresses.
 const MAIN: &str = "main";
@@ -26,7 +27,7 @@ pub(super) fn refresh_clients(selection: &Selection<'_>) -> Vec<Step> {
 
 fn replace_nodes(selection: &Selection<'_>) -> Step {
     let cluster = &selection.sources.etcd_cluster.cluster;
-    let roll = Shell::kops("rolling-update", cluster, &["--force", "--yes"]);
+    let roll = commands::kops("rolling-update", cluster, &["--force", "--yes"]);
     Step::new(text!["Replace all nodes: ", roll]).with(format!(
         "{}. Nodes, controllers and kube-proxy remember revisions that etcd will now use a second \
          time, so they would miss changes (kubernetes#107457, #131115)",

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::contract::advice::{Shell, Step, join};
-use crate::contract::links;
+use etcd_backup_contract::advice::{Step, join};
+use etcd_backup_contract::{links, text};
+
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, Member};
-use crate::text;
 
 /// The step that checks two files in etcd-manager's store. Without the first one, etcd-manager
 /// takes the etcd cluster for a new one. The second one is a command to restore a backup, which
@@ -34,6 +35,6 @@ pub(crate) fn resume_kops(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step
     Step::new(text![
         "Allow `kops update cluster` and `kops reconcile cluster` again. First check with a dry \
          run that {check}: ",
-        Shell::kops("update", cluster, &[]),
+        commands::kops("update", cluster, &[]),
     ])
 }

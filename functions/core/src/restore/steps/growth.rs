@@ -5,8 +5,9 @@
 //! do not. All of them mount it at `/mnt/master-<volume>`. kops gives a volume the size in its spec
 //! (`EBSVolume.RenderAWS`: `ModifyVolume`), and EC2 makes none smaller (kubernetes/kops#17344).
 
+use etcd_backup_contract::advice::Step;
+
 use super::placeholder::new_volume_or_placeholder;
-use crate::contract::advice::Step;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::spec::larger_in_spec;

@@ -7,13 +7,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::contract::advice::{Shell, Step, join};
-use crate::contract::links;
+use etcd_backup_contract::advice::{Step, join};
+use etcd_backup_contract::{links, text};
+
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, InstanceId, Member, Zone};
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::MemberPlans;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
-use crate::text;
 
 /// The old volumes that stay attached in other zones than those of the new volumes.
 #[derive(Debug, Default)]
@@ -99,7 +100,7 @@ impl<'a> LeftBehind<'a> {
              member's instance group a subnet in {zone} instead of its own (",
             links::THE_ONLY_MEMBER_WAS_IN_THAT_ZONE,
             "), and let kops start its node: ",
-            Shell::kops("update", cluster, &["--yes"]),
+            commands::kops("update", cluster, &["--yes"]),
         ]))
     }
 

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::contract::advice::{Shell, Step, Text, Tool, join};
+use etcd_backup_contract::advice::{Shell, Step, Text, Tool, join};
+use etcd_backup_contract::text;
+
 use crate::model::ec2::ids::{InstanceId, Zone};
 use crate::model::ec2::volume::Volume;
 use crate::restore::observed::{Master, Observed};
-use crate::text;
 
 /// The size of a master's Auto Scaling group. Since 1.26, kops allows no other
 /// (`pkg/apis/kops/validation/instancegroup.go`).

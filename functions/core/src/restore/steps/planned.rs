@@ -1,11 +1,12 @@
 //! A step in a plan. Some can only be worded when it is known how the plan ends.
 
+use etcd_backup_contract::advice::{Remedy, Step};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::text;
+
 use super::growth::Growth;
 use super::terraform::Terraform;
-use crate::contract::advice::{Remedy, Step};
-use crate::contract::error::Refusal;
 use crate::model::restoration::member_plan::NewVolumes;
-use crate::text;
 
 /// One of the operator's steps, as the plan keeps it.
 #[derive(Debug, Clone, PartialEq, Eq)]

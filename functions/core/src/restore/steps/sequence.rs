@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Remedy, Shell, Step, Text, Tool, join};
+use etcd_backup_contract::{links, text};
+
 use super::clients::refresh_clients;
 use super::common::{check_store, resume_kops};
 use super::growth::Growth;
@@ -9,8 +12,6 @@ use super::left_behind::LeftBehind;
 use super::masters::Masters;
 use super::planned::PlannedStep;
 use super::terraform::Terraform;
-use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, join};
-use crate::contract::links;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -22,7 +23,6 @@ use crate::model::restoration::stages::Stages;
 use crate::restore::observed::Observed;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
 use crate::restore::selection::selected::Selection;
-use crate::text;
 
 /// The operator's steps around an apply, each list in order.
 pub(crate) struct OperatorSteps {

@@ -1,13 +1,14 @@
 //! What the operator does with Terraform's state before its next apply. Otherwise Terraform gives
 //! the retired volumes their tags back, or makes blank ones.
 
+use etcd_backup_contract::advice::{Step, join};
+use etcd_backup_contract::text;
+
 use super::placeholder::new_volume_or_placeholder;
-use crate::contract::advice::{Step, join};
 use crate::model::ec2::ids::MemberRef;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::terraform::{before_terraform, exchange, forget, is_named_in};
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberPlans, NewVolumes};
-use crate::text;
 
 /// The members whose volumes have to change in Terraform's state.
 #[derive(Debug, Clone, PartialEq, Eq)]

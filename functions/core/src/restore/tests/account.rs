@@ -75,7 +75,7 @@ impl Account {
         }
         assert_eq!(
             plan.available(&made, &self.volumes, Unlisted::MayBeLate),
-            StepCheck::Clear
+            StepDecision::Clear
         );
         if plan.cut_over {
             self.cut_over(&plan, &made)?;
@@ -103,7 +103,7 @@ impl Account {
     fn assert_clear(&self, plan: &RestorePlan, made: &NewVolumes, phase: ApplyPhase) {
         assert_eq!(
             plan.step_check(made, &self.volumes, phase),
-            StepCheck::Clear
+            StepDecision::Clear
         );
     }
 

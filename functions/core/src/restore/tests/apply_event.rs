@@ -1,5 +1,6 @@
 //! The `apply` of a plan leads to the same plan: the same restore of the same snapshots.
 
+use etcd_backup_contract::advice::Text;
 use proptest::collection::btree_set;
 use proptest::option;
 use proptest::prelude::*;
@@ -7,7 +8,6 @@ use proptest::sample::select;
 use serde_json::json;
 
 use super::*;
-use crate::contract::advice::Text;
 
 fn flag() -> impl Strategy<Value = Option<bool>> {
     option::of(any::<bool>())

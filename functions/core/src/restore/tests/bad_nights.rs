@@ -33,7 +33,7 @@ fn a_volume_to_which_the_client_token_led_is_not_retired_for_itself() {
     let all = made(&MEMBERS);
     assert_eq!(
         plan.step_check(&all, &volumes, ApplyPhase::Created),
-        StepCheck::Clear
+        StepDecision::Clear
     );
     assert_eq!(plan.retirements(&all, &volumes, now()), Ok(Vec::new()));
     let taggings = plan.taggings(&all, &volumes).expect("it can");

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::model::restoration::encryption::DefaultEncryption;
-use crate::model::settings::ForeignSnapshots;
-use crate::model::settings::RestoreSettings;
+use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 
 const NOW_ENCRYPTED: &str =
     "are encrypted, because EBS encrypts by default here, but the old ones were not";

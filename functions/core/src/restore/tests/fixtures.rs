@@ -18,8 +18,7 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::restoration::overrides::Overrides;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::retirement::{self, TagChange};
-use crate::model::settings::ForeignSnapshots;
-use crate::model::settings::RestoreSettings;
+use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::restore::plan::planner::plan;
 

@@ -78,7 +78,7 @@ fn fewer_than_a_quorum_cannot_empty_the_others() {
         .message;
     assert!(
         refusal.starts_with("others: `empty` needs at least a quorum in `members`, 2 of a, b, c"),
-        "{refusal}"
+        "{refusal:?}"
     );
 }
 
@@ -164,11 +164,11 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
         .created_at("2026-11-23T02:25:00Z");
     assert_eq!(
         step_check(ApplyPhase::Retired, &[emptied(), blank]),
-        StepCheck::Clear
+        StepDecision::Clear
     );
     let attached = step_check(ApplyPhase::Retired, &[emptied().attached_to("i-1")]);
     assert!(
-        matches!(&attached, StepCheck::Wait(why) if why.starts_with("vol-a, which is retired")),
+        matches!(&attached, StepDecision::Wait(why) if why.starts_with("vol-a, which is retired")),
         "{attached:?}"
     );
     // The run has died there, and the same event is sent again.
@@ -192,7 +192,7 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
         for phase in [ApplyPhase::Created, ApplyPhase::Retired] {
             let step_check = step_check(phase, &[emptied(), of_a.clone()]);
             assert!(
-                matches!(&step_check, StepCheck::Withdraw(why) if why.starts_with(said)),
+                matches!(&step_check, StepDecision::Withdraw(why) if why.starts_with(said)),
                 "{step_check:?}"
             );
         }

@@ -151,7 +151,7 @@ fn an_etcd_cluster_without_points_is_told_with_what_there_is_of_it() {
         .message;
     let why =
         "main of k8s.example.com has no recovery points in this account and region. There are";
-    assert!(message.starts_with(why), "{message}");
+    assert!(message.starts_with(why), "{message:?}");
     let capital = Scope {
         etcd_cluster: EtcdCluster::parse("Main").ok(),
         ..everything()

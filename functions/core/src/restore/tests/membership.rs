@@ -230,12 +230,12 @@ fn old_data_of_an_unknown_member_stop_the_apply_and_are_never_accepted() {
     let blank = cluster(&FIVE).remove(3);
     assert_eq!(
         plan.step_check(&plan.made(), &with(blank.clone()), ApplyPhase::Created),
-        StepCheck::Clear
+        StepDecision::Clear
     );
     for other in [blank.clone().made_from("snap-d"), new_volume("d", LATER_ID)] {
         let step_check = plan.step_check(&plan.made(), &with(other), ApplyPhase::Created);
         assert!(
-            matches!(&step_check, StepCheck::Withdraw(why) if why.contains("member d")),
+            matches!(&step_check, StepDecision::Withdraw(why) if why.contains("member d")),
             "{step_check:?}"
         );
     }

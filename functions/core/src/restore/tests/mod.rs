@@ -32,11 +32,11 @@ mod undo;
 mod version_0_1;
 mod volume_settings;
 
+use etcd_backup_contract::warning::WarningType;
 use fixtures::*;
 use jiff::SignedDuration;
 
 use super::*;
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone,
 };

@@ -251,7 +251,7 @@ fn a_member_whose_volume_is_lost_is_not_restored_once_more_beside_those_that_wen
         let why = refused.message;
         assert!(
             why.contains("member c of main") && why.contains("replace the member"),
-            "{why}"
+            "{why:?}"
         );
     }
     // A restore that stopped before all volumes were made continues.

@@ -116,7 +116,7 @@ fn a_corrupt_snapshot_is_refused_unless_that_is_allowed() {
         .message;
     assert!(
         message.contains("was found corrupt: crc") && message.contains("`\"others\": \"empty\"`"),
-        "{message}"
+        "{message:?}"
     );
     let allowed = of_slot().allowing(Allow::Corrupt);
     let degraded = stood("a", 100, 100).replacen("ok", "degraded", 1);

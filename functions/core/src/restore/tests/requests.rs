@@ -1,9 +1,9 @@
 //! Which events are accepted, and the errors for the others.
 
+use etcd_backup_contract::advice::Text;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::contract::advice::Text;
 use crate::model::restoration::overrides::Overrides;
 
 fn accept(event: Value) -> Result<Request, Text> {
@@ -74,7 +74,10 @@ fn plan_of(event: Value) -> RestoreRequest {
 
 fn assert_names(field: &str, event: &Value) {
     let error = accept(event.clone()).expect_err(field);
-    assert!(error.starts_with(&format!("{field}: ")), "{event}: {error}");
+    assert!(
+        error.starts_with(&format!("{field}: ")),
+        "{event}: {error:?}"
+    );
 }
 
 #[test]
@@ -234,7 +237,7 @@ fn an_apply_without_a_plan_is_told_to_plan_first() {
         let error = accept(with(&apply(), &json!({field: value}))).expect_err(field);
         assert!(
             error.starts_with(&format!("{field}: ")) && error.contains("plan first"),
-            "{error}"
+            "{error:?}"
         );
     }
     let of_snapshot = json!({

@@ -1,8 +1,7 @@
 //! A restore of a single snapshot, whoever took it: its tags and the event say what it belongs to.
 
 use super::*;
-use crate::model::settings::ForeignSnapshots;
-use crate::model::settings::RestoreSettings;
+use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 
 /// A snapshot that some other tool took.
 fn foreign() -> Snapshot {

@@ -141,11 +141,11 @@ fn a_set_that_contradicts_itself_is_refused_with_the_events_that_restore_what_ag
     ] {
         let event =
             format!(r#""etcd_cluster": "main", "recovery_point": "{SLOT}", "members": {fields}"#);
-        assert!(message.contains(&event), "{message}");
+        assert!(message.contains(&event), "{message:?}");
     }
     assert!(
         message.contains("; a and b agree with each other; the best single member is a. Together"),
-        "{message}"
+        "{message:?}"
     );
     let unlike = verified_point()
         .of_another_etcd("c")
@@ -154,7 +154,7 @@ fn a_set_that_contradicts_itself_is_refused_with_the_events_that_restore_what_ag
     let message = &planned(&of_slot(), old_volumes(), unlike).refusals[0].message;
     assert!(
         !message.contains("others"),
-        "nothing says who is right: {message}"
+        "nothing says who is right: {message:?}"
     );
 }
 
@@ -188,7 +188,7 @@ fn an_apply_of_several_members_without_stages_is_refused() {
         .expect_err("c is missing")
         .message;
     let why = "stages: the plan names a, b, but this restore has the members a, b, c";
-    assert!(refusal.starts_with(why), "{refusal}");
+    assert!(refusal.starts_with(why), "{refusal:?}");
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn the_first_stage_retires_all_old_volumes_and_tags_its_own_alone() {
     let after = after_the_first_stage(5);
     assert_eq!(
         plan.step_check(&plan.made(), &after, ApplyPhase::Tagged),
-        StepCheck::Clear
+        StepDecision::Clear
     );
     let expected: Vec<VolumeId> = plan
         .expected(&plan.made())
@@ -407,13 +407,13 @@ fn whatever_ends_the_second_stage_only_its_own_volume_is_withdrawn() {
     let with_rival = [volumes.clone(), vec![old_volume("b").named("vol-rival")]].concat();
     assert!(matches!(
         plan.step_check(&plan.made(), &with_rival, ApplyPhase::Created),
-        StepCheck::Withdraw(_)
+        StepDecision::Withdraw(_)
     ));
     let mut failed = volumes;
     failed[5].state = VolumeState::Error;
     assert!(matches!(
         plan.available(&plan.made(), &failed, Unlisted::MayBeLate),
-        StepCheck::Withdraw(_)
+        StepDecision::Withdraw(_)
     ));
     for volumes in [with_rival, failed] {
         let withdrawn = plan

@@ -57,13 +57,13 @@ fn step_check(volumes: &[Volume], phase: ApplyPhase) -> String {
     in_words(plan().step_check(&all(), volumes, phase))
 }
 
-fn in_words(step_check: StepCheck) -> String {
+fn in_words(step_check: StepDecision) -> String {
     match step_check {
-        StepCheck::Clear => "clear".to_owned(),
-        StepCheck::Wait(why) => format!("wait: {why}"),
-        StepCheck::WaitForRival(why) => format!("rival: {why}"),
-        StepCheck::Withdraw(why) => format!("withdraw: {why}"),
-        StepCheck::Over(why) => format!("over: {why}"),
+        StepDecision::Clear => "clear".to_owned(),
+        StepDecision::Wait(why) => format!("wait: {why}"),
+        StepDecision::WaitForRival(why) => format!("rival: {why}"),
+        StepDecision::Withdraw(why) => format!("withdraw: {why}"),
+        StepDecision::Over(why) => format!("over: {why}"),
     }
 }
 
@@ -296,7 +296,7 @@ fn a_volume_that_was_attached_meanwhile_is_retired_only_where_that_is_allowed() 
         .expect_err("it is attached");
     assert!(
         error.starts_with("vol-a has been attached since the plan"),
-        "{error}"
+        "{error:?}"
     );
     let plan = planned(
         &of_slot().allowing(Allow::Attached),
@@ -357,7 +357,7 @@ fn a_new_volume_gets_its_tags_before_its_marks_are_taken_and_only_while_it_is_av
     let in_use = with_b(|volume| volume.in_state(VolumeState::InUse));
     assert_eq!(
         in_use,
-        Err("vol-new-b is `in-use`, not `available`: detach it".to_owned())
+        Err("vol-new-b is `in-use`, not `available`: detach it".into())
     );
     assert!(with_b(|volume| volume.in_state(VolumeState::Creating)).is_err());
     assert!(

@@ -212,14 +212,14 @@ fn another_volume_of_the_member_is_refused() {
         );
         // If it appears during the undo, this stops before any tags are given back.
         let error = plan.give_backs(&[retired("a"), another]).expect_err(why);
-        assert!(error.contains(why), "{error}");
+        assert!(error.contains(why), "{error:?}");
     }
     let error = plan
         .give_backs(&volumes)
         .expect_err("the new volume still looks live");
     assert!(
         error.contains("EC2 still shows tags of vol-new-a"),
-        "{error}"
+        "{error:?}"
     );
 }
 
@@ -253,7 +253,7 @@ fn too_many_tags_for_the_way_back_are_refused() {
         .expect_err("it is full now");
     assert!(
         meanwhile.starts_with("vol-new-a: for a while it would need 52 tags"),
-        "{meanwhile}"
+        "{meanwhile:?}"
     );
 }
 

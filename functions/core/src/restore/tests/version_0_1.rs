@@ -45,13 +45,13 @@ fn an_apply_continues_a_restore_but_begins_none() {
     };
     assert!(
         refused(0).starts_with("snapshots: is missing; plan first"),
-        "{}",
+        "{:?}",
         refused(0)
     );
     let half = refused(2);
     assert!(
         half.starts_with("snapshots: is missing") && half.contains("To undo it, send this"),
-        "{half}"
+        "{half:?}"
     );
     let plan = planned(&request, made(3), snapshots());
     assert!(

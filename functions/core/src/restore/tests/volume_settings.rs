@@ -1,9 +1,9 @@
 //! The settings of a new volume.
 
+use etcd_backup_contract::advice::Text;
 use proptest::prelude::*;
 
 use super::*;
-use crate::contract::advice::Text;
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::restoration::encryption::{DefaultEncryption, Encryption};
 use crate::model::restoration::overrides::Overrides;

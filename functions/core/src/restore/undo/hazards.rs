@@ -1,8 +1,9 @@
 //! The warnings of an undo that can be done.
 
+use etcd_backup_contract::advice::join;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use super::undo_plan::UndoMember;
-use crate::contract::advice::join;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::volume::Volume;
 

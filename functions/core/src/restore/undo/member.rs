@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
+
 use super::undo_plan::{MadeFrom, UndoMember};
-use crate::contract::advice::about;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::field;
 use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;

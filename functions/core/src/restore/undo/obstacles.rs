@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Remedy, about};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, printable, text};
 use jiff::Timestamp;
 
 use super::undo_plan::{UndoMember, old_volumes_of};
-use crate::contract::advice::{Remedy, about};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{claimants, claims, is_among, listed, live};
 use crate::model::restore_marks::retirement::{could_be_retired, fits_with, originals};
 use crate::model::restores::made::{undo_event, volumes_of_restore};
 use crate::restore::request::accepted::UndoRequest;
-use crate::{field, text};
 
 /// All reasons not to undo these members.
 pub(super) fn obstacles(

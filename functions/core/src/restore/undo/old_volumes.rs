@@ -5,9 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::contract::advice::{Remedy, about};
-use crate::contract::error::Refusal;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, about};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
@@ -15,7 +17,6 @@ use crate::model::restores::events::volumes_by_member;
 use crate::model::restores::made::undo_event;
 use crate::restore::observed::Observed;
 use crate::restore::request::accepted::UndoRequest;
-use crate::{field, text};
 
 /// The volumes whose marks say that one of the event's volumes replaced them.
 fn marked_as_replaced<'v>(

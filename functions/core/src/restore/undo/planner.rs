@@ -3,14 +3,15 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::WarningType;
+
 use super::hazards::hazards;
 use super::member::{is_lost, plan_member};
 use super::obstacles::obstacles;
 use super::old_volumes::{old_volumes_missing, proven_old_volumes, unnamed_old_volumes};
 use super::steps::steps_after_undo;
 use super::undo_plan::{UndoMember, UndoPlan};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::volume::Volume;
 use crate::restore::observed::Observed;

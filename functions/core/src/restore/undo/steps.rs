@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Step, Steps, join};
+
 use super::undo_plan::UndoMember;
-use crate::contract::advice::{Step, Steps, join};
 use crate::model::ec2::ids::Cluster;
 use crate::model::kops::terraform::{before_terraform, exchange, forget};
 use crate::restore::observed::Observed;

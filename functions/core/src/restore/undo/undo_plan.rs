@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::{Remedy, Steps, Text, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use crate::contract::advice::{Remedy, Steps, Text, join};
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
@@ -14,7 +15,6 @@ use crate::model::kops::acceptance::Expected;
 use crate::model::kops::discovery::{claimants, claims};
 use crate::model::restore_marks::retirement::{self, TagChange, originals};
 use crate::model::restores::under_way::rivals;
-use crate::text;
 
 /// Everything that an undo does.
 #[derive(Debug, Clone, PartialEq, Eq)]

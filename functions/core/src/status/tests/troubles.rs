@@ -1,7 +1,8 @@
 //! Members that have their volumes and do not work, and the commands that replace one.
 
+use etcd_backup_contract::warning::WarningType;
+
 use super::*;
-use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{EtcdCluster, InstanceId, VolumeId};
 use crate::model::ec2::status_checks::{StatusChecks, VolumeFault};
 use crate::model::fixtures::{etcd_cluster, stood};

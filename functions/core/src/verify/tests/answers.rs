@@ -1,13 +1,13 @@
 //! Answers, failures, events and metrics.
 
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use serde_json::{Value, json};
 
 use super::super::{
     ExaminationOutcome, Findings, Request, Response, VerifyReport, detail_type, report,
 };
 use super::fixtures::{Found, OLDER_SLOT, SLOT, examined, id, latest, of_events, snapshots};
-use crate::contract::notification::DetailType;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::tags;
 use crate::model::ec2::warning::warns;
 use crate::model::fixtures::{main_of_example, point};

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::super::{
-    Batch, Examination, ExaminationOutcome, Findings, Message, Notice, Reads, ToObserve,
+    Examination, ExaminationOutcome, Findings, MessageBatch, Notice, QueueMessage, Reads, ToObserve,
 };
 use super::fixtures::{
     DAILY, Found, OLDER_SLOT, SLOT, batch, completed, id, notified, observed, of_events, only,
@@ -50,9 +50,9 @@ fn all_snapshots_are_looked_up_at_once_and_each_once() {
         batch(&notices[..1]).to_observe(&reading(Reads::Off)),
         ToObserve::Nothing
     );
-    let unreadable = Batch(vec![Message {
+    let unreadable = MessageBatch(vec![QueueMessage {
         id: "1".to_owned(),
-        notice: Err("no JSON".to_owned()),
+        notice: Err("no JSON".to_owned().into()),
     }]);
     assert_eq!(
         unreadable.to_observe(&reading(Reads::All)),

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use etcd_backup_contract::warning::WarningType;
 use proptest::prelude::*;
 
 use super::super::{EtcdId, ExaminationOutcome, Findings, Request, Spread, VerifyResult, report};
 use super::fixtures::{Found, SLOT, examined, snapshots, surplus};
-use crate::contract::warning::WarningType;
 use crate::model::ec2::warning::warns;
 use crate::model::fixtures::{MEMBERS, our_snapshot};
 use crate::model::raft::verdict::Verdict;

@@ -6,7 +6,7 @@ use super::super::{Announcement, BatchPlan, Notice};
 use super::fixtures::{SLOT, batch, id, notified, now, observed, only};
 use crate::model::ec2::tags;
 use crate::model::fixtures::{our_snapshot, point};
-use crate::model::point::failed_backup::FailedBackup;
+use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::point::recovery_point::PointState;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
@@ -19,7 +19,7 @@ fn failed(cause: Option<&str>) -> Notice {
 }
 
 #[track_caller]
-fn reported(notice: &Notice, snapshots: Vec<Snapshot>) -> FailedBackup {
+fn reported(notice: &Notice, snapshots: Vec<Snapshot>) -> BackupFailedDetail {
     let BatchPlan {
         failed,
         points,

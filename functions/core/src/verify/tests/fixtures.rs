@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use etcd_backup_contract::error::Refusal;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    Batch, BatchPlan, EtcdId, ExaminationOutcome, Examinations, Findings, Message, Notice,
-    Observed, Periodic, Reads, Request, Settings, VerifyPlan, WhichPoint, plan,
+    BatchPlan, EtcdId, ExaminationOutcome, Examinations, Findings, MessageBatch, Notice, Observed,
+    Periodic, QueueMessage, Reads, Request, Settings, VerifyPlan, WhichPoint, plan,
 };
-use crate::contract::error::Refusal;
 use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::{Period, Slot};
@@ -109,12 +109,12 @@ pub(super) fn completed(snapshot: &str) -> Notice {
 }
 
 /// Messages `1`, `2`, ... in this order.
-pub(super) fn batch(notices: &[Notice]) -> Batch {
-    let message = |(nth, notice): (usize, &Notice)| Message {
+pub(super) fn batch(notices: &[Notice]) -> MessageBatch {
+    let message = |(nth, notice): (usize, &Notice)| QueueMessage {
         id: (nth + 1).to_string(),
         notice: Ok(notice.clone()),
     };
-    Batch(notices.iter().enumerate().map(message).collect())
+    MessageBatch(notices.iter().enumerate().map(message).collect())
 }
 
 /// The plan of a batch if every cluster is looked after.

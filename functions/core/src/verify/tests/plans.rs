@@ -1,6 +1,6 @@
 //! Which snapshots are examined, and in which order.
 
-use crate::contract::warning::WarningType;
+use etcd_backup_contract::warning::WarningType;
 
 use super::super::{Request, VerifyPlan, WhichPoint, plan};
 use super::fixtures::{

@@ -1,10 +1,11 @@
 //! Requests by hand for snapshots that cannot be read.
 
+use etcd_backup_contract::error::RefusalKind;
+
 use super::super::{Request, plan};
 use super::fixtures::{
     OLDER_SLOT, SLOT, id, latest, now, observed, of_events, of_slot, only, planned, snapshots,
 };
-use crate::contract::error::RefusalKind;
 use crate::model::ec2::tags;
 use crate::model::fixtures::{our_snapshot, point};
 use crate::model::snapshot::Snapshot;

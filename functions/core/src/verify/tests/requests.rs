@@ -1,10 +1,10 @@
 //! Which events are accepted, and the errors for the others.
 
+use etcd_backup_contract::advice::Text;
 use serde_json::{Value, json};
 
 use super::super::{Event, Notice, Notification, Reads, Request, Settings, ToObserve, WhichPoint};
 use super::fixtures::{DAILY, SLOT, id, latest, observed, of_slot, only, reading, snapshots};
-use crate::contract::advice::Text;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::fixtures::main_of_example;
 
@@ -79,7 +79,10 @@ fn a_bad_event_names_the_field() {
         ),
     ] {
         let error = accept(event.clone()).expect_err(field);
-        assert!(error.starts_with(&format!("{field}: ")), "{event}: {error}");
+        assert!(
+            error.starts_with(&format!("{field}: ")),
+            "{event}: {error:?}"
+        );
     }
     for event in [
         json!({"key1": "value1"}),
@@ -136,7 +139,7 @@ fn a_notification_names_its_snapshot_by_an_arn() {
         "arn:aws:ec2:::volume/vol-1",
         "",
     ));
-    assert!(error.is_err_and(|error| error.starts_with("detail.snapshot_id: `vol-1`")));
+    assert!(error.is_err_and(|error| error.to_string().starts_with("detail.snapshot_id: `vol-1`")));
 }
 
 #[test]
@@ -149,16 +152,17 @@ fn a_notification_of_something_else_is_told_from_it() {
         let read = Notice::read(&notification(event, result, "whatever", ""));
         assert_eq!(
             read,
-            Err(format!(
-                "detail: `{event}` with `{result}` is not the notification of a snapshot"
-            ))
+            Err(
+                format!("detail: `{event}` with `{result}` is not the notification of a snapshot")
+                    .into()
+            )
         );
     }
     let without = json!({"detail": {"event": "createSnapshot", "result": "succeeded"}});
     let without: Notification = serde_json::from_value(without).expect("a notification");
     assert_eq!(
         Notice::read(&without),
-        Err("detail.snapshot_id: is missing".to_owned())
+        Err("detail.snapshot_id: is missing".into())
     );
 }
 

@@ -31,7 +31,7 @@ fn examination(earlier_verdict: Option<Verdict>, deep: bool) -> Examination {
 
 fn written(earlier_verdict: Option<Verdict>, deep: bool, findings: &Findings) -> Option<String> {
     examination(earlier_verdict, deep)
-        .tag(findings, now())
+        .tag_after_reading(findings, now())
         .map(|verified| verified.to_string())
 }
 
@@ -96,7 +96,7 @@ fn only_a_deep_look_takes_back_that_it_is_corrupt() {
             "{deep} {found}"
         );
         assert_eq!(
-            examination(None, deep).gives_way(&findings),
+            !examination(None, deep).may_replace_corrupt(&findings),
             !takes_back,
             "{deep} {found}: it is seen again"
         );
@@ -111,13 +111,15 @@ fn only_a_deep_look_takes_back_that_it_is_corrupt() {
 
 /// A run begins to examine a's snapshot, which has no verdict. When the run is about to write its
 /// own verdict, it sees this tag.
-fn seen_again(bears: &str) -> Result<Examination, String> {
+fn seen_again(bears: &str) -> Result<Examination, crate::verify::Untaggable> {
     let mut examination = examination(None, QUICK);
     let now = snapshots()
         .into_iter()
         .map(|one| one.tagged(tags::VERIFIED, bears))
         .collect();
-    examination.see_again(&observed(now)).map(|()| examination)
+    examination
+        .update_earlier_verdict(&observed(now))
+        .map(|()| examination)
 }
 
 #[test]
@@ -131,7 +133,7 @@ fn what_was_found_corrupt_meanwhile_stays_so() {
     ] {
         let examination = seen_again(bears).expect("it is there");
         assert_eq!(
-            examination.tag(&sound(), now()).is_some(),
+            examination.tag_after_reading(&sound(), now()).is_some(),
             is_written,
             "{bears}"
         );
@@ -173,7 +175,10 @@ fn what_is_not_seen_again_must_not_be_written_over() {
             "no longer counts as taken by `backup`",
         ),
     ] {
-        let why = examination.see_again(&observed(now)).expect_err(says);
+        let why = examination
+            .update_earlier_verdict(&observed(now))
+            .expect_err(says)
+            .to_string();
         assert!(why.contains(says), "{why}");
         assert_eq!(examination.earlier_verdict, Some(Verdict::Ok));
     }
@@ -186,10 +191,12 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         ..examination(earlier_verdict, QUICK)
     };
     assert_eq!(
-        of(None, FIRST_TRY).beforehand(now()),
+        of(None, FIRST_TRY).tag_before_reading(now()),
         Some(format!("begun at={AT}"))
     );
-    let died = of(None, RETRY).beforehand(now()).expect("a verdict");
+    let died = of(None, RETRY)
+        .tag_before_reading(now())
+        .expect("a verdict");
     assert!(
         died.starts_with(&format!(
             "unsupported at={AT} reason=the function ran out of memory or time twice"
@@ -206,7 +213,7 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         (Verdict::Unsupported, true),
     ] {
         assert_eq!(
-            of(Some(earlier_verdict), is_retry).beforehand(now()),
+            of(Some(earlier_verdict), is_retry).tag_before_reading(now()),
             None,
             "a verdict stays"
         );
@@ -217,7 +224,7 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         (None, true, false),
         (Some(Verdict::Unsupported), false, false),
     ] {
-        let afterwards = of(earlier_verdict, is_retry).afterwards(now());
+        let afterwards = of(earlier_verdict, is_retry).tag_after_failure(now());
         assert_eq!(
             afterwards,
             taken_back.then(|| format!("begun at={AT}")),

@@ -14,7 +14,10 @@ fn more_buckets_than_any_etcd_has_are_not_read() {
         Db::open(&held)?.every_key(&mut |_, _, _| Ok(()))
     };
     assert_eq!(read(MOST_BUCKETS), Ok(()));
-    assert!(matches!(read(MOST_BUCKETS + 1), Err(Fault::Unsupported(_))));
+    assert!(matches!(
+        read(MOST_BUCKETS + 1),
+        Err(DataError::Unsupported(_))
+    ));
 }
 
 /// Records the page of each read, and the number of places in each hint.
@@ -40,7 +43,7 @@ impl File for Watched {
         self.file.size()
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         self.reads.lock().expect("notes").push(offset / PAGE as u64);
         self.file.read_at(offset, into)
     }

@@ -12,12 +12,11 @@ mod malformed;
 mod message;
 mod meta;
 
-use serde::Serialize;
-
 pub use cluster_spec::ClusterSpec;
 pub use command::restore_command;
 pub use malformed::{MOST_BYTES, Malformed};
 pub use meta::Meta;
+use serde::Serialize;
 
 /// A message as etcd-manager writes it.
 #[expect(

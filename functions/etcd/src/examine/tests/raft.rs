@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::EtcdId;
-use crate::store::Store;
-use crate::version::Version;
+use crate::store::DatabaseFacts;
+use crate::version::EtcdVersion;
 
 #[test]
 fn the_voters_are_of_a_list_that_names_the_member() {
@@ -27,10 +27,10 @@ fn the_voters_are_of_a_list_that_names_the_member() {
         peer_urls: Vec::new(),
         is_learner,
     };
-    let store = |is_learner| Store {
+    let store = |is_learner| DatabaseFacts {
         conf_state: Some(Ok(serde_json::from_str(r#"{"voters":[7,8]}"#).expect("one"))),
         members: vec![member(10, false), member(11, false), member(12, is_learner)],
-        ..Store::default()
+        ..DatabaseFacts::default()
     };
     assert_eq!(
         directory::voters(&store(false), 10),
@@ -43,8 +43,8 @@ fn the_voters_are_of_a_list_that_names_the_member() {
         None,
         "it has no vote itself"
     );
-    let of = |version: &str| Store {
-        version: Version::known(version).ok(),
+    let of = |version: &str| DatabaseFacts {
+        version: EtcdVersion::known(version).ok(),
         ..store(false)
     };
     assert_eq!(directory::voters(&of("3.6"), 7), Some(vec![7, 8]));

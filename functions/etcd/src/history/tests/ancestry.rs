@@ -1,14 +1,13 @@
 //! Which earlier copy of a member may join a later one, and the last put in a log.
 
-use etcd_backup_core::model::continuation::Ancestry;
+use etcd_backup_contract::position::Ancestry;
 
 use super::building::data_dir;
 use super::requests::{all_of, put};
-use crate::Findings;
 use crate::files::InMemory;
 use crate::history::{MemberLog, ancestry, find_last_put};
 use crate::tests::Tree;
-use crate::wal;
+use crate::{Findings, wal};
 
 /// A member's log, and what an examination finds in it.
 pub(super) struct Copy {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::bbolt::testing::{DbFile, Element, Page, bucket, revision, value};
 use crate::files::{File, InMemory};
-use crate::history::{History, Log, NoReplay};
+use crate::history::{History, LogEntries, NoReplay};
 use crate::protobuf::testing::{bytes, number};
 use crate::tests::Tree;
 use crate::wal;
@@ -135,12 +135,12 @@ pub(super) fn data_dir(segments: impl IntoIterator<Item = ([u64; 2], Vec<u8>)>) 
     tree
 }
 
-pub(super) fn read(files: &Tree, after_index: u64) -> Result<Log, NoReplay> {
-    Log::read(files, "data", after_index, Box::new(InMemory(Vec::new())))
+pub(super) fn read(files: &Tree, after_index: u64) -> Result<LogEntries, NoReplay> {
+    LogEntries::read(files, "data", after_index, Box::new(InMemory(Vec::new())))
 }
 
 /// Reads the only segment of a log, after [`BASE`].
-pub(super) fn read_segment(segment: &wal::testing::Log) -> Result<Log, NoReplay> {
+pub(super) fn read_segment(segment: &wal::testing::Log) -> Result<LogEntries, NoReplay> {
     read(&data_dir([([0, 0], segment.bytes())]), BASE)
 }
 
@@ -154,7 +154,7 @@ pub(super) fn segment_of(requests: &[Vec<u8>]) -> wal::testing::Log {
     segment
 }
 
-pub(super) fn log_of(requests: &[Vec<u8>]) -> Log {
+pub(super) fn log_of(requests: &[Vec<u8>]) -> LogEntries {
     read_segment(&segment_of(requests)).expect("a sound log")
 }
 
@@ -183,7 +183,7 @@ pub(super) fn told_after(revision: i64, history: &History) -> String {
 }
 
 /// What a log adds to [`Database::base`].
-pub(super) fn tail_of(log: &Log) -> String {
+pub(super) fn tail_of(log: &LogEntries) -> String {
     let history = History::with_tail(Database::base().file(), log).expect("a tail");
     assert_eq!(history.doubts(), [""; 0]);
     told_after(4, &history)

@@ -5,13 +5,13 @@ use std::sync::{Arc, Mutex};
 
 use super::building::{Database, told_after};
 use crate::bbolt::testing::{DbFile, PAGE, Page, bucket, revision, value};
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::files::{File, InMemory};
 use crate::history::stored::database_changed;
 use crate::history::{History, Place, Reach};
 use crate::protobuf::testing::bytes;
 
-fn history_of(file: &DbFile) -> Result<History, Fault> {
+fn history_of(file: &DbFile) -> Result<History, DataError> {
     History::of_database(Arc::new(InMemory(file.bytes())))
 }
 
@@ -63,7 +63,7 @@ fn versions_come_oldest_first_or_in_the_order_of_the_file() {
 #[test]
 fn a_bbolt_without_keys_is_not_of_etcd() {
     let fault = history_of(&DbFile::new(&[Page::Leaf(Vec::new())], 2)).err();
-    assert!(matches!(fault, Some(Fault::Unsupported(why)) if why.contains("no bucket `key`")));
+    assert!(matches!(fault, Some(DataError::Unsupported(why)) if why.contains("no bucket `key`")));
 }
 
 #[test]
@@ -84,7 +84,7 @@ impl File for Shared {
         self.0.lock().expect("sound").len() as u64
     }
 
-    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
         InMemory(&*self.0.lock().expect("sound")).read_at(offset, into)
     }
 

@@ -2,9 +2,9 @@
 
 use super::building::{BASE, Database, data_dir, read, read_segment, segment_of, tail_of};
 use super::requests::put;
-use crate::fault::Fault;
+use crate::error::DataError;
 use crate::files::InMemory;
-use crate::history::{History, Log, NoReplay, PartialLog};
+use crate::history::{History, LogEntries, NoReplay, PartialLog};
 use crate::wal;
 
 fn put_c(value: &str) -> Vec<u8> {
@@ -84,8 +84,8 @@ fn only_the_segments_from_the_needed_entry_on_are_read() {
     ]);
     assert_eq!(tail_of(&read(&files, BASE).expect("sound")), "5 c=1, 6 c=2");
 
-    assert_eq!(Log::reaches(&files, "data", 4), Ok(true));
-    assert_eq!(Log::reaches(&files, "data", 3), Ok(false));
+    assert_eq!(LogEntries::reaches(&files, "data", 4), Ok(true));
+    assert_eq!(LogEntries::reaches(&files, "data", 3), Ok(false));
     assert_eq!(
         read(&files, 3).err(),
         Some(NoReplay::DoesNotReachBack { needed: 4 })
@@ -118,7 +118,7 @@ fn a_missing_or_damaged_segment_is_named() {
             "0000.wal: at byte",
         ),
     ] {
-        let Err(NoReplay::Fault(Fault::Broken(why))) = read(&data_dir(segments), BASE) else {
+        let Err(NoReplay::Fault(DataError::Broken(why))) = read(&data_dir(segments), BASE) else {
             panic!("not refused: {words}");
         };
         assert!(why.contains(words), "{why}");

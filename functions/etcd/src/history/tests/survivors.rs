@@ -4,8 +4,9 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::position::Ancestry;
 use etcd_backup_core::model::continuation::{
-    Ancestry, Comparison, Continuation, Evidence, Examined, NoContinuation, continuation,
+    Comparison, Continuation, Evidence, Examined, NoContinuation, continuation,
 };
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId};
 use etcd_backup_core::model::raft::quorum;

@@ -4,9 +4,9 @@ use super::super::testing::{self, Log};
 use super::*;
 use crate::files::InMemory;
 
-fn read(files: &[(&str, Vec<u8>)], index: u64, depth: Depth) -> Result<Replay, Fault> {
+fn read(files: &[(&str, Vec<u8>)], index: u64, depth: Depth) -> Result<WalReplay, DataError> {
     let segments = testing::segments(files);
-    let open = |name: &str| -> Result<Box<dyn File>, Fault> {
+    let open = |name: &str| -> Result<Box<dyn File>, DataError> {
         let found = files
             .iter()
             .find(|(named, _)| *named == name)
@@ -15,7 +15,7 @@ fn read(files: &[(&str, Vec<u8>)], index: u64, depth: Depth) -> Result<Replay, F
     };
     replay(
         &segments,
-        Position {
+        WalPosition {
             index,
             term: u64::from(index > 0),
         },
@@ -45,7 +45,7 @@ fn a_log_is_read_over_its_segments() {
     let replay = read(&two(), 0, Depth::Shallow).expect("sound");
     assert_eq!(
         replay.identity,
-        Some(Identity {
+        Some(MemberIds {
             member: 0xa,
             cluster: 0xc
         })
@@ -60,7 +60,7 @@ fn a_log_is_read_over_its_segments() {
     );
     assert_eq!(
         (replay.last, replay.has_start, replay.gap),
-        (Position { index: 6, term: 1 }, true, None)
+        (WalPosition { index: 6, term: 1 }, true, None)
     );
 }
 
@@ -110,11 +110,11 @@ fn a_snapshot_that_the_log_does_not_know_is_told() {
     let segments = testing::segments(&two());
     let [_, second] = two();
     let open =
-        |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(InMemory(second.1.clone()))) };
+        |_: &str| -> Result<Box<dyn File>, DataError> { Ok(Box::new(InMemory(second.1.clone()))) };
     let of_term = |term| {
         replay(
             &segments,
-            Position { index: 4, term },
+            WalPosition { index: 4, term },
             Depth::Shallow,
             1 << 20,
             open,
@@ -139,7 +139,7 @@ fn a_changed_first_segment_breaks_the_chain() {
     );
 }
 
-fn of(log: &Log, start: u64) -> Replay {
+fn of(log: &Log, start: u64) -> WalReplay {
     read(&[(FIRST, log.bytes())], start, Depth::Shallow).expect("sound")
 }
 
@@ -163,7 +163,7 @@ fn the_last_entry_is_the_one_that_was_written_last() {
     log.entries(1, 1..=3);
     log.entry(2, 2, b"value");
     log.state(5, 1);
-    let last = Position { index: 2, term: 2 };
+    let last = WalPosition { index: 2, term: 2 };
     assert_eq!(
         of(&log, 0).last,
         last,
@@ -181,7 +181,7 @@ fn the_last_entry_is_the_one_that_was_written_last() {
     log.snapshot(7, 1);
     assert_eq!(
         of(&log, 7).last,
-        Position { index: 7, term: 1 },
+        WalPosition { index: 7, term: 1 },
         "nothing follows the snapshot"
     );
 }

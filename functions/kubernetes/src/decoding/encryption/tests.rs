@@ -51,14 +51,18 @@ fn neither_an_error_nor_a_log_can_show_a_key() {
     let short = configuration("secretbox", &[("a", &[1; 32]), ("b", &[1; 16])]);
     assert_eq!(
         error(short),
-        "key 2 of `secretbox` in resources[0] has 16 bytes. Accepted are [32]"
+        "key 2 of `secretbox` in resources[0] has 16 bytes. Accepted are [32]".into()
     );
     let raw = json!({"resources": [{"providers": [{"aesgcm": {"keys": [{"name": "a", "secret": "pass-word"}]}}]}]});
     assert_eq!(
         error(raw),
-        "key 1 of `aesgcm` in resources[0] is not in base64"
+        "key 1 of `aesgcm` in resources[0] is not in base64".into()
     );
-    assert!(error(json!({"kind": "Config"})).starts_with("is not an EncryptionConfiguration"));
+    assert!(
+        error(json!({"kind": "Config"}))
+            .to_string()
+            .starts_with("is not an EncryptionConfiguration")
+    );
     assert_eq!(
         format!(
             "{:?}",

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
-use super::super::names::{self, Field, Kind as Type, Shape};
+use super::super::names::{self, Field, Shape, ValueType as Type};
 use super::Decoder;
 use crate::testing::{bytes, number, varint};
 

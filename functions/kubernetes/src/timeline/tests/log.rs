@@ -1,14 +1,14 @@
 //! What the log says about changes and routine.
 
-use etcd_backup_core::contract::objects::{Log, What};
+use etcd_backup_contract::objects::{Log, What};
 use serde_json::{Value, json};
 
 use super::etcd::{Etcd, Object, everything, named, object, of_kind, time};
 use crate::Wanted;
-use crate::timeline::{Listing, Unseen};
+use crate::timeline::{LogScope, Unseen};
 
 fn log_since(etcd: &Etcd, start: i64, wanted: &Wanted) -> Log {
-    etcd.timeline_since(start, wanted).log(&Listing {
+    etcd.timeline_since(start, wanted).log(&LogScope {
         revisions: 0..=i64::MAX,
         lists_routine: false,
         is_before_restore: false,

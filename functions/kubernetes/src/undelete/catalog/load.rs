@@ -5,7 +5,7 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 
 use super::releases::installed_in;
 use super::{Catalog, ObjectId, SnapshotObject, listed};
@@ -188,7 +188,7 @@ impl Catalog {
     }
 
     /// They are empty if the object cannot be read.
-    pub(super) fn read_metadata(&self, entry: &Entry) -> Result<Metadata, Fault> {
+    pub(super) fn read_metadata(&self, entry: &Entry) -> Result<Metadata, DataError> {
         Ok(Metadata::read(&self.index.value(entry)?).unwrap_or_default())
     }
 
@@ -258,13 +258,13 @@ impl Catalog {
     }
 
     /// Whether it is an object in a namespace whose labels might fit if they could be read.
-    fn may_fit_unread(&self, id: ObjectId) -> Result<bool, Fault> {
+    fn may_fit_unread(&self, id: ObjectId) -> Result<bool, DataError> {
         let object = &self[id];
         let is_unread = object.identity.namespace.is_some() && object.uid.is_empty();
         Ok(is_unread && self.index.wanted.needs_metadata() && self.has_wanted_kind_and_name(id)?)
     }
 
-    fn has_wanted_kind_and_name(&self, id: ObjectId) -> Result<bool, Fault> {
+    fn has_wanted_kind_and_name(&self, id: ObjectId) -> Result<bool, DataError> {
         let SnapshotObject {
             identity, folder, ..
         } = &self[id];

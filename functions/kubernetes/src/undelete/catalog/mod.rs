@@ -9,8 +9,8 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops;
 
-use etcd_backup_core::contract::objects::Moment;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_contract::objects::Moment;
+use etcd_backup_etcd::files::DataError;
 use serde_json::Value;
 
 use super::api::Resource;
@@ -151,7 +151,7 @@ impl Catalog {
     }
 
     /// The words of `--kind` that no requested object answers to.
-    pub(crate) fn unmatched_kinds(&self) -> Result<Vec<String>, Fault> {
+    pub(crate) fn unmatched_kinds(&self) -> Result<Vec<String>, DataError> {
         let mut folder_by_kind = BTreeMap::new();
         for id in &self.requested {
             let object = &self[*id];
@@ -177,22 +177,22 @@ impl Catalog {
     }
 
     /// Whether the cluster made this object of a kind that people make too.
-    pub(crate) fn is_automatic(&self, kind: &Kind, object: &Value) -> Result<bool, Fault> {
+    pub(crate) fn is_automatic(&self, kind: &Kind, object: &Value) -> Result<bool, DataError> {
         self.index.is_automatic(kind, object)
     }
 
     /// They are empty if the object cannot be read.
-    pub(crate) fn metadata(&self, id: ObjectId) -> Result<Metadata, Fault> {
+    pub(crate) fn metadata(&self, id: ObjectId) -> Result<Metadata, DataError> {
         self.read_metadata(&self[id].entry)
     }
 
     /// Reads the object from the file. The inner error says why its value gives no object.
-    pub(crate) fn read(&self, id: ObjectId) -> Result<Result<Stored, NoObject>, Fault> {
+    pub(crate) fn read(&self, id: ObjectId) -> Result<Result<Stored, NoObject>, DataError> {
         self.index.stored(&self[id].entry)
     }
 
     /// The object, or `null` if it cannot be read.
-    pub(crate) fn read_or_null(&self, id: ObjectId) -> Result<Value, Fault> {
+    pub(crate) fn read_or_null(&self, id: ObjectId) -> Result<Value, DataError> {
         Ok(match self.read(id)? {
             Ok(stored) => stored.object,
             Err(_) => Value::Null,
@@ -201,7 +201,7 @@ impl Catalog {
 
     /// The resources that this definition will serve. It may be large, and have many objects, so it
     /// is read once.
-    pub(crate) fn defined_resources(&self, id: ObjectId) -> Result<&[Resource], Fault> {
+    pub(crate) fn defined_resources(&self, id: ObjectId) -> Result<&[Resource], DataError> {
         let cache = &self[id].defined_resources;
         if let Some(known) = cache.get() {
             return Ok(known);
@@ -312,7 +312,7 @@ impl Catalog {
 
     /// What it would make anew if it did not find it. The Secrets and claims further down count
     /// too: an operator scales up a StatefulSet that still exists, and that makes its claims anew.
-    pub(crate) fn dependents(&self, id: ObjectId) -> Result<Vec<ObjectId>, Fault> {
+    pub(crate) fn dependents(&self, id: ObjectId) -> Result<Vec<ObjectId>, DataError> {
         let mut dependents = self.direct_dependents(id)?;
         let mut seen: BTreeSet<ObjectId> = dependents.iter().copied().chain([id]).collect();
         let mut level = dependents.clone();
@@ -330,7 +330,7 @@ impl Catalog {
     }
 
     /// All that it owned, and the claims of a StatefulSet.
-    fn direct_dependents(&self, id: ObjectId) -> Result<Vec<ObjectId>, Fault> {
+    fn direct_dependents(&self, id: ObjectId) -> Result<Vec<ObjectId>, DataError> {
         let object = &self[id];
         let mut dependents = listed(&self.by_owner_or_definition, &object.uid).to_vec();
         let Some(namespace) = &object.identity.namespace else {
@@ -351,7 +351,7 @@ impl Catalog {
         &self,
         id: ObjectId,
         namespace: &str,
-    ) -> Result<Vec<ObjectId>, Fault> {
+    ) -> Result<Vec<ObjectId>, DataError> {
         let prefix = &self.index.prefix;
         let set_name = &self[id].identity.name;
         let set = self.read_or_null(id)?;

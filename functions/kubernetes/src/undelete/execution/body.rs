@@ -9,7 +9,7 @@ use crate::kinds::identity::Kind;
 use crate::manifest::addresses::Allocated;
 use crate::manifest::clean::{Keep, manifest};
 use crate::manifest::edit::{has_new_owner, has_owner};
-use crate::undelete::api::Refused;
+use crate::undelete::api::ErrorResponse;
 use crate::undelete::comparison::as_written;
 use crate::undelete::write::PlannedWrite;
 use crate::undelete::{versions, volume_snapshots};
@@ -130,7 +130,11 @@ fn counterpart<'l>(item: &Value, index: usize, list: &'l [Value]) -> Option<&'l 
 
 /// Gives up the addresses of a Service that the API server has refused, unless a person chose one
 /// of them. Returns whether it has.
-pub(super) fn give_up_taken_addresses(body: &mut Value, stored: &Value, refused: &Refused) -> bool {
+pub(super) fn give_up_taken_addresses(
+    body: &mut Value,
+    stored: &Value,
+    refused: &ErrorResponse,
+) -> bool {
     let mut taken = Allocated::all(body);
     let named = taken
         .iter()
@@ -148,7 +152,7 @@ pub(super) fn give_up_taken_addresses(body: &mut Value, stored: &Value, refused:
     true
 }
 
-fn is_about(refused: &Refused, allocated: Allocated) -> bool {
+fn is_about(refused: &ErrorResponse, allocated: Allocated) -> bool {
     let names = |field: &str| refused.fields.iter().any(|named| named.starts_with(field));
     match allocated {
         Allocated::ClusterIp => names("spec.clusterIP"),

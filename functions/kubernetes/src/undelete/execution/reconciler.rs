@@ -6,13 +6,13 @@ use serde_json::Value;
 
 use super::managers::{OwnerLink, owners_if_incomplete};
 use super::redact::without_secrets;
-use super::steps::Step;
+use super::steps::WriteStep;
 use super::{body, status};
 use crate::decoding::metadata::Metadata;
 use crate::json::{items, set};
 use crate::kinds::table::Rule;
 use crate::manifest::addresses::Allocated;
-use crate::undelete::api::{Call, Refused};
+use crate::undelete::api::{Call, ErrorResponse};
 use crate::undelete::catalog::ObjectId;
 use crate::undelete::comparison::name_if_made_anew;
 use crate::undelete::outcome::{Caution, Cautions, Obstacle, Outcome};
@@ -60,13 +60,13 @@ pub struct Reconciler {
     /// What is sent to create it.
     pub(super) body: Value,
     /// Why that was refused. An earlier attempt whose answer was lost may be the reason.
-    create_refusal: Option<Refused>,
+    create_refusal: Option<ErrorResponse>,
     /// The object as the cluster last showed it. `null` if it must be read.
     pub(super) live: Value,
     /// The same of a claim's volume.
     pub(super) live_volume: Value,
     /// The step whose call is next, or under way. `None` at the end.
-    step: Option<Step>,
+    step: Option<WriteStep>,
     /// How many calls of this pass have been answered.
     calls: u32,
     /// What has become of it, if the pass has ended before its last step.
@@ -99,10 +99,10 @@ impl Reconciler {
         } else {
             None
         };
-        let mut step = Step::Read;
+        let mut step = WriteStep::Read;
         let mut body = Value::Null;
         if pass.is_first && matches!(write.action, Action::Create | Action::TakeOver) {
-            step = Step::Create;
+            step = WriteStep::Create;
             body = body::for_create(&write, &stored, hold.as_ref());
             if write.identity.kind.is(Rule::AfterOwner)
                 && let Some(links) = &pass.owners
@@ -149,7 +149,7 @@ impl Reconciler {
     }
 
     /// Takes the answer to the last call.
-    pub fn take_answer(&mut self, answer: Result<Value, Refused>) {
+    pub fn take_answer(&mut self, answer: Result<Value, ErrorResponse>) {
         let Some(step) = self.step else { return };
         self.calls += 1;
         // The answer may lead back to an earlier step, or to the end.
@@ -160,14 +160,16 @@ impl Reconciler {
         }
     }
 
-    fn on_success(&mut self, step: Step, object: Value) {
+    fn on_success(&mut self, step: WriteStep, object: Value) {
         match step {
-            Step::ReadVolume | Step::BindVolume => self.live_volume = object,
-            Step::Read => self.on_found(object),
-            Step::Wait if self.calls > MOST_CALLS_WHILE_POLLING => self.fail(not_taken_up(&object)),
-            Step::Wait => {
+            WriteStep::ReadVolume | WriteStep::BindVolume => self.live_volume = object,
+            WriteStep::Read => self.on_found(object),
+            WriteStep::Wait if self.calls > MOST_CALLS_WHILE_POLLING => {
+                self.fail(not_taken_up(&object));
+            }
+            WriteStep::Wait => {
                 self.live = object;
-                self.step = Some(Step::Wait);
+                self.step = Some(WriteStep::Wait);
             }
             _ => {
                 self.write.uid = uid_of(&object);
@@ -176,27 +178,29 @@ impl Reconciler {
         }
     }
 
-    fn on_refusal(&mut self, step: Step, refused: Refused) {
+    fn on_refusal(&mut self, step: WriteStep, refused: ErrorResponse) {
         let may_repeat = self.calls < MOST_CALLS_WITH_CONFLICTS;
         match (step, refused.code) {
             // The next step reads the object, and that shows whether the refusal matters.
-            (Step::Create, _) => self.create_refusal = Some(refused),
-            (Step::Replace, Refused::CONFLICT) if may_repeat => {
+            (WriteStep::Create, _) => self.create_refusal = Some(refused),
+            (WriteStep::Replace, ErrorResponse::CONFLICT) if may_repeat => {
                 self.live = Value::Null;
-                self.step = Some(Step::Read);
+                self.step = Some(WriteStep::Read);
             }
-            (Step::Replace, Refused::INVALID) if self.must_be_deleted_first(&refused) => {
+            (WriteStep::Replace, ErrorResponse::INVALID)
+                if self.must_be_deleted_first(&refused) =>
+            {
                 self.fail(Obstacle::Immutable {
                     message: self.without_secrets(&refused.message),
                     moment: self.write.moment,
                 });
             }
-            (Step::BindVolume, Refused::CONFLICT) if may_repeat => {
-                self.step = Some(Step::ReadVolume);
+            (WriteStep::BindVolume, ErrorResponse::CONFLICT) if may_repeat => {
+                self.step = Some(WriteStep::ReadVolume);
             }
             // The claim then waits for its volume, which the next run creates.
-            (Step::ReadVolume, Refused::NOT_FOUND) => {}
-            (_, Refused::NOT_FOUND) => self.on_absent(),
+            (WriteStep::ReadVolume, ErrorResponse::NOT_FOUND) => {}
+            (_, ErrorResponse::NOT_FOUND) => self.on_absent(),
             _ => self.fail_as_refused(&refused),
         }
     }
@@ -246,7 +250,7 @@ impl Reconciler {
         if self.is_service()
             && body::give_up_taken_addresses(&mut self.body, &self.stored, &refused)
         {
-            self.step = Some(Step::Create);
+            self.step = Some(WriteStep::Create);
         } else {
             self.fail_as_refused(&refused);
         }
@@ -269,7 +273,7 @@ impl Reconciler {
     /// Whether only a new object can have the old contents, and deleting this one loses nothing
     /// else. Only the message says that (`FieldImmutableErrorMsg` in `k8s.io/apimachinery`, and
     /// `ValidateStatefulSetUpdate`).
-    fn must_be_deleted_first(&self, refused: &Refused) -> bool {
+    fn must_be_deleted_first(&self, refused: &ErrorResponse) -> bool {
         let kind = &self.write.identity.kind;
         let takes_others_along =
             kind.is_custom() || matches!(kind.built_in(), "CustomResourceDefinition" | "Namespace");
@@ -287,7 +291,7 @@ impl Reconciler {
         )
     }
 
-    fn fail_as_refused(&mut self, refused: &Refused) {
+    fn fail_as_refused(&mut self, refused: &ErrorResponse) {
         self.fail(Obstacle::Refused(self.without_secrets(&refused.message)));
     }
 

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 
 use super::managers::OwnerLink;
 use super::reconciler::{Pass, ReconcileResult, Reconciler};
@@ -173,7 +173,7 @@ impl Scheduler {
     pub fn reconciler(
         &self,
         ReadyObject { id, may_finish }: ReadyObject,
-    ) -> Result<Reconciler, Fault> {
+    ) -> Result<Reconciler, DataError> {
         let pass = Pass {
             is_first: !self.unfinished.contains_key(&id),
             owners: self.owner_links(id),

@@ -21,7 +21,7 @@ const SNAPSHOT_BINDER: &str = "snapshot-controller";
 
 /// The steps, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum WriteStep {
     /// Under our field manager, which marks the object as unfinished. Only an object that has
     /// waited for its owners has them already.
     Create,
@@ -44,7 +44,7 @@ pub(super) enum Step {
     Unmark,
 }
 
-impl Step {
+impl WriteStep {
     pub(super) fn next(self) -> Option<Self> {
         match self {
             Self::Create => Some(Self::Read),
@@ -64,21 +64,21 @@ impl Step {
 
 impl Reconciler {
     /// `None` if the object does not need this step, or not in this pass.
-    pub(super) fn call_for(&self, step: Step) -> Option<Call> {
+    pub(super) fn call_for(&self, step: WriteStep) -> Option<Call> {
         match step {
-            Step::Create => Some(self.create()),
-            Step::Read => self.read(),
-            Step::SetOwners => self.set_owners(),
-            Step::RestoreManagers => self.restore_managers(),
-            Step::Unmark => self.unmark(),
+            WriteStep::Create => Some(self.create()),
+            WriteStep::Read => self.read(),
+            WriteStep::SetOwners => self.set_owners(),
+            WriteStep::RestoreManagers => self.restore_managers(),
+            WriteStep::Unmark => self.unmark(),
             // The first pass of this run has taken the other steps.
             _ if !self.pass.is_first => None,
-            Step::Replace => self.replace(),
-            Step::Wait => self.wait(),
-            Step::SetStatus => self.set_status(),
-            Step::EndHold => self.end_hold(),
-            Step::ReadVolume => self.read_volume(),
-            Step::BindVolume => self.bind_volume(),
+            WriteStep::Replace => self.replace(),
+            WriteStep::Wait => self.wait(),
+            WriteStep::SetStatus => self.set_status(),
+            WriteStep::EndHold => self.end_hold(),
+            WriteStep::ReadVolume => self.read_volume(),
+            WriteStep::BindVolume => self.bind_volume(),
         }
     }
 

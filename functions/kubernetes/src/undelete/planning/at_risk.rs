@@ -3,14 +3,17 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 
 use super::lookup::{Lookup, Undecided};
 use crate::manifest::clean::{is_retained, volume_of};
 use crate::undelete::catalog::{Catalog, ObjectId};
 
 /// The volumes of this object: itself, or those of the claims that it is, contains or owns.
-pub(super) fn volumes_of(catalog: &Catalog, doomed: ObjectId) -> Result<BTreeSet<ObjectId>, Fault> {
+pub(super) fn volumes_of(
+    catalog: &Catalog,
+    doomed: ObjectId,
+) -> Result<BTreeSet<ObjectId>, DataError> {
     let mut along = catalog.contents(doomed);
     // A namespace has all its claims among its contents.
     if catalog[doomed].is("customresourcedefinitions") {

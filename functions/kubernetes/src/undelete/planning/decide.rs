@@ -1,6 +1,6 @@
 //! Decides about one object: from the snapshot's version of it, and from what the cluster has.
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::printable;
 use serde_json::Value;
 
 use super::cautions::caution_for_new;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 
 use super::lookup::{Lookup, Undecided};
 use crate::undelete::api::Collection;
@@ -73,7 +73,7 @@ fn state_of(
     catalog: &Catalog,
     record: ObjectId,
     live_by_revision: &BTreeMap<u64, &LiveRecord>,
-) -> Result<ReleaseState, Fault> {
+) -> Result<ReleaseState, DataError> {
     let mut has_moved_on = false;
     let mut deployed_in_snapshot = None;
     for (revision, live) in live_by_revision {

@@ -1,6 +1,6 @@
 //! Finds in the cluster what corresponds to an object of the snapshot.
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use serde_json::Value;
 
 use crate::decoding::metadata::Metadata;
@@ -17,7 +17,7 @@ pub(super) enum Undecided {
     /// The cluster must be asked first. The decision then begins again.
     NotAskedYet,
     /// The snapshot cannot be read.
-    Fault(Fault),
+    Fault(DataError),
 }
 
 impl From<NotAskedYet> for Undecided {
@@ -26,8 +26,8 @@ impl From<NotAskedYet> for Undecided {
     }
 }
 
-impl From<Fault> for Undecided {
-    fn from(fault: Fault) -> Self {
+impl From<DataError> for Undecided {
+    fn from(fault: DataError) -> Self {
         Self::Fault(fault)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 
 use super::decide::{Decider, Decision};
 use super::helm::Releases;
@@ -353,7 +353,7 @@ impl Planner {
 
     /// Enqueues all that belongs to an object that is written, and notes in its write what a later
     /// run would find only through it.
-    fn enqueue_related(&mut self, candidate: Candidate) -> Result<(), Fault> {
+    fn enqueue_related(&mut self, candidate: Candidate) -> Result<(), DataError> {
         let id = candidate.id;
         let catalog = &self.plan.catalog;
         let write = &self.plan.writes[&id];

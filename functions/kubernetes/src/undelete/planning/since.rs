@@ -1,6 +1,6 @@
 //! What has happened to an object since the snapshot. A search for the right moment goes by that.
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -71,7 +71,7 @@ fn is_still_there(lookup: &mut Lookup<'_>, id: ObjectId) -> Result<bool, Undecid
 
 /// Whether the snapshot shows that its deletion had begun, or that of its namespace, its
 /// definition, its owners or its release.
-fn had_begun(catalog: &Catalog, id: ObjectId) -> Result<bool, Fault> {
+fn had_begun(catalog: &Catalog, id: ObjectId) -> Result<bool, DataError> {
     let mut with_containers = catalog.containers(id).chain([id]);
     if with_containers.any(|id| catalog[id].is_leaving()) || skip::had_lost_its_owners(catalog, id)
     {

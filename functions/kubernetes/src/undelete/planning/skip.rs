@@ -1,6 +1,6 @@
 //! Why an object need not come back.
 
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -26,7 +26,7 @@ pub(super) fn never_needed(
     id: ObjectId,
     identity: &Identity,
     now: Timestamp,
-) -> Result<Option<SkipReason>, Fault> {
+) -> Result<Option<SkipReason>, DataError> {
     if is_always_of_cluster(identity) {
         return Ok(Some(SkipReason::Automatic));
     }
@@ -151,7 +151,7 @@ fn has_only_owners_that_stay_gone(
     catalog: &Catalog,
     id: ObjectId,
     now: Timestamp,
-) -> Result<bool, Fault> {
+) -> Result<bool, DataError> {
     let owners = &catalog[id].owners;
     let mut all_stay_gone = !owners.is_empty();
     for owner in owners {
@@ -160,7 +160,7 @@ fn has_only_owners_that_stay_gone(
     Ok(all_stay_gone)
 }
 
-fn stays_gone(catalog: &Catalog, owner: &Owner, now: Timestamp) -> Result<bool, Fault> {
+fn stays_gone(catalog: &Catalog, owner: &Owner, now: Timestamp) -> Result<bool, DataError> {
     if owner.kind().is(Rule::OfCluster) {
         return Ok(true);
     }
@@ -176,7 +176,7 @@ fn is_pod_of_built_in_controller(object: &SnapshotObject) -> bool {
 }
 
 /// Whether it is a Job that Kubernetes would delete again at once.
-fn is_expired_job(catalog: &Catalog, id: ObjectId, now: Timestamp) -> Result<bool, Fault> {
+fn is_expired_job(catalog: &Catalog, id: ObjectId, now: Timestamp) -> Result<bool, DataError> {
     if !catalog[id].is("jobs") {
         return Ok(false);
     }

@@ -8,8 +8,7 @@ use serde_json::{Value, json};
 
 use super::super::*;
 use crate::decoding::metadata::Metadata;
-use crate::testing::bytes;
-use crate::testing::{revision, value};
+use crate::testing::{bytes, revision, value};
 use crate::timeline::TakenBack;
 use crate::{Index, Kind, Wanted};
 
@@ -263,8 +262,8 @@ impl Cluster {
         }
     }
 
-    fn take(&mut self, call: Call) -> Result<Value, Refused> {
-        let refused = |code| Refused {
+    fn take(&mut self, call: Call) -> Result<Value, ErrorResponse> {
+        let refused = |code| ErrorResponse {
             code,
             message: "no".to_owned(),
             fields: Vec::new(),
@@ -273,7 +272,7 @@ impl Cluster {
             Call::Read(at) | Call::Poll(at) => {
                 return self
                     .get(&at.collection, &at.name)
-                    .ok_or(refused(Refused::NOT_FOUND));
+                    .ok_or(refused(ErrorResponse::NOT_FOUND));
             }
             Call::Create {
                 collection,
@@ -284,7 +283,7 @@ impl Cluster {
                 let name = object["metadata"]["name"].as_str().unwrap().to_owned();
                 if self.refused.contains(&&*name) || self.get(&collection, &name).is_some() {
                     self.refusals += 1;
-                    return Err(refused(Refused::CONFLICT));
+                    return Err(refused(ErrorResponse::CONFLICT));
                 }
                 object["metadata"]["uid"] = format!("new {name}").into();
                 object["metadata"]["managedFields"] = json!([{"manager": manager}]);
@@ -293,9 +292,9 @@ impl Cluster {
                 ("create", object)
             }
             Call::Replace { address, .. } if self.immutable.contains(&&*address.name) => {
-                return Err(Refused {
+                return Err(ErrorResponse {
                     message: "data: Forbidden: field is immutable".to_owned(),
-                    ..refused(Refused::INVALID)
+                    ..refused(ErrorResponse::INVALID)
                 });
             }
             Call::Replace { body, .. } => ("replace", serde_json::from_slice(&body).unwrap()),

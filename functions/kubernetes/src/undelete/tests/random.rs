@@ -10,7 +10,7 @@ use proptest::test_runner::RngSeed;
 
 use super::in_a;
 use super::world::{World, between, with_value};
-use crate::timeline::{Listing, Revisions};
+use crate::timeline::{LogScope, Revisions};
 use crate::undelete::{Report, Target};
 
 const OBJECTS: [(&str, &str); 4] = [
@@ -263,7 +263,7 @@ proptest! {
     #[test]
     fn the_log_names_each_deed_and_counts_each_job(steps in steps()) {
         let day = Day::after(&steps, false);
-        let log = day.world.timeline(&in_a()).log(&Listing {
+        let log = day.world.timeline(&in_a()).log(&LogScope {
             revisions: 0..=i64::MAX,
             lists_routine: false,
             is_before_restore: false,

@@ -6,18 +6,18 @@ use super::world::{World, between, with_value};
 use crate::Wanted;
 use crate::timeline::Damage;
 use crate::undelete::planning::since::LaterDeletion;
-use crate::undelete::{Before, Comparison, Next, Search, Target};
+use crate::undelete::{Before, ClusterComparison, Next, Search, Target};
 
 fn world_with(names: &[&str]) -> World {
     let secret = |name| with_value(&format!("Secret {name}"), "good");
     World::with(&names.iter().map(secret).collect::<Vec<_>>())
 }
 
-fn with_later_deletion() -> Comparison {
-    Comparison {
+fn with_later_deletion() -> ClusterComparison {
+    ClusterComparison {
         later_deletions: vec![LaterDeletion { likeness: None }],
         has_something_missing: true,
-        ..Comparison::default()
+        ..ClusterComparison::default()
     }
 }
 
@@ -156,7 +156,7 @@ fn a_gap_leads_to_the_point_before_it_and_that_to_older_history() {
     let mut quiet = world_with(&[]);
     quiet.back_up();
     let after_gap = |point| {
-        let mut search = Search::new(Comparison::default(), Damage::Deletions);
+        let mut search = Search::new(ClusterComparison::default(), Damage::Deletions);
         assert_eq!(search.next(true), Next::ReadHistory);
         search.add_history(&quiet.timeline(&in_a()), Before::Gap);
         assert_eq!(search.next(true), Next::ComparePoint);
@@ -167,23 +167,27 @@ fn a_gap_leads_to_the_point_before_it_and_that_to_older_history() {
         after_gap(with_later_deletion()),
         Next::Take(Target::PointBeforeGap)
     );
-    assert_eq!(after_gap(Comparison::default()), Next::ReadHistory);
+    assert_eq!(after_gap(ClusterComparison::default()), Next::ReadHistory);
 }
 
 #[test]
 fn beyond_the_last_day_only_a_missing_object_leads_to_an_old_point() {
-    let differs = Comparison {
+    let differs = ClusterComparison {
         replaces_something: true,
         has_something_missing: true,
-        ..Comparison::default()
+        ..ClusterComparison::default()
     };
     for (newest, old, next) in [
         (
-            Comparison::default(),
+            ClusterComparison::default(),
             with_later_deletion(),
             Next::Take(Target::OldPoint),
         ),
-        (Comparison::default(), differs.clone(), Next::ComparePoint),
+        (
+            ClusterComparison::default(),
+            differs.clone(),
+            Next::ComparePoint,
+        ),
         (differs, with_later_deletion(), Next::Take(Target::Nothing)),
     ] {
         let mut search = Search::new(newest, Damage::DeletionsAndChanges);
@@ -198,7 +202,7 @@ fn only_the_periods_up_to_the_newest_deletion_are_kept() {
     let mut world = world_with(&["login"]);
     let deleted = world.delete("login");
     world.back_up();
-    let mut search = Search::new(Comparison::default(), Damage::Deletions);
+    let mut search = Search::new(ClusterComparison::default(), Damage::Deletions);
     search.add_history(&world.timeline(&in_a()), Before::End);
     assert!(search.may_need(&(1..=deleted - 1)) && search.may_need(&(deleted..=deleted + 9)));
     assert!(!search.may_need(&(deleted + 1..=deleted + 9)));

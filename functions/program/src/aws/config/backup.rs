@@ -1,7 +1,8 @@
 //! The configuration of `backup`.
 
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::variable::{self, Variable};
 use etcd_backup_core::backup::CallRate;
-use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_core::model::point::retention::Policy;
 use etcd_backup_core::model::settings::BackupSettings;
 
@@ -49,7 +50,7 @@ impl BackupConfig {
     fn from_reader(read: &mut Reader<impl Fn(&str) -> Option<String>>) -> Option<Self> {
         let shared = read.shared();
         let policy = read.value(variable::RETENTION, |text| {
-            Policy::parse(text).map_err(|error| error.to_string())
+            Policy::parse(text).map_err(|error| error.to_string().into())
         });
         let prune = read.word(variable::PRUNE, ON_OFF);
         let period = read.value(variable::SLOT, period);
@@ -82,16 +83,14 @@ impl BackupConfig {
 
 /// EC2's limit for `CreateSnapshot` and for `DeleteSnapshot`: the size of its token bucket, and how
 /// many tokens it gets per second.
-fn call_rate(text: &str) -> Result<CallRate, String> {
+fn call_rate(text: &str) -> Result<CallRate, InvalidInput> {
     if let Some((bucket, refill)) = text.split_once('/')
         && let Ok(bucket) = whole(bucket, MOST_BUCKET)
         && let Ok(refill) = whole(refill, MOST_REFILL)
     {
         return Ok(CallRate { bucket, refill });
     }
-    Err(format!(
-        "`{text}` is not a burst and a rate of calls a second, such as 100/5"
-    ))
+    Err(format!("`{text}` is not a burst and a rate of calls a second, such as 100/5").into())
 }
 
 #[cfg(test)]

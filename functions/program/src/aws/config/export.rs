@@ -1,6 +1,6 @@
 //! The configuration of `export`.
 
-use etcd_backup_core::contract::variable::{self, Variable};
+use etcd_backup_contract::variable::{self, Variable};
 use etcd_backup_core::export::{Exports, Settings};
 use etcd_backup_etcd::etcd_manager::Template;
 

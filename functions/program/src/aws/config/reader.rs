@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 use std::fmt::{Debug, Display};
 
-use etcd_backup_core::contract::variable::{self, Variable};
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::variable::{self, Variable};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::ec2::required_tags;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
@@ -166,12 +167,12 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
     pub(super) fn value<T>(
         &mut self,
         variable: Variable,
-        parse: impl Fn(&str) -> Result<T, String>,
+        parse: impl Fn(&str) -> Result<T, InvalidInput>,
     ) -> Option<T> {
         let text = self.text(variable);
         let parsed = if text.is_empty() {
             let default = variable.default.value().unwrap_or_default();
-            Err(format!("is empty; omit it to use its default `{default}`"))
+            Err(format!("is empty; omit it to use its default `{default}`").into())
         } else {
             parse(&text)
         };
@@ -185,18 +186,18 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
 }
 
 /// Looks the text up in a table of words and their meanings.
-fn meaning<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, String> {
+fn meaning<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, InvalidInput> {
     if let Some((_, meaning)) = words.iter().find(|(word, _)| *word == text) {
         return Ok(*meaning);
     }
     let accepted: Vec<String> = words.iter().map(|(word, _)| format!("`{word}`")).collect();
-    Err(format!("`{text}` is not one of {}", accepted.join(", ")))
+    Err(format!("`{text}` is not one of {}", accepted.join(", ")).into())
 }
 
 /// The values of a switch.
 pub(super) const ON_OFF: &[(&str, bool)] = &[("on", true), ("off", false)];
 
-fn clusters(text: &str) -> Result<ClusterSet, String> {
+fn clusters(text: &str) -> Result<ClusterSet, InvalidInput> {
     if text == "*" {
         return Ok(ClusterSet::All);
     }
@@ -204,15 +205,15 @@ fn clusters(text: &str) -> Result<ClusterSet, String> {
     let names: Result<BTreeSet<Cluster>, _> = names.collect();
     names
         .map(ClusterSet::Named)
-        .map_err(|error| format!("{error}; give `*` or names separated by commas"))
+        .map_err(|error| format!("{error}; give `*` or names separated by commas").into())
 }
 
 /// A whole number from 1 to `most`, without a sign.
-pub(super) fn whole(text: &str, most: u32) -> Result<u32, String> {
+pub(super) fn whole(text: &str, most: u32) -> Result<u32, InvalidInput> {
     let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
     match text.parse() {
         Ok(number) if has_only_digits && (1..=most).contains(&number) => Ok(number),
-        _ => Err(format!("`{text}` is not a whole number from 1 to {most}")),
+        _ => Err(format!("`{text}` is not a whole number from 1 to {most}").into()),
     }
 }
 
@@ -220,21 +221,21 @@ fn duration(text: &str) -> Option<SignedDuration> {
     text.parse().ok()
 }
 
-pub(super) fn period(text: &str) -> Result<Period, String> {
+pub(super) fn period(text: &str) -> Result<Period, InvalidInput> {
     let period = duration(text).and_then(Period::new);
     period.ok_or_else(|| {
-        format!("`{text}` is not a duration that divides 24 hours, such as 30m, 1h or 6h")
+        format!("`{text}` is not a duration that divides 24 hours, such as 30m, 1h or 6h").into()
     })
 }
 
-fn max_skew(text: &str) -> Result<SignedDuration, String> {
+fn max_skew(text: &str) -> Result<SignedDuration, InvalidInput> {
     let skew = duration(text).filter(|skew| !skew.is_negative());
-    skew.ok_or_else(|| format!("`{text}` is not a duration such as 500ms, 5s or 1m"))
+    skew.ok_or_else(|| format!("`{text}` is not a duration such as 500ms, 5s or 1m").into())
 }
 
 /// A bus's name or its ARN; empty is `None`. The allowed characters are those of EventBridge's
 /// `EventBusName`.
-fn event_bus(text: String) -> Result<Option<String>, String> {
+fn event_bus(text: String) -> Result<Option<String>, InvalidInput> {
     let is_arn = text.starts_with("arn:") && text.contains(":event-bus/");
     let allowed = |c: char| c.is_ascii_alphanumeric() || "/.-_".contains(c) || (is_arn && c == ':');
     if text.is_empty() {
@@ -242,8 +243,9 @@ fn event_bus(text: String) -> Result<Option<String>, String> {
     } else if text.len() <= LONGEST_EVENT_BUS && text.chars().all(allowed) {
         Ok(Some(text))
     } else {
-        Err(format!(
-            "`{text}` is not an event bus's name or ARN; an empty value sends no events"
-        ))
+        Err(
+            format!("`{text}` is not an event bus's name or ARN; an empty value sends no events")
+                .into(),
+        )
     }
 }

@@ -1,6 +1,6 @@
 //! The configuration of `restore`, and of `plan`, which is the same binary.
 
-use etcd_backup_core::contract::variable::{self, Variable};
+use etcd_backup_contract::variable::{self, Variable};
 use etcd_backup_core::model::ec2::slot::Period;
 use etcd_backup_core::model::settings::{ForeignSnapshots, RestoreSettings};
 

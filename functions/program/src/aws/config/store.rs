@@ -1,6 +1,6 @@
 //! Where etcd-manager's stores are, for a command that can also do without knowing it.
 
-use etcd_backup_core::contract::variable::{self, Variable};
+use etcd_backup_contract::variable::{self, Variable};
 use etcd_backup_etcd::etcd_manager::Template;
 
 use super::reader::{Configuration, InvalidConfiguration, Reader};

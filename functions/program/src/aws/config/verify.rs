@@ -1,6 +1,6 @@
 //! The configuration of `verify`.
 
-use etcd_backup_core::contract::variable::{self, Variable};
+use etcd_backup_contract::variable::{self, Variable};
 use etcd_backup_core::model::ec2::slot::Period;
 use etcd_backup_core::verify::{Periodic, Reads, Settings};
 

@@ -7,15 +7,15 @@ use aws_sdk_ec2::config::Builder;
 use jiff::Timestamp;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::clock::Clock;
-use crate::aws::failure::Failure;
+use super::clock::Ec2Clock;
+use crate::aws::error::AwsError;
 
-/// The client. Every running call holds a [`Permit`], so that at most `CONCURRENCY` calls run at
-/// once.
+/// The client. A call that an operation makes for each member or snapshot takes a [`Permit`], so
+/// that at most `CONCURRENCY` of these run at once. The other calls are few, and take none.
 #[derive(Debug, Clone)]
 pub struct Ec2 {
     pub(super) client: Client,
-    clock: Clock,
+    clock: Ec2Clock,
     in_flight: Arc<Semaphore>,
     concurrency: u32,
 }
@@ -29,7 +29,7 @@ impl Ec2 {
     #[must_use]
     pub fn new(config: &aws_config::SdkConfig, concurrency: u32) -> Self {
         let in_flight = Arc::new(Semaphore::new(concurrency as usize));
-        let clock = Clock::default();
+        let clock = Ec2Clock::default();
         let config = Builder::from(config).interceptor(clock.clone()).build();
         Self {
             client: Client::from_conf(config),
@@ -46,11 +46,11 @@ impl Ec2 {
     }
 
     /// Asks EC2 for its time. This also shows whether the credentials are valid.
-    pub async fn ask_the_time(&self) -> Result<Timestamp, Failure> {
+    pub async fn ask_the_time(&self) -> Result<Timestamp, AwsError> {
         let asked = self.client.describe_volumes().max_results(5).send().await;
         asked
             .map(|_| self.now())
-            .map_err(|error| Failure::of("DescribeVolumes", &error))
+            .map_err(|error| AwsError::of("DescribeVolumes", &error))
     }
 
     /// How many calls may run at once.

@@ -14,9 +14,9 @@ use jiff::{SignedDuration, Timestamp};
 /// How many seconds EC2's clock is ahead of this machine's, according to the `Date` of its latest
 /// answer. `Date` has whole seconds, so this never puts EC2's clock ahead of its real time.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Clock(Arc<AtomicI64>);
+pub(super) struct Ec2Clock(Arc<AtomicI64>);
 
-impl Clock {
+impl Ec2Clock {
     pub(super) fn now(&self) -> Timestamp {
         let ahead = SignedDuration::from_secs(self.0.load(Ordering::Relaxed));
         Timestamp::now()
@@ -34,7 +34,7 @@ impl Clock {
     }
 }
 
-impl Intercept for Clock {
+impl Intercept for Ec2Clock {
     fn name(&self) -> &'static str {
         "Ec2Clock"
     }
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn the_clock_goes_on_from_what_ec2_said() {
-        let clock = Clock::default();
+        let clock = Ec2Clock::default();
         assert!(
             Timestamp::now().duration_since(clock.now()).abs() < SignedDuration::from_secs(2),
             "nothing was said yet"

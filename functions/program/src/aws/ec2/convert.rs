@@ -2,7 +2,7 @@
 
 use aws_sdk_ec2::types;
 use aws_smithy_types::DateTime;
-use etcd_backup_core::model::ec2::ids::{InstanceId, SnapshotId, VolumeId, Zone};
+use etcd_backup_core::model::ec2::ids::{InstanceId, InvalidId, SnapshotId, VolumeId, Zone};
 use etcd_backup_core::model::ec2::tags::{AUTO_SCALING_GROUP, Tags};
 use etcd_backup_core::model::ec2::volume::{Volume, VolumeState};
 use etcd_backup_core::model::snapshot::{Snapshot, SnapshotState};
@@ -10,11 +10,27 @@ use etcd_backup_core::recover::{Instance, InstanceState};
 use etcd_backup_core::restore::Master;
 use jiff::Timestamp;
 
-pub(super) fn volume(volume: &types::Volume) -> Result<Volume, String> {
-    let id = volume.volume_id().ok_or("a volume without an id")?;
-    let missing = |what: &str| format!("volume {id} without {what}");
+/// An entry of a listing that lacks a value, or has one that we do not know.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum UnreadableEntry {
+    #[error("{0} without an id")]
+    NoId(&'static str),
+    #[error(transparent)]
+    InvalidId(#[from] InvalidId),
+    #[error("{entry} without {value}")]
+    Lacks { entry: String, value: &'static str },
+}
+
+pub(super) fn volume(volume: &types::Volume) -> Result<Volume, UnreadableEntry> {
+    let id = volume
+        .volume_id()
+        .ok_or(UnreadableEntry::NoId("a volume"))?;
+    let missing = |value| UnreadableEntry::Lacks {
+        entry: format!("volume {id}"),
+        value,
+    };
     Ok(Volume {
-        id: VolumeId::parse(id).map_err(|error| error.to_string())?,
+        id: VolumeId::parse(id)?,
         state: volume
             .state()
             .and_then(volume_state)
@@ -66,9 +82,14 @@ fn attached_since(attachment: &types::VolumeAttachment) -> Option<Timestamp> {
     time(attachment.attach_time()?)
 }
 
-pub(super) fn instance(instance: &types::Instance) -> Result<Instance, String> {
-    let id = instance.instance_id().ok_or("an instance without an id")?;
-    let missing = |what: &str| format!("instance {id} without {what}");
+pub(super) fn instance(instance: &types::Instance) -> Result<Instance, UnreadableEntry> {
+    let id = instance
+        .instance_id()
+        .ok_or(UnreadableEntry::NoId("an instance"))?;
+    let missing = |value| UnreadableEntry::Lacks {
+        entry: format!("instance {id}"),
+        value,
+    };
     let zone = instance
         .placement()
         .and_then(types::Placement::availability_zone);
@@ -82,7 +103,7 @@ pub(super) fn instance(instance: &types::Instance) -> Result<Instance, String> {
         ))
     };
     Ok(Instance {
-        id: InstanceId::parse(id).map_err(|error| error.to_string())?,
+        id: InstanceId::parse(id)?,
         zone: zone
             .and_then(|zone| Zone::parse(zone).ok())
             .ok_or_else(|| missing("a zone"))?,
@@ -101,7 +122,7 @@ pub(super) fn instance(instance: &types::Instance) -> Result<Instance, String> {
     })
 }
 
-pub(super) fn master(shown: &types::Instance) -> Result<Master, String> {
+pub(super) fn master(shown: &types::Instance) -> Result<Master, UnreadableEntry> {
     let Instance {
         id,
         zone,
@@ -125,12 +146,20 @@ pub(super) enum Owner {
     OtherAccount,
 }
 
-pub(super) fn snapshot(snapshot: &types::Snapshot, owner: Owner) -> Result<Snapshot, String> {
+pub(super) fn snapshot(
+    snapshot: &types::Snapshot,
+    owner: Owner,
+) -> Result<Snapshot, UnreadableEntry> {
     let is_of_account = owner == Owner::ThisAccount;
-    let id = snapshot.snapshot_id().ok_or("a snapshot without an id")?;
-    let missing = |what: &str| format!("snapshot {id} without {what}");
+    let id = snapshot
+        .snapshot_id()
+        .ok_or(UnreadableEntry::NoId("a snapshot"))?;
+    let missing = |value| UnreadableEntry::Lacks {
+        entry: format!("snapshot {id}"),
+        value,
+    };
     Ok(Snapshot {
-        id: SnapshotId::parse(id).map_err(|error| error.to_string())?,
+        id: SnapshotId::parse(id)?,
         volume: snapshot
             .volume_id()
             .and_then(|id| VolumeId::parse(id).ok())

@@ -3,20 +3,20 @@
 use etcd_backup_core::model::restoration::encryption::DefaultEncryption;
 
 use super::client::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 
 impl Ec2 {
     /// EBS's default for encryption in this account and region.
-    pub async fn default_encryption(&self) -> Result<DefaultEncryption, Failure> {
+    pub async fn default_encryption(&self) -> Result<DefaultEncryption, AwsError> {
         let is_on = async {
             let _permit = self.permit().await;
             let response = self.client.get_ebs_encryption_by_default().send().await;
-            response.map_err(|error| Failure::of("GetEbsEncryptionByDefault", &error))
+            response.map_err(|error| AwsError::of("GetEbsEncryptionByDefault", &error))
         };
         let key = async {
             let _permit = self.permit().await;
             let response = self.client.get_ebs_default_kms_key_id().send().await;
-            response.map_err(|error| Failure::of("GetEbsDefaultKmsKeyId", &error))
+            response.map_err(|error| AwsError::of("GetEbsDefaultKmsKeyId", &error))
         };
         let (is_on, key) = tokio::try_join!(is_on, key)?;
         let is_on = is_on.ebs_encryption_by_default().unwrap_or(false);

@@ -9,9 +9,9 @@ use etcd_backup_core::restore::Master;
 
 use super::client::{Ec2, Permit};
 use super::convert;
-use super::read::{Listed, filter, ignored, next, tag_key};
+use super::read::{Listed, filter, ignored, tag_key};
 use super::write::would;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 
 const DESCRIBE: &str = "DescribeInstances";
 const TERMINATE: &str = "TerminateInstances";
@@ -23,7 +23,7 @@ impl Ec2 {
         &self,
         cluster: &Cluster,
         _permit: &Permit,
-    ) -> Result<Listed<Vec<Master>>, Failure> {
+    ) -> Result<Listed<Vec<Master>>, AwsError> {
         let filters = vec![
             of_cluster(cluster),
             tag_key([
@@ -44,7 +44,7 @@ impl Ec2 {
 
     /// Lists the instances of the control plane's groups. One that cannot be read is an error,
     /// because it might run.
-    pub async fn nodes(&self, cluster: &Cluster) -> Result<Vec<Instance>, Failure> {
+    pub async fn nodes(&self, cluster: &Cluster) -> Result<Vec<Instance>, AwsError> {
         let filters = vec![filter(
             &format!("tag:{}", tags::AUTO_SCALING_GROUP),
             group_names(cluster),
@@ -53,11 +53,11 @@ impl Ec2 {
         listed
             .into_iter()
             .collect::<Result<_, _>>()
-            .map_err(|what| Failure::unreadable(DESCRIBE, what))
+            .map_err(|what| AwsError::unreadable(DESCRIBE, what))
     }
 
     /// Lists the instances with the cluster's tag, as far as they can be read.
-    pub async fn instances_of(&self, cluster: &Cluster) -> Result<Vec<Instance>, Failure> {
+    pub async fn instances_of(&self, cluster: &Cluster) -> Result<Vec<Instance>, AwsError> {
         Ok(self
             .instances(vec![of_cluster(cluster)], convert::instance)
             .await?
@@ -70,32 +70,29 @@ impl Ec2 {
         &self,
         filters: Vec<Filter>,
         read: fn(&types::Instance) -> T,
-    ) -> Result<Vec<T>, Failure> {
+    ) -> Result<Vec<T>, AwsError> {
         let mut instances = Vec::new();
-        let mut token = None;
-        loop {
-            let call = self
-                .client
-                .describe_instances()
-                .set_filters(Some(filters.clone()));
-            let page = call.max_results(500).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of(DESCRIBE, &error))?;
+        let call = self.client.describe_instances().set_filters(Some(filters));
+        let mut pages = call
+            .into_paginator()
+            .page_size(500)
+            .stop_on_duplicate_token(false)
+            .send();
+        while let Some(page) = pages.next().await {
+            let page = page.map_err(|error| AwsError::of(DESCRIBE, &error))?;
             instances.extend(
                 page.reservations()
                     .iter()
                     .flat_map(Reservation::instances)
                     .map(read),
             );
-            token = next(page.next_token());
-            if token.is_none() {
-                return Ok(instances);
-            }
         }
+        Ok(instances)
     }
 
     /// Terminates an instance, without force: that could damage a volume that an undo needs. This
     /// is safe to repeat.
-    pub async fn terminate(&self, instance: &InstanceId) -> Result<(), Failure> {
+    pub async fn terminate(&self, instance: &InstanceId) -> Result<(), AwsError> {
         let terminated = self
             .client
             .terminate_instances()
@@ -104,11 +101,11 @@ impl Ec2 {
             .await;
         terminated
             .map(drop)
-            .map_err(|error| Failure::of(TERMINATE, &error))
+            .map_err(|error| AwsError::of(TERMINATE, &error))
     }
 
     /// Whether a policy would allow that.
-    pub async fn would_terminate(&self, instance: &InstanceId) -> Result<(), Failure> {
+    pub async fn would_terminate(&self, instance: &InstanceId) -> Result<(), AwsError> {
         let tried = self
             .client
             .terminate_instances()
@@ -116,11 +113,11 @@ impl Ec2 {
             .dry_run(true)
             .send()
             .await;
-        would(tried.map_err(|error| Failure::of(TERMINATE, &error)))
+        would(tried.map_err(|error| AwsError::of(TERMINATE, &error)))
     }
 
     /// What a version of a launch template would launch.
-    pub async fn launch_of_template(&self, id: &str, version: &str) -> Result<Launch, Failure> {
+    pub async fn launch_of_template(&self, id: &str, version: &str) -> Result<Launch, AwsError> {
         let listed = self
             .client
             .describe_launch_template_versions()
@@ -129,7 +126,7 @@ impl Ec2 {
             .send()
             .await;
         let listed =
-            found(listed.map_err(|error| Failure::of("DescribeLaunchTemplateVersions", &error)))?;
+            found(listed.map_err(|error| AwsError::of("DescribeLaunchTemplateVersions", &error)))?;
         let Some(version) = listed
             .as_ref()
             .and_then(|listed| listed.launch_template_versions().first())
@@ -153,7 +150,7 @@ impl Ec2 {
         &self,
         image: &str,
         version: Option<String>,
-    ) -> Result<Launch, Failure> {
+    ) -> Result<Launch, AwsError> {
         if image.starts_with("ami-") {
             let listed = self
                 .client
@@ -162,7 +159,7 @@ impl Ec2 {
                 .include_deprecated(true)
                 .send()
                 .await;
-            let listed = found(listed.map_err(|error| Failure::of("DescribeImages", &error)))?;
+            let listed = found(listed.map_err(|error| AwsError::of("DescribeImages", &error)))?;
             if !listed
                 .iter()
                 .flat_map(DescribeImagesOutput::images)
@@ -179,9 +176,9 @@ fn of_cluster(cluster: &Cluster) -> Filter {
     filter(&format!("tag:{}", tags::CLUSTER), [cluster.to_string()])
 }
 
-fn found<T>(response: Result<T, Failure>) -> Result<Option<T>, Failure> {
+fn found<T>(response: Result<T, AwsError>) -> Result<Option<T>, AwsError> {
     match response {
-        Err(Failure {
+        Err(AwsError {
             meaning: Meaning::NotFound,
             ..
         }) => Ok(None),

@@ -1,20 +1,20 @@
 //! Lists everything that a backup needs, also for the dashboard.
 
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::inventory::listing::Listing;
 use etcd_backup_core::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use etcd_backup_core::model::inventory::uncounted::Existing;
-use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Ec2;
 use super::read::{Listed, merged, unique};
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 
 impl Ec2 {
     /// Lists all snapshots of etcd volumes in this account, also those that do not count.
-    pub async fn etcd_snapshots(&self) -> Result<Listed<OwnAndDoubtful>, Failure> {
+    pub async fn etcd_snapshots(&self) -> Result<Listed<OwnAndDoubtful>, AwsError> {
         let tagged = async { self.tagged_snapshots(&self.permit().await).await };
         // A snapshot whose mark somebody has removed is missing in the list above. It must not look
         // deleted.
@@ -37,7 +37,7 @@ impl Ec2 {
         }
         let listed = timeout_at(until, Box::pin(self.etcd_snapshots())).await;
         refusal.and(
-            match listed.unwrap_or_else(|_| Err(Failure::no_response("DescribeSnapshots"))) {
+            match listed.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots"))) {
                 Ok((snapshots, _)) => Existing::of(&snapshots).instead(etcd_cluster),
                 Err(failure) => Some(text![
                     "The search for snapshots that do not count has failed: {failure}"
@@ -48,7 +48,7 @@ impl Ec2 {
 
     /// Lists the etcd volumes and their snapshots at the same time. If one of these lists fails,
     /// the result is an error: otherwise its entries would look deleted.
-    pub async fn list_for_backup(&self) -> Result<Listing, Failure> {
+    pub async fn list_for_backup(&self) -> Result<Listing, AwsError> {
         let volumes = async { self.etcd_volumes(&self.permit().await).await };
         let snapshots = Box::pin(self.etcd_snapshots());
         let locked = async { Ok(self.locked_snapshots(&self.permit().await).await) };
@@ -68,7 +68,7 @@ impl Ec2 {
 
     /// Lists the same as [`Self::list_for_backup`], and beside it EC2's status checks and the
     /// volumes that restores have replaced. Those show which restores can be undone.
-    pub async fn list_for_dashboard(&self) -> Result<Listing, Failure> {
+    pub async fn list_for_dashboard(&self) -> Result<Listing, AwsError> {
         let replaced = async {
             let _permit = self.permit().await;
             self.retired_volumes().await

@@ -1,9 +1,10 @@
-//! Lists volumes and snapshots. Each list contains all pages.
+//! Lists volumes and snapshots. Each list contains all pages. So no paginator may stop at a
+//! repeated token: a part of a list must never count as the whole.
 
 use std::collections::BTreeSet;
 
 use aws_sdk_ec2::types::{Filter, Snapshot as Shown};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
 use etcd_backup_core::model::ec2::slot::Slot;
@@ -17,7 +18,7 @@ use etcd_backup_core::model::trial::Belongings;
 
 use super::client::{Ec2, Permit};
 use super::convert;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 
 /// The most values that the filters of an EC2 call take. If there are more clusters, EC2 lists all,
 /// and the plan drops those outside the scope.
@@ -31,7 +32,7 @@ impl Ec2 {
     /// have lost its cluster tag, or somebody may have written a name differently. Unreadable
     /// entries become warnings. While a restore waits, retired volumes are listed too: their tags
     /// say which restore replaced them, and by which volume.
-    pub async fn etcd_volumes(&self, _permit: &Permit) -> Result<Listed<Vec<Volume>>, Failure> {
+    pub async fn etcd_volumes(&self, _permit: &Permit) -> Result<Listed<Vec<Volume>>, AwsError> {
         let filters = vec![tag_key([any_etcd_key(), tags::LINEAGE.to_owned()])];
         let (mut volumes, mut unreadable) = self.volumes(filters).await?;
         if volumes
@@ -57,7 +58,7 @@ impl Ec2 {
 
     /// Lists the volumes that restores have replaced, in all clusters. Unreadable entries become
     /// warnings.
-    pub(super) async fn retired_volumes(&self) -> Result<Listed<Vec<Volume>>, Failure> {
+    pub(super) async fn retired_volumes(&self) -> Result<Listed<Vec<Volume>>, AwsError> {
         self.volumes(vec![tag_key([tags::REPLACED_BY.to_owned()])])
             .await
     }
@@ -68,7 +69,7 @@ impl Ec2 {
     pub async fn volumes_around(
         &self,
         etcd_cluster: &EtcdClusterId,
-    ) -> Result<Listed<Vec<Volume>>, Failure> {
+    ) -> Result<Listed<Vec<Volume>>, AwsError> {
         let by_key = vec![tag_key([
             etcd_cluster.etcd_key(),
             format!("{}*", tags::OURS_PREFIX),
@@ -95,33 +96,30 @@ impl Ec2 {
         Ok((unique(volumes), merged([unreadable, unreadable_named])))
     }
 
-    async fn volumes(&self, filters: Vec<Filter>) -> Result<Listed<Vec<Volume>>, Failure> {
+    async fn volumes(&self, filters: Vec<Filter>) -> Result<Listed<Vec<Volume>>, AwsError> {
         let mut volumes = Vec::new();
         let mut unreadable = Vec::new();
-        let mut token = None;
-        loop {
-            let call = self
-                .client
-                .describe_volumes()
-                .set_filters(Some(filters.clone()));
-            let page = call.max_results(500).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of("DescribeVolumes", &error))?;
+        let call = self.client.describe_volumes().set_filters(Some(filters));
+        let mut pages = call
+            .into_paginator()
+            .page_size(500)
+            .stop_on_duplicate_token(false)
+            .send();
+        while let Some(page) = pages.next().await {
+            let page = page.map_err(|error| AwsError::of("DescribeVolumes", &error))?;
             for volume in page.volumes() {
                 match convert::volume(volume) {
                     Ok(volume) => volumes.push(volume),
                     Err(what) => unreadable.push(ignored(&what)),
                 }
             }
-            token = next(page.next_token());
-            if token.is_none() {
-                return Ok((volumes, unreadable));
-            }
         }
+        Ok((volumes, unreadable))
     }
 
     /// Lists all volumes that matter for a recovery: as [`Self::volumes_around`], but for every
     /// etcd cluster. One that cannot be read is an error, because a member might find it.
-    pub async fn volumes_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Volume>, Failure> {
+    pub async fn volumes_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Volume>, AwsError> {
         let by_key = self.all_volumes(vec![tag_key([
             any_etcd_key(),
             format!("{}*", tags::OURS_PREFIX),
@@ -138,7 +136,7 @@ impl Ec2 {
     pub async fn volumes_by_id(
         &self,
         ids: impl IntoIterator<Item = &VolumeId>,
-    ) -> Result<Vec<Volume>, Failure> {
+    ) -> Result<Vec<Volume>, AwsError> {
         let ids: Vec<String> = ids.into_iter().map(ToString::to_string).collect();
         let mut volumes = Vec::new();
         for ids in ids.chunks(MOST_FILTER_VALUES) {
@@ -149,10 +147,10 @@ impl Ec2 {
     }
 
     /// Lists volumes, and fails if one cannot be read.
-    async fn all_volumes(&self, filters: Vec<Filter>) -> Result<Vec<Volume>, Failure> {
+    async fn all_volumes(&self, filters: Vec<Filter>) -> Result<Vec<Volume>, AwsError> {
         let (volumes, unreadable) = self.volumes(filters).await?;
         if let Some(warning) = unreadable.first() {
-            return Err(Failure::unreadable(
+            return Err(AwsError::unreadable(
                 "DescribeVolumes",
                 warning.message.as_str(),
             ));
@@ -161,7 +159,7 @@ impl Ec2 {
     }
 
     /// Lists this account's recovery points and probes of a cluster.
-    pub async fn snapshots_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, Failure> {
+    pub async fn snapshots_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, AwsError> {
         self.readable_snapshots(vec![of_cluster(cluster)]).await
     }
 
@@ -169,7 +167,7 @@ impl Ec2 {
     pub async fn snapshots_of_recoveries(
         &self,
         cluster: &Cluster,
-    ) -> Result<Vec<Snapshot>, Failure> {
+    ) -> Result<Vec<Snapshot>, AwsError> {
         let of_recovery = tag_key([
             tags::PROBE.to_owned(),
             format!("{}*", tags::RECOVERY_PREFIX),
@@ -183,7 +181,7 @@ impl Ec2 {
         &self,
         id: &SnapshotId,
         permit: &Permit,
-    ) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    ) -> Result<Listed<Vec<Snapshot>>, AwsError> {
         self.account_snapshots(&[id.clone()].into(), permit).await
     }
 
@@ -194,7 +192,7 @@ impl Ec2 {
         &self,
         ids: &BTreeSet<SnapshotId>,
         _permit: &Permit,
-    ) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    ) -> Result<Listed<Vec<Snapshot>>, AwsError> {
         self.snapshots(vec![filter(
             "snapshot-id",
             ids.iter().map(ToString::to_string),
@@ -203,7 +201,7 @@ impl Ec2 {
     }
 
     /// Finds one snapshot, whoever owns it.
-    pub async fn snapshot(&self, id: &SnapshotId) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    pub async fn snapshot(&self, id: &SnapshotId) -> Result<Listed<Vec<Snapshot>>, AwsError> {
         let own = self.account_snapshot(id, &self.permit().await).await?;
         if !own.0.is_empty() {
             return Ok(own);
@@ -218,8 +216,8 @@ impl Ec2 {
             .await
         {
             Ok(found) => Ok(readable(found.snapshots())),
-            Err(error) => match Failure::of("DescribeSnapshots", &error) {
-                Failure {
+            Err(error) => match AwsError::of("DescribeSnapshots", &error) {
+                AwsError {
                     meaning: Meaning::NotFound,
                     ..
                 } => Ok((Vec::new(), Vec::new())),
@@ -232,13 +230,14 @@ impl Ec2 {
     pub async fn locked_snapshots(
         &self,
         _permit: &Permit,
-    ) -> Result<BTreeSet<SnapshotId>, Failure> {
+    ) -> Result<BTreeSet<SnapshotId>, AwsError> {
         const CALL: &str = "DescribeLockedSnapshots";
         let states = filter(
             "lock-state",
             ["compliance-cooloff", "compliance", "governance"].map(str::to_owned),
         );
         let mut locked = BTreeSet::new();
+        // The SDK has no paginator for this call.
         let mut token = None;
         loop {
             let call = self
@@ -246,12 +245,12 @@ impl Ec2 {
                 .describe_locked_snapshots()
                 .filters(states.clone());
             let page = call.max_results(500).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of(CALL, &error))?;
+            let page = page.map_err(|error| AwsError::of(CALL, &error))?;
             for snapshot in page.snapshots() {
                 let id = SnapshotId::parse(snapshot.snapshot_id().unwrap_or_default());
-                locked.insert(id.map_err(|error| Failure::unreadable(CALL, error))?);
+                locked.insert(id.map_err(|error| AwsError::unreadable(CALL, error))?);
             }
-            token = next(page.next_token());
+            token = page.next_token.filter(|token| !token.is_empty());
             if token.is_none() {
                 return Ok(locked);
             }
@@ -265,7 +264,7 @@ impl Ec2 {
         &self,
         scope: &Scope,
         _permit: &Permit,
-    ) -> Result<Listed<S>, Failure> {
+    ) -> Result<Listed<S>, AwsError> {
         let filters = snapshot_filters(scope, tag_key([tags::RECOVERY_POINT.to_owned()]));
         self.snapshots_that(filters, |_| true).await
     }
@@ -276,7 +275,7 @@ impl Ec2 {
         scope: &Scope,
         slots: &BTreeSet<Slot>,
         _permit: &Permit,
-    ) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    ) -> Result<Listed<Vec<Snapshot>>, AwsError> {
         let of_slots = filter(
             &format!("tag:{}", tags::RECOVERY_POINT),
             slots.iter().map(ToString::to_string),
@@ -288,7 +287,7 @@ impl Ec2 {
     pub(super) async fn tagged_snapshots(
         &self,
         _permit: &Permit,
-    ) -> Result<Listed<OwnAndDoubtful>, Failure> {
+    ) -> Result<Listed<OwnAndDoubtful>, AwsError> {
         self.snapshots_that(
             vec![tag_key([tags::RECOVERY_POINT.to_owned(), any_etcd_key()])],
             |_| true,
@@ -301,7 +300,7 @@ impl Ec2 {
     pub(super) async fn snapshots_by_description(
         &self,
         _permit: &Permit,
-    ) -> Result<Listed<OwnAndDoubtful>, Failure> {
+    ) -> Result<Listed<OwnAndDoubtful>, AwsError> {
         let filters = vec![filter("description", [Description::FILTER.to_owned()])];
         let has_lost_mark = |snapshot: &Snapshot| !snapshot.tags.contains_key(tags::RECOVERY_POINT);
         self.snapshots_that(filters, has_lost_mark).await
@@ -309,7 +308,7 @@ impl Ec2 {
 
     /// Lists this account's snapshots that have one of our descriptions and kops' tag of a cluster,
     /// as version 0.1 took them.
-    pub async fn former_snapshots(&self) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    pub async fn former_snapshots(&self) -> Result<Listed<Vec<Snapshot>>, AwsError> {
         let _permit = self.permit().await;
         let filters = vec![
             filter("description", [Description::FILTER.to_owned()]),
@@ -323,7 +322,7 @@ impl Ec2 {
     pub async fn around_trials(
         &self,
         known: &Belongings,
-    ) -> Result<(Vec<Volume>, Vec<Snapshot>), Failure> {
+    ) -> Result<(Vec<Volume>, Vec<Snapshot>), AwsError> {
         let by_description = filter("description", [known.descriptions()]);
         let mut snapshots = self.readable_snapshots(vec![by_description]).await?;
         let of_trials = filter(
@@ -354,7 +353,7 @@ impl Ec2 {
     }
 
     /// A zone in which volumes can be made now.
-    pub async fn zone(&self) -> Result<String, Failure> {
+    pub async fn zone(&self) -> Result<String, AwsError> {
         const CALL: &str = "DescribeAvailabilityZones";
         let filters = [
             filter("zone-type", ["availability-zone".to_owned()]),
@@ -366,13 +365,13 @@ impl Ec2 {
             .set_filters(Some(filters.into()))
             .send()
             .await;
-        let zones = zones.map_err(|error| Failure::of(CALL, &error))?;
+        let zones = zones.map_err(|error| AwsError::of(CALL, &error))?;
         let zone = zones
             .availability_zones()
             .first()
             .and_then(|zone| zone.zone_name());
         zone.map(str::to_owned)
-            .ok_or_else(|| Failure::unreadable(CALL, "no zone"))
+            .ok_or_else(|| AwsError::unreadable(CALL, "no zone"))
     }
 
     /// Lists the snapshots that a volume has for a slot.
@@ -380,7 +379,7 @@ impl Ec2 {
         &self,
         new: &NewSnapshot,
         _permit: &Permit,
-    ) -> Result<Vec<Snapshot>, Failure> {
+    ) -> Result<Vec<Snapshot>, AwsError> {
         let filters = vec![
             filter("volume-id", [new.volume.to_string()]),
             filter(
@@ -392,12 +391,12 @@ impl Ec2 {
     }
 
     /// Lists snapshots of this account, and does not warn of those that cannot be read.
-    async fn readable_snapshots(&self, filters: Vec<Filter>) -> Result<Vec<Snapshot>, Failure> {
+    async fn readable_snapshots(&self, filters: Vec<Filter>) -> Result<Vec<Snapshot>, AwsError> {
         let (snapshots, _unreadable) = self.snapshots(filters).await?;
         Ok(snapshots)
     }
 
-    async fn snapshots(&self, filters: Vec<Filter>) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    async fn snapshots(&self, filters: Vec<Filter>) -> Result<Listed<Vec<Snapshot>>, AwsError> {
         self.snapshots_that(filters, |_| true).await
     }
 
@@ -406,18 +405,21 @@ impl Ec2 {
         &self,
         filters: Vec<Filter>,
         is_wanted: impl Fn(&Snapshot) -> bool,
-    ) -> Result<Listed<S>, Failure> {
+    ) -> Result<Listed<S>, AwsError> {
         let mut snapshots = S::default();
         let mut unreadable = Vec::new();
-        let mut token = None;
-        loop {
-            let call = self
-                .client
-                .describe_snapshots()
-                .owner_ids("self")
-                .set_filters(Some(filters.clone()));
-            let page = call.max_results(1000).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of("DescribeSnapshots", &error))?;
+        let call = self
+            .client
+            .describe_snapshots()
+            .owner_ids("self")
+            .set_filters(Some(filters));
+        let mut pages = call
+            .into_paginator()
+            .page_size(1000)
+            .stop_on_duplicate_token(false)
+            .send();
+        while let Some(page) = pages.next().await {
+            let page = page.map_err(|error| AwsError::of("DescribeSnapshots", &error))?;
             for snapshot in page.snapshots() {
                 match convert::snapshot(snapshot, convert::Owner::ThisAccount) {
                     Ok(snapshot) if is_wanted(&snapshot) => snapshots.extend([snapshot]),
@@ -425,11 +427,8 @@ impl Ec2 {
                     Err(what) => unreadable.push(ignored(&what)),
                 }
             }
-            token = next(page.next_token());
-            if token.is_none() {
-                return Ok((snapshots, unreadable));
-            }
         }
+        Ok((snapshots, unreadable))
     }
 }
 
@@ -447,7 +446,7 @@ fn readable(shown: &[Shown]) -> Listed<Vec<Snapshot>> {
 }
 
 /// The warning about an entry that could not be read.
-pub(super) fn ignored(what: &str) -> Warning {
+pub(super) fn ignored(what: &convert::UnreadableEntry) -> Warning {
     Warning::new(WarningType::AnswerIncomplete, format!("{what} is ignored"))
 }
 
@@ -462,11 +461,6 @@ pub(super) fn unique(mut volumes: Vec<Volume>) -> Vec<Volume> {
     volumes.sort_by(|a, b| a.id.cmp(&b.id));
     volumes.dedup_by(|a, b| a.id == b.id);
     volumes
-}
-
-/// EC2 ends a listing with no token or an empty one.
-pub(super) fn next(token: Option<&str>) -> Option<String> {
-    token.filter(|token| !token.is_empty()).map(str::to_owned)
 }
 
 /// Filters by our tag with this cluster's name.

@@ -11,8 +11,8 @@ use etcd_backup_core::model::ec2::status_checks::{StatusChecks, VolumeFault};
 use tokio::time::timeout;
 
 use super::client::Ec2;
-use super::read::{filter, next};
-use crate::aws::failure::{Failure, Meaning};
+use super::read::filter;
+use crate::aws::error::{AwsError, Meaning};
 
 const OF_VOLUMES: &str = "DescribeVolumeStatus";
 const OF_INSTANCES: &str = "DescribeInstanceStatus";
@@ -53,27 +53,27 @@ impl Ec2 {
         }
     }
 
-    async fn impaired_volumes(&self) -> Result<BTreeMap<VolumeId, VolumeFault>, Failure> {
+    async fn impaired_volumes(&self) -> Result<BTreeMap<VolumeId, VolumeFault>, AwsError> {
         let mut impaired = BTreeMap::new();
-        let mut token = None;
-        loop {
-            let call = self
-                .client
-                .describe_volume_status()
-                .filters(filter("volume-status.status", [IMPAIRED.to_owned()]));
-            let page = call.max_results(1000).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of(OF_VOLUMES, &error))?;
+        let call = self
+            .client
+            .describe_volume_status()
+            .filters(filter("volume-status.status", [IMPAIRED.to_owned()]));
+        let mut pages = call
+            .into_paginator()
+            .page_size(1000)
+            .stop_on_duplicate_token(false)
+            .send();
+        while let Some(page) = pages.next().await {
+            let page = page.map_err(|error| AwsError::of(OF_VOLUMES, &error))?;
             for listed in page.volume_statuses() {
                 let id = VolumeId::parse(listed.volume_id().unwrap_or_default());
                 if let (Ok(id), Some(fault)) = (id, listed.volume_status().and_then(fault)) {
                     impaired.insert(id, fault);
                 }
             }
-            token = next(page.next_token());
-            if token.is_none() {
-                return Ok(impaired);
-            }
         }
+        Ok(impaired)
     }
 
     /// The running instances that fail one check. `check` is its filter, and `status_of` finds it
@@ -82,37 +82,37 @@ impl Ec2 {
         &self,
         check: &str,
         status_of: fn(&InstanceStatus) -> Option<SummaryStatus>,
-    ) -> Result<BTreeSet<InstanceId>, Failure> {
+    ) -> Result<BTreeSet<InstanceId>, AwsError> {
         let mut impaired = BTreeSet::new();
-        let mut token = None;
-        loop {
-            let call = self
-                .client
-                .describe_instance_status()
-                .filters(filter(check, [IMPAIRED.to_owned()]));
-            let page = call.max_results(1000).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of(OF_INSTANCES, &error))?;
+        let call = self
+            .client
+            .describe_instance_status()
+            .filters(filter(check, [IMPAIRED.to_owned()]));
+        let mut pages = call
+            .into_paginator()
+            .page_size(1000)
+            .stop_on_duplicate_token(false)
+            .send();
+        while let Some(page) = pages.next().await {
+            let page = page.map_err(|error| AwsError::of(OF_INSTANCES, &error))?;
             for listed in page.instance_statuses() {
                 let id = InstanceId::parse(listed.instance_id().unwrap_or_default());
                 if let (Ok(id), Some(SummaryStatus::Impaired)) = (id, status_of(listed)) {
                     impaired.insert(id);
                 }
             }
-            token = next(page.next_token());
-            if token.is_none() {
-                return Ok(impaired);
-            }
         }
+        Ok(impaired)
     }
 }
 
 async fn in_time<T>(
     call: &'static str,
-    listing: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
+    listing: impl Future<Output = Result<T, AwsError>>,
+) -> Result<T, AwsError> {
     timeout(ANSWERED_WITHIN, listing)
         .await
-        .unwrap_or_else(|_| Err(Failure::no_response(call)))
+        .unwrap_or_else(|_| Err(AwsError::no_response(call)))
 }
 
 fn fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {
@@ -131,7 +131,7 @@ fn fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {
 }
 
 /// The roles and the policy of version 0.4 lack these permissions.
-fn why_unknown(failure: &Failure) -> String {
+fn why_unknown(failure: &AwsError) -> String {
     if failure.meaning == Meaning::Denied {
         format!("Allow ec2:{OF_VOLUMES} and ec2:{OF_INSTANCES}, or update the stack")
     } else {

@@ -15,7 +15,7 @@ use etcd_backup_core::model::restoration::new_volume::NewVolume;
 
 use super::client::{Ec2, Permit};
 use super::convert;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 
 const CREATE_SNAPSHOT: &str = "CreateSnapshot";
 const CREATE_VOLUME: &str = "CreateVolume";
@@ -28,7 +28,7 @@ impl Ec2 {
         new: &NewSnapshot,
         tags: &Tags,
         _permit: &Permit,
-    ) -> Result<Taken, Failure> {
+    ) -> Result<Taken, AwsError> {
         self.take_snapshot(&new.volume, &new.description.to_string(), tags)
             .await
     }
@@ -39,7 +39,7 @@ impl Ec2 {
         volume: &VolumeId,
         description: &str,
         tags: &Tags,
-    ) -> Result<Taken, Failure> {
+    ) -> Result<Taken, AwsError> {
         let call = self
             .snapshot_of(volume, description, tags)
             .customize()
@@ -47,8 +47,8 @@ impl Ec2 {
         let response = call
             .send()
             .await
-            .map_err(|error| Failure::of(CREATE_SNAPSHOT, &error))?;
-        let missing = |what| Failure::unreadable(CREATE_SNAPSHOT, what);
+            .map_err(|error| AwsError::of(CREATE_SNAPSHOT, &error))?;
+        let missing = |what| AwsError::unreadable(CREATE_SNAPSHOT, what);
         Ok(Taken {
             snapshot: response
                 .snapshot_id()
@@ -68,13 +68,13 @@ impl Ec2 {
         volume: &VolumeId,
         description: &str,
         tags: &Tags,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let tried = self
             .snapshot_of(volume, description, tags)
             .dry_run(true)
             .send()
             .await;
-        would(tried.map_err(|error| Failure::of(CREATE_SNAPSHOT, &error)))
+        would(tried.map_err(|error| AwsError::of(CREATE_SNAPSHOT, &error)))
     }
 
     fn snapshot_of(
@@ -99,7 +99,7 @@ impl Ec2 {
         &self,
         snapshot: &SnapshotId,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let call = self
             .client
             .delete_snapshot()
@@ -107,8 +107,8 @@ impl Ec2 {
             .customize();
         match call.config_override(one_attempt()).send().await {
             Ok(_) => Ok(()),
-            Err(error) => match Failure::of("DeleteSnapshot", &error) {
-                Failure {
+            Err(error) => match AwsError::of("DeleteSnapshot", &error) {
+                AwsError {
                     meaning: Meaning::NotFound,
                     ..
                 } => Ok(()),
@@ -119,7 +119,7 @@ impl Ec2 {
 
     /// Deletes a volume. It succeeds if the volume is already gone. Only a trial's own volumes are
     /// ever deleted.
-    pub async fn delete_volume(&self, volume: &VolumeId, _permit: &Permit) -> Result<(), Failure> {
+    pub async fn delete_volume(&self, volume: &VolumeId, _permit: &Permit) -> Result<(), AwsError> {
         match self
             .client
             .delete_volume()
@@ -128,8 +128,8 @@ impl Ec2 {
             .await
         {
             Ok(_) => Ok(()),
-            Err(error) => match Failure::of("DeleteVolume", &error) {
-                Failure {
+            Err(error) => match AwsError::of("DeleteVolume", &error) {
+                AwsError {
                     meaning: Meaning::NotFound,
                     ..
                 } => Ok(()),
@@ -144,14 +144,14 @@ impl Ec2 {
         &self,
         new: &NewVolume,
         _permit: &Permit,
-    ) -> Result<VolumeId, Failure> {
+    ) -> Result<VolumeId, AwsError> {
         let response = self
             .creation_of(new)
             .send()
             .await
-            .map_err(|error| Failure::of(CREATE_VOLUME, &error))?;
+            .map_err(|error| AwsError::of(CREATE_VOLUME, &error))?;
         let id = response.volume_id().and_then(|id| VolumeId::parse(id).ok());
-        id.ok_or_else(|| Failure::unreadable(CREATE_VOLUME, "no volume id"))
+        id.ok_or_else(|| AwsError::unreadable(CREATE_VOLUME, "no volume id"))
     }
 
     /// The same, but without the volume's custom tags if a policy of the organisation refuses one.
@@ -160,7 +160,7 @@ impl Ec2 {
         &self,
         new: &NewVolume,
         permit: &Permit,
-    ) -> Result<VolumeId, Failure> {
+    ) -> Result<VolumeId, AwsError> {
         match self.create_volume(new, permit).await {
             Err(denied) if denied.meaning == Meaning::Denied && !new.custom_tags.is_empty() => {
                 self.create_volume(&new.without_custom_tags(), permit).await
@@ -175,9 +175,9 @@ impl Ec2 {
         &self,
         new: &NewVolume,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let tried = self.creation_of(new).dry_run(true).send().await;
-        would(tried.map_err(|error| Failure::of(CREATE_VOLUME, &error)))
+        would(tried.map_err(|error| AwsError::of(CREATE_VOLUME, &error)))
     }
 
     fn creation_of(&self, new: &NewVolume) -> CreateVolumeFluentBuilder {
@@ -208,7 +208,7 @@ impl Ec2 {
         volume: &VolumeId,
         tags: &Tags,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         self.tag(volume.as_str(), tags).await
     }
 
@@ -219,7 +219,7 @@ impl Ec2 {
         write: &Tags,
         take: &Tags,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         if !write.is_empty() {
             self.would_tag(volume.as_str(), write).await?;
         }
@@ -236,7 +236,7 @@ impl Ec2 {
             taken
                 .send()
                 .await
-                .map_err(|error| Failure::of("DeleteTags", &error)),
+                .map_err(|error| AwsError::of("DeleteTags", &error)),
         )
     }
 
@@ -246,12 +246,12 @@ impl Ec2 {
         snapshot: &SnapshotId,
         tags: &Tags,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         self.would_tag(snapshot.as_str(), tags).await
     }
 
     /// Whether EC2 would delete a snapshot.
-    pub async fn would_delete_snapshot(&self, snapshot: &SnapshotId) -> Result<(), Failure> {
+    pub async fn would_delete_snapshot(&self, snapshot: &SnapshotId) -> Result<(), AwsError> {
         let deleted = self
             .client
             .delete_snapshot()
@@ -259,11 +259,11 @@ impl Ec2 {
             .dry_run(true)
             .send()
             .await;
-        would(deleted.map_err(|error| Failure::of("DeleteSnapshot", &error)))
+        would(deleted.map_err(|error| AwsError::of("DeleteSnapshot", &error)))
     }
 
     /// Whether EC2 would delete a volume.
-    pub async fn would_delete_volume(&self, volume: &VolumeId) -> Result<(), Failure> {
+    pub async fn would_delete_volume(&self, volume: &VolumeId) -> Result<(), AwsError> {
         let deleted = self
             .client
             .delete_volume()
@@ -271,10 +271,10 @@ impl Ec2 {
             .dry_run(true)
             .send()
             .await;
-        would(deleted.map_err(|error| Failure::of("DeleteVolume", &error)))
+        would(deleted.map_err(|error| AwsError::of("DeleteVolume", &error)))
     }
 
-    async fn would_tag(&self, resource: &str, tags: &Tags) -> Result<(), Failure> {
+    async fn would_tag(&self, resource: &str, tags: &Tags) -> Result<(), AwsError> {
         let written = self
             .client
             .create_tags()
@@ -285,7 +285,7 @@ impl Ec2 {
             written
                 .send()
                 .await
-                .map_err(|error| Failure::of("CreateTags", &error)),
+                .map_err(|error| AwsError::of("CreateTags", &error)),
         )
     }
 
@@ -295,7 +295,7 @@ impl Ec2 {
         snapshot: &SnapshotId,
         tags: &Tags,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         self.tag(snapshot.as_str(), tags).await
     }
 
@@ -305,7 +305,7 @@ impl Ec2 {
         snapshot: &SnapshotId,
         keys: &BTreeSet<String>,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let tags = keys
             .iter()
             .map(|key| Tag::builder().key(key).build())
@@ -318,10 +318,10 @@ impl Ec2 {
         call.send()
             .await
             .map(|_| ())
-            .map_err(|error| Failure::of("DeleteTags", &error))
+            .map_err(|error| AwsError::of("DeleteTags", &error))
     }
 
-    async fn tag(&self, resource: &str, tags: &Tags) -> Result<(), Failure> {
+    async fn tag(&self, resource: &str, tags: &Tags) -> Result<(), AwsError> {
         let call = self
             .client
             .create_tags()
@@ -330,7 +330,7 @@ impl Ec2 {
         call.send()
             .await
             .map(|_| ())
-            .map_err(|error| Failure::of("CreateTags", &error))
+            .map_err(|error| AwsError::of("CreateTags", &error))
     }
 
     /// Removes tags from a volume, but only tags that still have these values. This is safe to
@@ -340,7 +340,7 @@ impl Ec2 {
         volume: &VolumeId,
         tags: &Tags,
         _permit: &Permit,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let call = self
             .client
             .delete_tags()
@@ -349,7 +349,7 @@ impl Ec2 {
         call.send()
             .await
             .map(|_| ())
-            .map_err(|error| Failure::of("DeleteTags", &error))
+            .map_err(|error| AwsError::of("DeleteTags", &error))
     }
 }
 
@@ -358,10 +358,10 @@ fn one_attempt() -> Builder {
 }
 
 /// EC2 answers a successful dry run with an error that says so.
-pub(super) fn would<T>(tried: Result<T, Failure>) -> Result<(), Failure> {
+pub(super) fn would<T>(tried: Result<T, AwsError>) -> Result<(), AwsError> {
     match tried {
         Ok(_)
-        | Err(Failure {
+        | Err(AwsError {
             meaning: Meaning::DryRunAccepted,
             ..
         }) => Ok(()),

@@ -3,9 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use etcd_backup_core::contract::advice::fields;
-use etcd_backup_core::contract::{export, restore};
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::fields;
+use etcd_backup_contract::{export, field, restore};
 
 use super::restored::change::change;
 use super::restored::related::again;
@@ -14,10 +13,10 @@ use crate::aws::config::{ExportConfig, RestoreConfig};
 use crate::cli::command::Command;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::saved::{self, Saved, typed};
+use crate::cli::saved::{self, Saved, parse_event};
 use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::operations::export::Export;
 
 /// Applies a saved plan, or the next stage of a saved restore
@@ -53,10 +52,10 @@ impl Command for Apply {
         Some(&self.file)
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         let has_undo = saved.contains_key("undo");
         let saved = saved::event(saved, &["apply", "then"], restore::Mode::Apply)
-            .map_err(Stopped::invalid)?;
+            .map_err(OperationError::invalid)?;
         // Only a plan of `export` names a backup.
         if saved.contains_key(field!(export.backup).as_str()) {
             return self.apply_export(session, saved).await;
@@ -65,7 +64,7 @@ impl Command for Apply {
         let risks = self.risks.event();
         let saved = restore::Event {
             mode: Some(restore::Mode::Apply),
-            ..typed(saved, restore::Event::FIELDS)?
+            ..parse_event(saved, restore::Event::FIELDS)?
         };
         let save = session.options.save.as_deref();
         session.related.asked =
@@ -82,10 +81,14 @@ impl Command for Apply {
 
 impl Apply {
     /// Applies a plan of `export`, which writes a command for etcd-manager.
-    async fn apply_export(&self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn apply_export(
+        &self,
+        session: &mut Session,
+        saved: Saved,
+    ) -> Result<Shown, OperationError> {
         let event = export::Event {
             mode: Some(export::Mode::Apply),
-            ..typed(saved, export::Event::FIELDS)?
+            ..parse_event(saved, export::Event::FIELDS)?
         };
         let plan = export::Event {
             mode: Some(export::Mode::Restore),

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_core::contract::advice::{Remedy, Text, switch};
-use etcd_backup_core::contract::backup::{
+use etcd_backup_contract::advice::{Remedy, Text, switch};
+use etcd_backup_contract::backup::{
     Action, BackupResult, Event, MigrationResponse, Outcome, PointReport, Response,
 };
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
 use crate::aws::config::BackupConfig;
@@ -19,12 +19,11 @@ use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, Only, text};
 use crate::cli::line::{Line, Stack};
 use crate::cli::output::Shown;
-use crate::cli::saved::{Saved, typed};
-use crate::cli::screen::moment_text;
-use crate::cli::screen::{Screen, Tone, age, count};
+use crate::cli::saved::{Saved, parse_event};
+use crate::cli::screen::{Screen, Tone, age, count, moment_text};
 use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
-use crate::operations::{self, Done, Stopped};
+use crate::operations::{self, Done, OperationError};
 
 const POINT_COLUMNS: [&str; 5] = ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE", "WHY"];
 
@@ -83,7 +82,7 @@ impl Command for Backup {
         self.file.path.as_deref()
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         let Self {
             only,
             keep,
@@ -106,12 +105,12 @@ impl Command for Backup {
             migrate,
             dry_run,
         };
-        let event = event.or(typed(saved, Event::FIELDS)?);
+        let event = event.or(parse_event(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         if session.related.asked.stack == Stack::Always && !session.options.invoke {
             let why = "only the deployed function deletes snapshots, according to its own \
                        settings: add --invoke. To see first what it would delete, ";
-            return Err(Stopped::invalid(text![
+            return Err(OperationError::invalid(text![
                 why,
                 Remedy::Again(switch(field!(backup.dry_run)))
             ]));
@@ -132,7 +131,7 @@ impl Command for Backup {
                 {
                     let unknown =
                         Refusal::new(RefusalKind::NoSuchRecoveryPoint, &not_found.message);
-                    return Err(Stopped::from(unknown).after(Done::Other(json)));
+                    return Err(OperationError::from(unknown).after(Done::Other(json)));
                 }
                 let is_idle = result.recovery_points.is_empty() && event.only_prune != Some(true);
                 let is_trouble =

@@ -7,7 +7,7 @@ use crate::cli::command::Command;
 use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
 use crate::cli::session::Session;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// Prints a script for tab completion in your shell
 #[derive(Debug, Args)]
@@ -27,7 +27,7 @@ impl Command for Completions {
         "completions"
     }
 
-    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
         let mut script = Vec::new();
         generate(
             self.shell,

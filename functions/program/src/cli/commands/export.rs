@@ -4,13 +4,13 @@ use std::path::Path;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::export::{
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::export::{
     BackupData, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome, Response,
     RestoreResponse,
 };
+use etcd_backup_contract::text;
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId};
-use etcd_backup_core::text;
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 
@@ -23,12 +23,11 @@ use crate::cli::failure::way_on;
 use crate::cli::flags::{FromFile, When, Which, any_text, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::saved::{Saved, typed};
-use crate::cli::screen::moment_text;
-use crate::cli::screen::{Screen, Tone, age, count};
+use crate::cli::saved::{Saved, parse_event};
+use crate::cli::screen::{Screen, Tone, age, count, moment_text};
 use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
-use crate::operations::{self, Stopped};
+use crate::operations::{self, OperationError};
 
 /// Copies a snapshot's database into etcd-manager's backup store, or makes etcd-manager restore a
 /// backup from that store
@@ -102,7 +101,7 @@ impl Command for Export {
         self.file.path.as_deref()
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         let event = Event {
             mode: self.mode,
             cluster: text(self.which.cluster),
@@ -116,7 +115,7 @@ impl Command for Export {
             allow_unknown_etcd_manager: self.allow_unknown_etcd_manager,
             plan: self.plan,
         };
-        let mut event = event.or(typed(saved, Event::FIELDS)?);
+        let mut event = event.or(parse_event(saved, Event::FIELDS)?);
         // Only a list has a limit.
         if event.mode.is_none() && event.limit.is_some() {
             event.mode = Some(Mode::List);

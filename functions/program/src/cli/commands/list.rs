@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::recover::Recover;
-use etcd_backup_core::contract::restore::{Event, ListResult, ListedPoint, ListedState, Mode};
-use etcd_backup_core::contract::status::{EtcdClusterStatus, Need};
-use etcd_backup_core::contract::warning::WarningType;
-use etcd_backup_core::field;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, ListedState, Mode};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::warning::WarningType;
 use etcd_backup_core::model::point::at::is_usable;
 use jiff::Timestamp;
 
@@ -21,11 +21,11 @@ use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, Only, text};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::saved::{Saved, typed};
+use crate::cli::saved::{Saved, parse_event};
 use crate::cli::screen::{Screen, Tone, age, count};
 use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
-use crate::operations::{Done, Stopped};
+use crate::operations::{Done, OperationError};
 
 /// Lists the recovery points, newest first
 #[derive(Debug, Args)]
@@ -58,7 +58,7 @@ impl Command for List {
         self.file.path.as_deref()
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         let event = Event {
             mode: Some(Mode::List),
             cluster: text(self.only.cluster),
@@ -66,7 +66,7 @@ impl Command for List {
             limit: self.limit,
             ..Event::default()
         };
-        let event = event.or(typed(saved, Event::FIELDS)?);
+        let event = event.or(parse_event(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         let names_cluster = event.cluster.is_some();
         let ResponseWithJson { response, json } = session.list(event).await?;
@@ -80,7 +80,7 @@ impl Command for List {
                 RefusalKind::NoSuchRecoveryPoint,
                 &response.warnings[0].message,
             );
-            return Err(Stopped::from(unknown).after(Done::Other(json)));
+            return Err(OperationError::from(unknown).after(Done::Other(json)));
         }
         Ok(Shown::Result {
             screen: screen(&response, session),

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_core::contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
 use etcd_backup_core::model::restore_marks::id::RestoreId;
 
@@ -16,10 +16,10 @@ use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, When, Which, any_text, by_member, pair, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::saved::{Saved, typed};
+use crate::cli::saved::{Saved, parse_event};
 use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::operations::restore::Restore;
 
 /// The heading in the help.
@@ -144,7 +144,7 @@ impl Command for Plan {
         self.file.path.as_deref()
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         session.must_judge = self.exit_code;
         let if_refused = if self.exit_code {
             IfRefused::Fail
@@ -156,7 +156,7 @@ impl Command for Plan {
         let save = session.options.save.clone();
 
         // A flag takes precedence over the same field in the file.
-        let mut event = self.into_event().or(typed(saved, Event::FIELDS)?);
+        let mut event = self.into_event().or(parse_event(saved, Event::FIELDS)?);
         // This is set first, so that an error while choosing can name the command.
         session.related.asked = Line::of(event.clone()).saving(save.as_deref());
         let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();

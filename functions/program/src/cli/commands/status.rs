@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use etcd_backup_core::contract::advice::{Text, fields};
-use etcd_backup_core::contract::console::Event;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::{Text, fields};
+use etcd_backup_contract::console::Event;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use crate::aws::autoscaling::AutoScaling;
@@ -19,13 +19,12 @@ use crate::cli::flags::{Only, text};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
-use crate::cli::screen::age_text;
-use crate::cli::screen::{Screen, Tone, age, count};
+use crate::cli::screen::{Screen, Tone, age, age_text, count};
 use crate::cli::session::{Pruning, ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::lambda::read_response;
 use crate::operations::status::{Overview, observe};
-use crate::operations::{Operation, Stopped};
+use crate::operations::{Operation, OperationError};
 
 /// More than the listing makes at once.
 const CALLS_AT_ONCE: u32 = 16;
@@ -54,7 +53,7 @@ impl Command for Status {
         self.settings.given.clone()
     }
 
-    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
         session.must_judge = true;
         let event = Event {
             cluster: text(self.only.cluster),
@@ -77,7 +76,10 @@ impl Command for Status {
 }
 
 /// It lists while it fetches the settings, and so takes one round of calls, as the dashboard does.
-async fn ask(session: &Session, event: Event) -> Result<ResponseWithJson<status::Status>, Stopped> {
+async fn ask(
+    session: &Session,
+    event: Event,
+) -> Result<ResponseWithJson<status::Status>, OperationError> {
     if session.options.invoke {
         let event = Event {
             status: Some(true),
@@ -107,7 +109,9 @@ async fn ask(session: &Session, event: Event) -> Result<ResponseWithJson<status:
         ec2,
         auto_scaling,
     };
-    let scope = overview.accept(event, run).map_err(Stopped::invalid)?;
+    let scope = overview
+        .accept(event, run)
+        .map_err(OperationError::invalid)?;
     Ok(overview.judge(&observed, &scope).into())
 }
 

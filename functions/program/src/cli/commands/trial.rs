@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use clap::Args;
-use etcd_backup_core::contract::fields::flag;
+use etcd_backup_contract::fields::flag;
 use serde_json::json;
 
 use crate::cli::command::Command;
@@ -12,8 +12,8 @@ use crate::cli::output::{Shown, print};
 use crate::cli::saved::Saved;
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
-use crate::operations::Stopped;
-use crate::workflows::trial::{self, Extras, Report, State, Step, Trial};
+use crate::operations::OperationError;
+use crate::workflows::trial::{self, Extras, Report, State, Trial, TrialStep};
 
 /// Tests backup and restore in your account, for less than a cent
 #[derive(Debug, Args)]
@@ -51,7 +51,7 @@ impl Command for Try {
         "try"
     }
 
-    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
         if self.clean_up {
             session.related.asked = Line::new("try").switch(flag::CLEAN_UP);
         }
@@ -89,7 +89,12 @@ impl Command for Try {
 
 impl Try {
     /// Says what will happen, and asks. If nobody can answer, nobody agrees.
-    async fn agrees(&self, cluster: &str, how: &str, session: &Session) -> Result<(), Stopped> {
+    async fn agrees(
+        &self,
+        cluster: &str,
+        how: &str,
+        session: &Session,
+    ) -> Result<(), OperationError> {
         session.spinner.clear();
         let mut screen = Screen::default();
         screen.say(format!(
@@ -110,7 +115,9 @@ impl Try {
             // Nobody has ended the line of the question.
             None => drop(writeln!(io::stderr())),
         }
-        Err(Stopped::invalid("nothing was done. Type `y`, or add --yes"))
+        Err(OperationError::invalid(
+            "nothing was done. Type `y`, or add --yes",
+        ))
     }
 }
 
@@ -125,7 +132,7 @@ async fn read_response() -> Option<String> {
 }
 
 /// A step's row in the table. The message of a step that is not ok comes below the table.
-fn row(step: &Step) -> [String; 4] {
+fn row(step: &TrialStep) -> [String; 4] {
     let found = if step.state == State::Ok {
         step.message.clone()
     } else {

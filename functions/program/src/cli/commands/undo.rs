@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use etcd_backup_core::contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode};
 
 use super::restored::change::change;
 use super::restored::related::again;
@@ -11,10 +11,10 @@ use crate::aws::config::RestoreConfig;
 use crate::cli::command::Command;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::saved::{self, Saved, typed};
+use crate::cli::saved::{self, Saved, parse_event};
 use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// Undoes a saved restore: the members get their old volumes back
 #[derive(Debug, Args)]
@@ -46,11 +46,11 @@ impl Command for Undo {
         Some(&self.file)
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
-        let saved = saved::event(saved, &["undo"], Mode::Undo).map_err(Stopped::invalid)?;
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
+        let saved = saved::event(saved, &["undo"], Mode::Undo).map_err(OperationError::invalid)?;
         let event = Event {
             mode: Some(Mode::Undo),
-            ..typed(saved, Event::FIELDS)?
+            ..parse_event(saved, Event::FIELDS)?
         };
         let save = session.options.save.as_deref();
         session.related.asked = again(Line::of(event.clone()), &self.file, save);

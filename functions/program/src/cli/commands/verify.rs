@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::point::Verdict;
-use etcd_backup_core::contract::verify::{Event, MemberReport, Response, VerifyResult};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::text;
+use etcd_backup_contract::verify::{Event, MemberReport, Response, VerifyResult};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_core::text;
 
 use super::list::plan_of;
 use crate::aws::config::VerifyConfig;
@@ -17,12 +17,11 @@ use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, When, Which, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::saved::{Saved, typed};
-use crate::cli::screen::moment_text;
-use crate::cli::screen::{Screen, Tone};
+use crate::cli::saved::{Saved, parse_event};
+use crate::cli::screen::{Screen, Tone, moment_text};
 use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
-use crate::operations::{self, Stopped};
+use crate::operations::{self, OperationError};
 
 /// Reads the etcd in a recovery point, and says whether it can be restored
 #[derive(Debug, Args)]
@@ -65,7 +64,7 @@ impl Command for Verify {
         self.file.path.as_deref()
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         session.must_judge = self.exit_code;
         let event = Event {
             snapshot: text(self.snapshot),
@@ -74,7 +73,7 @@ impl Command for Verify {
             recovery_point: self.when.recovery_point(),
             deep: self.deep,
         };
-        let mut event = event.or(typed(saved, Event::FIELDS)?);
+        let mut event = event.or(parse_event(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         let names_point = event.recovery_point.is_some() || self.when.at.is_some();
         if event.snapshot.is_none() || self.when.at.is_some() {

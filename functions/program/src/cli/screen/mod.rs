@@ -5,9 +5,9 @@ mod words;
 
 use anstyle::{AnsiColor, Style};
 use comfy_table::{Table, presets};
-use etcd_backup_core::contract::advice::{Step, Text};
-use etcd_backup_core::contract::warning::{Warning, distinct};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::{Step, Text};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, distinct};
 
 use self::paragraph::Row;
 pub(super) use self::paragraph::WIDTH;

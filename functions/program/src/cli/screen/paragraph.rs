@@ -1,6 +1,6 @@
 //! Sets a message in lines. Each command gets a line of its own.
 
-use etcd_backup_core::contract::advice::{Span, Text};
+use etcd_backup_contract::advice::{Span, Text};
 use textwrap::{Options, WordSplitter};
 
 use super::words::shown;

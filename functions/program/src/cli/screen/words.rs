@@ -1,13 +1,12 @@
 //! Times, numbers and others' text, as all screens write them.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::objects::Moment;
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::objects::Moment;
+pub(crate) use etcd_backup_contract::words::count;
+use etcd_backup_contract::{text, words};
 use jiff::Timestamp;
 
 const MINUTE: i64 = 60;
-/// The units of an age with their lengths in seconds, the longest first.
-const UNITS: [(&str, i64); 3] = [("d", 86_400), ("h", 3_600), ("m", MINUTE)];
 
 /// `2026-11-23 02:00 UTC (30m ago)`, for a paragraph.
 pub(crate) fn moment_text(time: Timestamp, now: Timestamp) -> Text {
@@ -31,16 +30,10 @@ pub(crate) fn moment_of_history(Moment { revision, as_of }: Moment, now: Timesta
 
 /// How long ago it was, in the largest unit that gives at least 2, for a paragraph.
 pub(crate) fn age_text(time: Timestamp, now: Timestamp) -> Text {
-    let seconds = now.duration_since(time).as_secs();
-    for (unit, length) in UNITS {
-        if seconds >= 2 * length {
-            return Text::age(&format!("{}{unit} ago", seconds / length));
-        }
-    }
-    if seconds < -MINUTE {
-        "in the future".into()
-    } else {
-        Text::age("just now")
+    match words::age(time, now) {
+        Some((number, unit)) => Text::age(&format!("{number}{} ago", unit.letter)),
+        None if now.duration_since(time).as_secs() < -MINUTE => "in the future".into(),
+        None => Text::age("just now"),
     }
 }
 
@@ -52,11 +45,6 @@ pub(crate) fn moment(time: Timestamp, now: Timestamp) -> String {
 /// [`age_text`] for a cell or a note, whose lines are not broken.
 pub(crate) fn age(time: Timestamp, now: Timestamp) -> String {
     age_text(time, now).as_str().to_owned()
-}
-
-/// `1 volume`, `2 volumes`.
-pub(crate) fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// The text without characters that a terminal would obey. Others may have written it, on a volume

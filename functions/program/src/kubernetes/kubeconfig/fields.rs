@@ -5,6 +5,7 @@ use std::path::MAIN_SEPARATOR;
 
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
 use base64::{Engine as _, alphabet};
+use etcd_backup_contract::error::InvalidInput;
 
 /// Go's `StdEncoding` does not look at the bits that are left over at the end.
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -27,20 +28,20 @@ pub(super) fn data_or_file(
     field: &str,
     data: Option<&str>,
     path: Option<&str>,
-) -> Result<Option<Vec<u8>>, String> {
+) -> Result<Option<Vec<u8>>, InvalidInput> {
     match (given(data), given_path(path)) {
         (None, None) => Ok(None),
-        (Some(_), Some(_)) => Err(format!(
-            "it has both `{field}` and `{field}-data`. Remove one"
-        )),
+        (Some(_), Some(_)) => {
+            Err(format!("it has both `{field}` and `{field}-data`. Remove one").into())
+        }
         (Some(data), None) => match BASE64.decode(data.replace(['\r', '\n'], "")) {
             Ok(contents) => Ok(Some(contents)),
-            Err(_) => Err(format!("its `{field}-data` is not in base64")),
+            Err(_) => Err(format!("its `{field}-data` is not in base64").into()),
         },
         // The error does not quote the path: somebody may have put the key itself there.
         (None, Some(path)) => match fs::read(path) {
             Ok(contents) => Ok(Some(contents)),
-            Err(error) => Err(format!("the file of its `{field}` cannot be read: {error}")),
+            Err(error) => Err(format!("the file of its `{field}` cannot be read: {error}").into()),
         },
     }
 }

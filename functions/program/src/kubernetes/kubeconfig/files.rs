@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
 
+use etcd_backup_contract::error::InvalidInput;
 use kube::config::{Kubeconfig, KubeconfigError};
 
 /// This file, or else the usual ones. Of all that they define, the first definition holds.
-pub(super) fn read(file: Option<&Path>) -> Result<Kubeconfig, String> {
+pub(super) fn read(file: Option<&Path>) -> Result<Kubeconfig, InvalidInput> {
     let files = match file {
         Some(file) => vec![file.to_owned()],
         None => usual_files()?,
@@ -16,7 +17,7 @@ pub(super) fn read(file: Option<&Path>) -> Result<Kubeconfig, String> {
     for path in &files {
         let mut more = Kubeconfig::read_from(path).map_err(|error| about_file(path, error))?;
         if let Some(name) = repeated_name(&more) {
-            return Err(format!("{} defines `{name}` twice", path.display()));
+            return Err(format!("{} defines `{name}` twice", path.display()).into());
         }
         // kubectl writes an empty name into a file that has no current context.
         more.current_context.take_if(|name| name.is_empty());
@@ -67,7 +68,7 @@ fn about_file(path: &Path, error: KubeconfigError) -> String {
 
 /// The files of `$KUBECONFIG`, or else the one in the home folder. kubectl passes over those that
 /// do not exist.
-fn usual_files() -> Result<Vec<PathBuf>, String> {
+fn usual_files() -> Result<Vec<PathBuf>, InvalidInput> {
     let all: Vec<PathBuf> = match env::var_os("KUBECONFIG") {
         Some(list) if !list.is_empty() => env::split_paths(&list).collect(),
         _ => Vec::from_iter(env::home_dir().map(|home| home.join(".kube/config"))),
@@ -79,7 +80,8 @@ fn usual_files() -> Result<Vec<PathBuf>, String> {
         return Err(format!(
             "there is no kubeconfig in {tried}. Name one with --kubeconfig, or run `kops export \
              kubeconfig --admin`"
-        ));
+        )
+        .into());
     }
     Ok(found)
 }

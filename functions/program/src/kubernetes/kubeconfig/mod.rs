@@ -7,6 +7,7 @@ mod user;
 
 use std::path::Path;
 
+use etcd_backup_contract::error::InvalidInput;
 use http::Uri;
 use http::uri::Scheme;
 use hyper_util::client::proxy::matcher::Intercept;
@@ -36,7 +37,7 @@ pub(super) struct Server {
 /// The context with this name, or the current one. The error quotes no secret of a file.
 ///
 /// A Pod's own service account is never used: it belongs to a cluster that nobody has named.
-pub(super) fn load(file: Option<&Path>, context: Option<&str>) -> Result<Context, String> {
+pub(super) fn load(file: Option<&Path>, context: Option<&str>) -> Result<Context, InvalidInput> {
     let kubeconfig = files::read(file)?;
     let name = given(context)
         .or(kubeconfig.current_context.as_deref())
@@ -46,18 +47,18 @@ pub(super) fn load(file: Option<&Path>, context: Option<&str>) -> Result<Context
         .iter()
         .find(|context| context.name == name);
     let Some(chosen) = chosen.and_then(|named| named.context.as_ref()) else {
-        return Err(no_such_context(&kubeconfig, name));
+        return Err(no_such_context(&kubeconfig, name).into());
     };
-    let about_context = |why: String| format!("the context `{name}` of the kubeconfig: {why}");
+    let about_context = |why: InvalidInput| {
+        InvalidInput::from(format!("the context `{name}` of the kubeconfig: {why}"))
+    };
     let cluster = kubeconfig
         .clusters
         .iter()
         .find(|cluster| cluster.name == chosen.cluster);
     let Some(cluster) = cluster.and_then(|named| named.cluster.as_ref()) else {
-        return Err(about_context(format!(
-            "there is no cluster `{}`",
-            chosen.cluster
-        )));
+        let why = format!("there is no cluster `{}`", chosen.cluster);
+        return Err(about_context(why.into()));
     };
     let user = kubeconfig
         .auth_infos
@@ -69,7 +70,7 @@ pub(super) fn load(file: Option<&Path>, context: Option<&str>) -> Result<Context
 }
 
 impl Context {
-    fn of(name: &str, cluster: &Cluster, user: &AuthInfo) -> Result<Self, String> {
+    fn of(name: &str, cluster: &Cluster, user: &AuthInfo) -> Result<Self, InvalidInput> {
         let url = url_of(cluster)?;
         let authorities = data_or_file(
             "certificate-authority",
@@ -112,20 +113,23 @@ impl Server {
     }
 }
 
-fn url_of(cluster: &Cluster) -> Result<Uri, String> {
+fn url_of(cluster: &Cluster) -> Result<Uri, InvalidInput> {
     let url = cluster.server.as_deref().unwrap_or_default().parse::<Uri>();
     match url {
         Ok(url) if matches!(url.scheme_str(), Some("https" | "http")) => Ok(url),
-        _ => Err("its `server` must be an address that begins with https://".to_owned()),
+        _ => Err("its `server` must be an address that begins with https://"
+            .to_owned()
+            .into()),
     }
 }
 
-fn trust_of(cluster: &Cluster, authorities: Option<Vec<u8>>) -> Result<Trust, String> {
+fn trust_of(cluster: &Cluster, authorities: Option<Vec<u8>>) -> Result<Trust, InvalidInput> {
     let is_insecure = cluster.insecure_skip_tls_verify == Some(true);
     match authorities {
         Some(_) if is_insecure => Err(
             "it has both a certificate authority and `insecure-skip-tls-verify`. Remove one"
-                .to_owned(),
+                .to_owned()
+                .into(),
         ),
         Some(pem) => Ok(Trust::Authorities(pem)),
         None if is_insecure => Ok(Trust::Anybody),
@@ -137,7 +141,7 @@ fn trust_of(cluster: &Cluster, authorities: Option<Vec<u8>>) -> Result<Trust, St
 fn as_told_to_plugin(
     cluster: &Cluster,
     authorities: Option<Vec<u8>>,
-) -> Result<ExecAuthCluster, String> {
+) -> Result<ExecAuthCluster, InvalidInput> {
     // `kube` would read the authorities again, by stricter rules.
     let without_authorities = Cluster {
         certificate_authority: None,

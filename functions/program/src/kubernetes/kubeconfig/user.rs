@@ -2,20 +2,21 @@
 
 use std::fs;
 
+use etcd_backup_contract::error::InvalidInput;
 use http::HeaderValue;
 use kube::config::{AuthInfo, ExecAuthCluster};
 use secrecy::{ExposeSecret, SecretString};
 
 use super::fields::{data_or_file, given, given_path};
 use crate::kubernetes::plugin::{Credentials, Plugin};
-use crate::kubernetes::tls::Identity;
+use crate::kubernetes::tls::ClientCertificate;
 
 /// Who makes the calls.
 #[derive(Default)]
 pub(in crate::kubernetes) struct User {
     /// What `kube` makes headers of: impersonation, a password and OIDC.
     headers: AuthInfo,
-    identity: Option<Identity>,
+    identity: Option<ClientCertificate>,
     token: Option<String>,
     token_file: Option<String>,
     plugin: Option<Plugin>,
@@ -23,7 +24,7 @@ pub(in crate::kubernetes) struct User {
 
 impl User {
     /// Only whom the user impersonates.
-    pub(super) fn without_credentials(user: &AuthInfo) -> Result<Self, String> {
+    pub(super) fn without_credentials(user: &AuthInfo) -> Result<Self, InvalidInput> {
         let headers = AuthInfo {
             impersonate: given(user.impersonate.as_deref()).map(str::to_owned),
             impersonate_uid: given(user.impersonate_uid.as_deref()).map(str::to_owned),
@@ -41,7 +42,9 @@ impl User {
             || headers.impersonate_groups.is_some()
             || headers.impersonate_user_extra.is_some();
         if has_details && headers.impersonate.is_none() {
-            return Err("`as-uid`, `as-groups` and `as-user-extra` need `as`".to_owned());
+            return Err("`as-uid`, `as-groups` and `as-user-extra` need `as`"
+                .to_owned()
+                .into());
         }
         Ok(Self {
             headers,
@@ -49,7 +52,7 @@ impl User {
         })
     }
 
-    pub(super) fn read(user: &AuthInfo, cluster: ExecAuthCluster) -> Result<Self, String> {
+    pub(super) fn read(user: &AuthInfo, cluster: ExecAuthCluster) -> Result<Self, InvalidInput> {
         let mut read = Self {
             identity: identity_of(user)?,
             token: given(exposed(user.token.as_ref())).map(str::to_owned),
@@ -59,7 +62,9 @@ impl User {
         let has_token = read.token.is_some() || read.token_file.is_some();
         let username = given(user.username.as_deref());
         if has_token && (username.is_some() || given(exposed(user.password.as_ref())).is_some()) {
-            return Err("its user has both a token and a password. Remove one".to_owned());
+            return Err("its user has both a token and a password. Remove one"
+                .to_owned()
+                .into());
         }
         if let Some(username) = username {
             read.headers.username = Some(username.to_owned());
@@ -68,7 +73,9 @@ impl User {
         let has_header = has_token || username.is_some();
         match (&user.exec, &user.auth_provider) {
             (Some(_), Some(_)) => {
-                return Err("its user has both `exec` and `auth-provider`. Remove one".to_owned());
+                return Err("its user has both `exec` and `auth-provider`. Remove one"
+                    .to_owned()
+                    .into());
             }
             (Some(exec), None) => {
                 let plugin = Plugin::of(exec, cluster)?;
@@ -78,7 +85,9 @@ impl User {
                 }
             }
             (None, Some(provider)) if provider.name != "oidc" => {
-                return Err("the only supported `auth-provider` is `oidc`. Use `exec`".to_owned());
+                return Err("the only supported `auth-provider` is `oidc`. Use `exec`"
+                    .to_owned()
+                    .into());
             }
             (None, Some(provider)) if !has_header => {
                 read.headers.auth_provider = Some(provider.clone());
@@ -94,7 +103,7 @@ impl User {
     }
 
     /// The credentials as they are now. This runs the plugin, or reads the token's file.
-    pub(in crate::kubernetes) async fn credentials(&self) -> Result<Credentials, String> {
+    pub(in crate::kubernetes) async fn credentials(&self) -> Result<Credentials, InvalidInput> {
         if let Some(plugin) = &self.plugin {
             return plugin.run().await;
         }
@@ -103,7 +112,7 @@ impl User {
             match fs::read_to_string(path) {
                 Ok(text) => token = Some(text.trim().to_owned()),
                 Err(_) if token.is_some() => {}
-                Err(error) => return Err(format!("{path}: {error}")),
+                Err(error) => return Err(format!("{path}: {error}").into()),
             }
         }
         Ok(Credentials {
@@ -114,11 +123,16 @@ impl User {
     }
 
     /// What `kube` makes the headers of, with this token.
-    pub(in crate::kubernetes) fn headers(&self, token: Option<&str>) -> Result<AuthInfo, String> {
+    pub(in crate::kubernetes) fn headers(
+        &self,
+        token: Option<&str>,
+    ) -> Result<AuthInfo, InvalidInput> {
         let token = given(token);
         // `kube` would panic.
         if token.is_some_and(|token| HeaderValue::from_str(token).is_err()) {
-            return Err("its token has a line end or another control character".to_owned());
+            return Err("its token has a line end or another control character"
+                .to_owned()
+                .into());
         }
         Ok(AuthInfo {
             token: token.map(SecretString::from),
@@ -132,7 +146,7 @@ fn exposed(secret: Option<&SecretString>) -> Option<&str> {
 }
 
 /// A key without a certificate does not count.
-fn identity_of(user: &AuthInfo) -> Result<Option<Identity>, String> {
+fn identity_of(user: &AuthInfo) -> Result<Option<ClientCertificate>, InvalidInput> {
     let certificate = data_or_file(
         "client-certificate",
         user.client_certificate_data.as_deref(),
@@ -143,7 +157,9 @@ fn identity_of(user: &AuthInfo) -> Result<Option<Identity>, String> {
     };
     let key_data = exposed(user.client_key_data.as_ref());
     let Some(key) = data_or_file("client-key", key_data, user.client_key.as_deref())? else {
-        return Err("its user has a client certificate, but no `client-key`".to_owned());
+        return Err("its user has a client certificate, but no `client-key`"
+            .to_owned()
+            .into());
     };
-    Identity::read(&certificate, &key).map(Some)
+    ClientCertificate::read(&certificate, &key).map(Some)
 }

@@ -5,6 +5,7 @@ mod trust;
 
 use std::sync::Arc;
 
+use etcd_backup_contract::error::InvalidInput;
 use http::Uri;
 use kube::client::ConfigExt;
 use rustls::pki_types::PrivateKeyDer;
@@ -13,7 +14,7 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, crypto};
 
 use self::certificate::Certificate;
-use self::trust::{Flaw, Verifier};
+use self::trust::{CertificateFlaw, Verifier};
 
 /// Which servers are trusted.
 pub(super) enum Trust {
@@ -27,19 +28,19 @@ pub(super) enum Trust {
 
 /// A client's certificate with its key.
 #[derive(Clone)]
-pub(super) struct Identity(Arc<CertifiedKey>);
+pub(super) struct ClientCertificate(Arc<CertifiedKey>);
 
-impl Identity {
+impl ClientCertificate {
     /// Reads two PEM texts. rustls' own reader refuses a certificate of version 1, which is what
     /// `openssl x509 -req` has long made.
-    pub(super) fn read(certificates: &[u8], key: &[u8]) -> Result<Self, String> {
-        let about_certificate = |flaw: Flaw| format!("the client certificate {flaw}");
+    pub(super) fn read(certificates: &[u8], key: &[u8]) -> Result<Self, InvalidInput> {
+        let about_certificate = |flaw: CertificateFlaw| format!("the client certificate {flaw}");
         let chain = certificate::all_in(certificates);
         let Some(Ok(own)) = chain.first().map(|own| Certificate::read(own)) else {
-            return Err(about_certificate(Flaw::Unreadable));
+            return Err(about_certificate(CertificateFlaw::Unreadable).into());
         };
         if let Some(kind) = own.unsupported_key {
-            return Err(about_certificate(Flaw::UnsupportedKey(kind)));
+            return Err(about_certificate(CertificateFlaw::UnsupportedKey(kind)).into());
         }
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| "the client key is not in PEM, or has a passphrase")?;
@@ -49,13 +50,18 @@ impl Identity {
             .public_key()
             .is_some_and(|public| own.is_for_key(&public))
         {
-            return Err("the client key does not belong to the client certificate".to_owned());
+            return Err("the client key does not belong to the client certificate"
+                .to_owned()
+                .into());
         }
         Ok(Self(Arc::new(CertifiedKey::new(chain, key))))
     }
 }
 
-pub(super) fn settings(trust: &Trust, identity: Option<&Identity>) -> Result<ClientConfig, String> {
+pub(super) fn settings(
+    trust: &Trust,
+    identity: Option<&ClientCertificate>,
+) -> Result<ClientConfig, InvalidInput> {
     // `kube` makes settings that trust nobody, or anybody. It does not look at the address.
     let mut config = kube::Config::new(Uri::default());
     config.root_cert = Some(Vec::new());
@@ -78,7 +84,7 @@ pub(super) fn settings(trust: &Trust, identity: Option<&Identity>) -> Result<Cli
             .dangerous()
             .set_certificate_verifier(Arc::new(verifier));
     }
-    if let Some(Identity(certified)) = identity {
+    if let Some(ClientCertificate(certified)) = identity {
         settings.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certified.clone()));
     }
     Ok(settings)

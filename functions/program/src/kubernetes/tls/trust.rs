@@ -22,7 +22,7 @@ use super::certificate::{Certificate, Role};
 
 /// What is wrong with a certificate.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Flaw {
+pub(super) enum CertificateFlaw {
     #[error("cannot be read")]
     Unreadable,
     #[error("expired on {}", .0.date())]
@@ -45,9 +45,9 @@ pub(super) enum Flaw {
 #[derive(Debug, thiserror::Error)]
 enum Distrust {
     #[error("its certificate {0}")]
-    Server(Flaw),
+    Server(CertificateFlaw),
     #[error("the certificate of its authority {0}")]
-    Authority(Flaw),
+    Authority(CertificateFlaw),
 }
 
 impl From<Distrust> for Error {
@@ -136,34 +136,34 @@ impl Authority {
 }
 
 /// What must hold for each certificate of a chain.
-fn check(certificate: &Certificate, now: UnixTime) -> Result<(), Flaw> {
+fn check(certificate: &Certificate, now: UnixTime) -> Result<(), CertificateFlaw> {
     let seconds = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
     let now = Offset::UTC.to_datetime(Timestamp::from_second(seconds).unwrap_or(Timestamp::MAX));
     if now < certificate.not_before {
-        return Err(Flaw::Early(certificate.not_before));
+        return Err(CertificateFlaw::Early(certificate.not_before));
     }
     if now > certificate.not_after {
-        return Err(Flaw::Expired(certificate.not_after));
+        return Err(CertificateFlaw::Expired(certificate.not_after));
     }
     if !certificate.is_for_servers {
-        return Err(Flaw::NotForServers);
+        return Err(CertificateFlaw::NotForServers);
     }
     if certificate.has_unknown_critical_extension {
-        return Err(Flaw::UnknownExtension);
+        return Err(CertificateFlaw::UnknownExtension);
     }
     match &certificate.unsupported_key {
-        Some(kind) => Err(Flaw::UnsupportedKey(kind.clone())),
+        Some(kind) => Err(CertificateFlaw::UnsupportedKey(kind.clone())),
         None => Ok(()),
     }
 }
 
 /// What must hold for a certificate that signs another one.
-fn check_issuer(certificate: &Certificate, now: UnixTime) -> Result<(), Flaw> {
+fn check_issuer(certificate: &Certificate, now: UnixTime) -> Result<(), CertificateFlaw> {
     if certificate.role == Role::Leaf {
-        return Err(Flaw::NoAuthority);
+        return Err(CertificateFlaw::NoAuthority);
     }
     if !certificate.may_sign {
-        return Err(Flaw::MayNotSign);
+        return Err(CertificateFlaw::MayNotSign);
     }
     check(certificate, now)
 }
@@ -177,7 +177,8 @@ impl ServerCertVerifier for Verifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let fields = Certificate::read(own).map_err(|_| Distrust::Server(Flaw::Unreadable))?;
+        let fields =
+            Certificate::read(own).map_err(|_| Distrust::Server(CertificateFlaw::Unreadable))?;
         check(&fields, now).map_err(Distrust::Server)?;
         let parsed = ParsedCertificate::try_from(own)?;
         // The handshake proves that the server has the key of this very certificate.

@@ -2,12 +2,12 @@
 //! dimensions, by the hours in which it is written. So an etcd cluster has only two metrics of its
 //! own, and only while something is wrong with it.
 
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::backup::{EtcdClusterMetrics, Report};
-use etcd_backup_core::contract::metric::Metric;
-use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::slot::Period;
 
-use crate::operations::sink::{Figure, Record, Sink, summed};
+use crate::operations::sink::{Figure, MetricRecord, Sink, summed};
 
 /// Writes a run's metrics. Each etcd cluster that [is not well](EtcdClusterMetrics::is_well) gets
 /// the age of its newest point and the number of missing members. If the run was about all etcd
@@ -21,17 +21,17 @@ pub(crate) fn emit(
     sink: &dyn Sink,
 ) -> Result<(), Warning> {
     let metrics = &report.metrics;
-    let own = |metrics: &EtcdClusterMetrics| Record {
+    let own = |metrics: &EtcdClusterMetrics| MetricRecord {
         figures: metrics.own(),
         etcd_cluster: Some(metrics.etcd_cluster.clone()),
     };
-    let mut records: Vec<Record> = metrics
+    let mut records: Vec<MetricRecord> = metrics
         .iter()
         .filter(|metrics| !metrics.is_well(period))
         .map(own)
         .collect();
     if is_about_all && !metrics.is_empty() {
-        records.push(Record {
+        records.push(MetricRecord {
             figures: total(metrics, report.doubtful),
             etcd_cluster: None,
         });

@@ -3,20 +3,20 @@
 
 use std::future::Future;
 
-use etcd_backup_core::backup::migration::{self, Change, FormerPoint, MigrationPlan};
-use etcd_backup_core::contract::advice::{Remedy, Text};
-use etcd_backup_core::contract::backup::{MigrationResponse, Outcome};
-use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::backup::{MigrationResponse, Outcome};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::text;
+use etcd_backup_core::backup::migration::{self, FormerPoint, MigrationPlan, Retagging};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Listing;
-use etcd_backup_core::text;
 use futures::future::try_join_all;
 use tokio::time::{Instant, timeout_at};
 
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::operations::sink::Progress;
-use crate::operations::{Done, Run, Stopped};
+use crate::operations::{Done, OperationError, Run};
 
 /// Plans the migration, and carries it out unless it is a dry run.
 pub(crate) async fn migrate(
@@ -25,9 +25,9 @@ pub(crate) async fn migrate(
     scope: &Scope,
     dry_run: bool,
     Run { deadline, sink, .. }: Run<'_>,
-) -> Result<MigrationResponse, Stopped> {
+) -> Result<MigrationResponse, OperationError> {
     let stopped = |why: Text| {
-        Stopped::failed(
+        OperationError::failed(
             FailureKind::MigrationIncomplete,
             text!["nothing was changed: ", why],
         )
@@ -82,13 +82,16 @@ pub(crate) async fn migrate(
         Remedy::again(),
         ". The first reason: {why}",
     ];
-    Err(Stopped::failed(FailureKind::MigrationIncomplete, sentence).after(Done::Migration(result)))
+    Err(
+        OperationError::failed(FailureKind::MigrationIncomplete, sentence)
+            .after(Done::Migration(result)),
+    )
 }
 
 /// All snapshots get their marks before one of them loses its old tags: then `backup` sees a
 /// migration that has stopped.
-async fn take_over(point: &FormerPoint, ec2: &Ec2) -> Result<(), Failure> {
-    let write = async |change: &Change| {
+async fn take_over(point: &FormerPoint, ec2: &Ec2) -> Result<(), AwsError> {
+    let write = async |change: &Retagging| {
         ec2.tag_snapshot(&change.snapshot, &change.write, &ec2.permit().await)
             .await
     };
@@ -99,7 +102,7 @@ async fn take_over(point: &FormerPoint, ec2: &Ec2) -> Result<(), Failure> {
 
 /// Removes the old tags. If the response is lost, the SDK sends the call again, and the role's
 /// right has ended with the tags.
-async fn untag(change: &Change, ec2: &Ec2) -> Result<(), Failure> {
+async fn untag(change: &Retagging, ec2: &Ec2) -> Result<(), AwsError> {
     let permit = ec2.permit().await;
     let Err(failure) = ec2
         .untag_snapshot(&change.snapshot, &change.remove, &permit)

@@ -3,23 +3,23 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::{printable, text};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
-use etcd_backup_core::model::reading::{Candidate, Observed, Points};
+use etcd_backup_core::model::reading::{Candidate, ListedSnapshots, ReadablePoints};
 use etcd_backup_core::model::snapshot::{Snapshot, SnapshotState};
 use etcd_backup_core::objects::{AfterLook, FreshWait, Readiness};
-use etcd_backup_core::text;
 use tokio::time::{Instant, sleep};
 
 use super::Backup;
 use crate::aws::ebs::Ebs;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
+use crate::backoff::Backoff;
 use crate::operations::sink::Progress;
-use crate::operations::{Sink, Stopped};
+use crate::operations::{OperationError, Sink};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
@@ -39,10 +39,10 @@ impl Backup {
         point: &NewPoint,
         ebs: &Ebs,
         sink: &dyn Sink,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), OperationError> {
         let began = Instant::now();
         let mut wait = FreshWait::default();
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = Backoff::new(FIRST_PAUSE, LONGEST_PAUSE);
         loop {
             let readiness = Box::pin(self.readiness(point, ebs)).await?;
             match wait.decide(readiness, began.elapsed()) {
@@ -50,16 +50,15 @@ impl Backup {
                 AfterLook::GiveUp(why) => return Err(point.unreadable(why)),
                 AfterLook::Wait(why) => sink.progress(Progress::Waiting(&why)),
             }
-            sleep(pause).await;
-            pause = LONGEST_PAUSE.min(pause * 2);
+            sleep(backoff.next_pause()).await;
         }
     }
 
-    async fn readiness(&self, point: &NewPoint, ebs: &Ebs) -> Result<Readiness, Stopped> {
+    async fn readiness(&self, point: &NewPoint, ebs: &Ebs) -> Result<Readiness, OperationError> {
         // The earlier points are listed too, because they decide whether this one has a flaw.
         let permit = self.ec2.permit().await;
         let observed = match self.ec2.marked_snapshots(&point.scope, &permit).await {
-            Ok((snapshots, unreadable)) => Observed {
+            Ok((snapshots, unreadable)) => ListedSnapshots {
                 snapshots,
                 unreadable,
             },
@@ -93,7 +92,7 @@ impl Backup {
 
 impl NewPoint {
     /// Its snapshots, as far as EC2 lists them.
-    fn listed<'a>(&self, observed: &'a Observed) -> Vec<&'a Snapshot> {
+    fn listed<'a>(&self, observed: &'a ListedSnapshots) -> Vec<&'a Snapshot> {
         observed
             .snapshots
             .iter()
@@ -102,7 +101,7 @@ impl NewPoint {
     }
 
     /// Whether a snapshot may still complete. EC2 can take a while to list a new one.
-    fn is_pending(&self, observed: &Observed) -> bool {
+    fn is_pending(&self, observed: &ListedSnapshots) -> bool {
         let listed = self.listed(observed);
         listed.len() < self.snapshots.len()
             || listed
@@ -111,17 +110,17 @@ impl NewPoint {
     }
 
     /// The snapshots that a reader could choose, or why there are none.
-    fn candidates(&self, observed: &Observed) -> Result<Vec<Candidate>, Text> {
+    fn candidates(&self, observed: &ListedSnapshots) -> Result<Vec<Candidate>, Text> {
         let Some(etcd_cluster) = observed.etcd_clusters(&self.scope).pop_first() else {
             return Err("EC2 does not list its snapshots".into());
         };
-        Points::of(observed, &etcd_cluster)
+        ReadablePoints::of(observed, &etcd_cluster)
             .listed(self.slot)
             .map_err(|refusal| self.failed_snapshot(observed).unwrap_or(refusal.message))
     }
 
     /// What EC2 says about the first of its snapshots that has failed.
-    fn failed_snapshot(&self, observed: &Observed) -> Option<Text> {
+    fn failed_snapshot(&self, observed: &ListedSnapshots) -> Option<Text> {
         let failed = self
             .listed(observed)
             .into_iter()
@@ -134,7 +133,7 @@ impl NewPoint {
     }
 
     /// The wait goes on after a failure that passes. EBS may not yet know a completed snapshot.
-    fn after_failure(&self, failure: Failure) -> Result<Readiness, Stopped> {
+    fn after_failure(&self, failure: AwsError) -> Result<Readiness, OperationError> {
         let passes = match failure.meaning {
             Meaning::NotFound => true,
             // Nobody renews the credentials of a terminal.
@@ -148,9 +147,9 @@ impl NewPoint {
         }
     }
 
-    fn unreadable(&self, why: impl Into<Text>) -> Stopped {
+    fn unreadable(&self, why: impl Into<Text>) -> OperationError {
         let slot = self.slot;
-        Stopped::failed(
+        OperationError::failed(
             FailureKind::ObjectsNotRead,
             text![
                 "the fresh recovery point of {slot} cannot be read: ",

@@ -1,16 +1,16 @@
 //! Observe, plan, execute, report.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::backup::{Event, Response};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::text;
 use etcd_backup_core::backup::{self, Report, Request};
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::backup::{Event, Response};
-use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Listing;
-use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 
-use super::execute::{self, Backoff, gives_up_early};
+use super::execute::{self, ec2_backoff, gives_up_early, pause};
 use super::migrate::migrate;
 use super::{fit, log, metrics};
 use crate::aws::clients::SdkConfig;
@@ -20,7 +20,7 @@ use crate::aws::events::{Events, MOST_DETAIL};
 use crate::aws::fit::with_failure;
 use crate::aws::time;
 use crate::operations::sink::Progress;
-use crate::operations::{Done, Operation, Run, Stopped};
+use crate::operations::{Done, Operation, OperationError, Run};
 
 /// The operation, ready for its requests.
 pub(crate) struct Backup {
@@ -70,7 +70,7 @@ impl Operation for Backup {
 
     /// A run fails if a member got no snapshot, so that Lambda's retry, the alarm and the failure
     /// destination work. Everything that was possible has been done by then.
-    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, Stopped> {
+    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, OperationError> {
         let started = Instant::now();
         let request = match asked {
             Asked::Backup(request) => request,
@@ -87,7 +87,7 @@ impl Operation for Backup {
         log::run(&request, &report, started.elapsed());
         match report.failure {
             None => Ok(Response::Backup(report.result)),
-            Some(why) => Err(Stopped::failed(FailureKind::BackupIncomplete, why)
+            Some(why) => Err(OperationError::failed(FailureKind::BackupIncomplete, why)
                 .after(Done::Backup(report.result))),
         }
     }
@@ -97,12 +97,12 @@ impl Operation for Backup {
 /// of its time the function gives up, so that the alarm comes early. Lambda's retries go on.
 async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Listing, Text> {
     sink.progress(Progress::LISTING);
-    let mut backoff = Backoff::new();
+    let mut backoff = ec2_backoff();
     let tried_until = gives_up_early(deadline);
     loop {
         match timeout_at(deadline.stop_waiting, Box::pin(ec2.list_for_backup())).await {
             Ok(Ok(observed)) => return Ok(observed),
-            Ok(Err(failure)) if failure.is_passing() && backoff.pause(tried_until).await => {
+            Ok(Err(failure)) if failure.is_passing() && pause(&mut backoff, tried_until).await => {
                 sink.progress(Progress::Waiting(&format!(
                     "the volumes and snapshots are listed again: {failure}"
                 )));

@@ -7,12 +7,12 @@ use etcd_backup_core::export::{Soundness, unrestorable};
 use etcd_backup_etcd::etcd_manager::{
     self, DbDigest, MOST_BYTES, Meta, Name, ReadError, StoreLocation,
 };
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::{DbFacts, check_db};
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::{Instant, timeout_at};
 
-use crate::aws::failure::{Failure, causes};
+use crate::aws::error::{AwsError, causes};
 use crate::blocks::LocalFile;
 use crate::operations::export::Export;
 use crate::operations::export::store::object;
@@ -35,7 +35,7 @@ impl Export {
         place: &StoreLocation,
         name: &Name,
         until: Instant,
-    ) -> Result<Option<Soundness>, Failure> {
+    ) -> Result<Option<Soundness>, AwsError> {
         let meta_at = object(place, place.meta(name));
         let Some(meta_file) = self.s3.get(&meta_at, MOST_BYTES as u64).await? else {
             return Ok(None);
@@ -50,7 +50,7 @@ impl Export {
         let Some((_, body)) = self.s3.read(&object(place, place.data(name))).await? else {
             return Ok(None);
         };
-        let late = |_| Failure::late("GetObject", "the backup was not read before the deadline");
+        let late = |_| AwsError::late("GetObject", "the backup was not read before the deadline");
         let unpacked = timeout_at(until, download_and_unpack(body))
             .await
             .map_err(late)??;
@@ -77,7 +77,7 @@ fn soundness(unpacked: Unpacked, meta: &Meta, meta_file: &[u8]) -> Soundness {
 }
 
 /// Hands the data to a thread that unpacks them while they arrive.
-async fn download_and_unpack(mut body: ByteStream) -> Result<Unpacked, Failure> {
+async fn download_and_unpack(mut body: ByteStream) -> Result<Unpacked, AwsError> {
     let (sender, receiver) = mpsc::channel(WAITING_PIECES);
     let pieces = Pieces {
         receiver,
@@ -86,7 +86,7 @@ async fn download_and_unpack(mut body: ByteStream) -> Result<Unpacked, Failure> 
     };
     let unpacking = tokio::task::spawn_blocking(move || unpack(pieces));
     while let Some(piece) = body.next().await {
-        let piece = piece.map_err(|error| Failure::late("GetObject", &causes(&error)))?;
+        let piece = piece.map_err(|error| AwsError::late("GetObject", &causes(&error)))?;
         // The thread may already have found damage, and may read no further.
         if sender.send(piece.to_vec()).await.is_err() {
             break;
@@ -96,8 +96,8 @@ async fn download_and_unpack(mut body: ByteStream) -> Result<Unpacked, Failure> 
     drop(sender);
     let unpacked = unpacking
         .await
-        .map_err(|panicked| Failure::late("GetObject", &panicked.to_string()))?;
-    unpacked.map_err(|error| Failure::too_large("GetObject", &error.to_string()))
+        .map_err(|panicked| AwsError::late("GetObject", &panicked.to_string()))?;
+    unpacked.map_err(|error| AwsError::too_large("GetObject", &error.to_string()))
 }
 
 /// Unpacks the database into a local file, and checks it. An error is this machine's, and says
@@ -112,7 +112,7 @@ fn unpack(pieces: Pieces) -> io::Result<Unpacked> {
     };
     match check_db(&local) {
         Ok(facts) => Ok(Unpacked::Sound { facts, digest }),
-        Err(Fault::Unreadable(unreadable)) => Err(io::Error::other(unreadable)),
+        Err(DataError::Unreadable(unreadable)) => Err(io::Error::other(unreadable)),
         Err(fault) => Ok(Unpacked::Damaged(format!("its db: {fault}"))),
     }
 }

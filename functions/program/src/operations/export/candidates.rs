@@ -3,20 +3,20 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::export::Response;
-use etcd_backup_core::contract::nothing::NothingResult;
-use etcd_backup_core::contract::warning::WarningType;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::export::Response;
+use etcd_backup_contract::nothing::NothingResult;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::WarningType;
 use etcd_backup_core::export::{
     ExportRequest, ExportResult, WhichPoint, has_due, speaks_of_one_member,
 };
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::reading::{
-    Choice, Looks, NoChoice, Observed, Points, WhichSnapshot, choose,
+    ChosenSnapshots, ListedSnapshots, Looks, NoChoice, ReadablePoints, WhichSnapshot, choose,
 };
-use etcd_backup_core::text;
 
 use crate::operations::choosing::Chooser;
 use crate::operations::export::Export;
@@ -28,7 +28,7 @@ impl Export {
     /// Handles an event that was sent by hand.
     pub(crate) async fn export(
         &self,
-        observed: &Observed,
+        observed: &ListedSnapshots,
         request: &ExportRequest,
         run: Run<'_>,
     ) -> Result<ExportResult, ExportError> {
@@ -39,7 +39,7 @@ impl Export {
 
     async fn export_best(
         &self,
-        choose: impl Fn(&Looks) -> Result<Choice, NoChoice<Refusal>>,
+        choose: impl Fn(&Looks) -> Result<ChosenSnapshots, NoChoice<Refusal>>,
         request: &ExportRequest,
         run: Run<'_>,
     ) -> Result<ExportResult, ExportError> {
@@ -96,7 +96,7 @@ impl Export {
     /// Handles an event of `verify` that says that a recovery point is sound.
     pub(crate) async fn export_verified(
         &self,
-        observed: &Observed,
+        observed: &ListedSnapshots,
         etcd_cluster: &EtcdClusterId,
         slot: Slot,
         run: Run<'_>,
@@ -108,7 +108,7 @@ impl Export {
             member: None,
         };
         // The recovery point may have been pruned since.
-        let points = Points::of(observed, etcd_cluster);
+        let points = ReadablePoints::of(observed, etcd_cluster);
         let candidates = match points.listed(slot) {
             Ok(candidates) => candidates,
             Err(refusal) => return nothing(text![format!("{}: ", refusal.kind), refusal.message]),

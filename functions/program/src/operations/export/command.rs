@@ -1,17 +1,17 @@
 //! The command that makes etcd-manager restore a backup.
 
-use etcd_backup_core::contract::advice::{Remedy, about};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::advice::{Remedy, about};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::export::{
     ObservedStore, RestorePlan, RestoreRequest, RestoreResponse, pending_command, plan_restore,
 };
-use etcd_backup_core::model::store::contents::Spec;
-use etcd_backup_core::{field, text};
+use etcd_backup_core::model::store::contents::{Spec, UnreadableStore};
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Name, restore_command};
 use tokio::time::timeout_at;
 use tracing::info;
 
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::aws::s3::{self, Put};
 use crate::aws::time;
 use crate::operations::Deadline;
@@ -63,7 +63,7 @@ impl Export {
                     etcd_version: &spec.etcd_version,
                 })),
                 Ok(None) => Ok(None),
-                Err(why) => Err(why.to_string()),
+                Err(why) => Err(UnreadableStore::because(why)),
             },
             backup: soundness,
         };
@@ -130,7 +130,7 @@ impl Export {
         let failure = match timeout_at(deadline.stop_waiting, putting).await {
             Ok(Ok(put)) => return Ok(put),
             Ok(Err(failure)) => failure,
-            Err(_) => Failure::no_response("PutObject"),
+            Err(_) => AwsError::no_response("PutObject"),
         };
         let why = failure.to_string();
         if failure.meaning == Meaning::Unknown {

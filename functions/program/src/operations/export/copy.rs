@@ -2,10 +2,11 @@
 //! them, and finished parts are sent meanwhile. A local copy is checked before the parts become an
 //! object.
 
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::etcd_manager::{DbDigest, Writer};
-use etcd_backup_etcd::{Database, DbFacts, check_db, files::Fault};
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::{Database, DbFacts, check_db};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::mpsc::{self, Receiver};
@@ -13,8 +14,8 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout_at;
 use tracing::warn;
 
-use crate::aws::failure::Failure;
-use crate::aws::s3::{ObjectAddress, Part, S3, Upload};
+use crate::aws::error::AwsError;
+use crate::aws::s3::{ObjectAddress, S3, Upload, UploadedPart};
 use crate::operations::Deadline;
 use crate::operations::export::error::ExportError;
 use crate::operations::export::local_copy::LocalCopy;
@@ -63,7 +64,7 @@ pub(crate) async fn copy(
 /// Deletes the parts that were already sent. A failure is only logged.
 async fn abort(s3: &S3, upload: &Upload, deadline: Deadline) {
     let aborted = timeout_at(deadline.stop_waiting, s3.abort(upload)).await;
-    let aborted = aborted.unwrap_or_else(|_| Err(Failure::no_response("AbortMultipartUpload")));
+    let aborted = aborted.unwrap_or_else(|_| Err(AwsError::no_response("AbortMultipartUpload")));
     if let Err(failure) = aborted {
         warn!(
             "the parts that were already sent could not be deleted: {failure}; a lifecycle rule \
@@ -80,7 +81,7 @@ async fn send(
     packing: JoinHandle<Result<Packed, ExportError>>,
 ) -> Result<Copied, ExportError> {
     let mut sending = FuturesUnordered::new();
-    let mut sent: Vec<Part> = Vec::new();
+    let mut sent: Vec<UploadedPart> = Vec::new();
     let mut number = 0;
     loop {
         tokio::select! {
@@ -130,10 +131,10 @@ fn pack(snapshot: &SnapshotId, db: Database, parts: Parts) -> Result<Packed, Exp
 }
 
 /// The error for a database that did not pass the check.
-fn failed_check(snapshot: &SnapshotId, fault: Fault) -> ExportError {
+fn failed_check(snapshot: &SnapshotId, fault: DataError) -> ExportError {
     match fault {
-        Fault::Unreadable(unreadable) => unreadable.into(),
-        Fault::Unsupported(why) => {
+        DataError::Unreadable(unreadable) => unreadable.into(),
+        DataError::Unsupported(why) => {
             let message = format!("{snapshot} cannot be checked: its db: {why}");
             Refusal::new(RefusalKind::UnsupportedSnapshot, message).into()
         }

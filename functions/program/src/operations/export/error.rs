@@ -1,15 +1,15 @@
 //! Why an export stopped, and what to do then.
 
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::error::{FailureKind, Refusal};
-use etcd_backup_core::contract::export::{IncompleteResult, Outcome};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{FailureKind, Refusal};
+use etcd_backup_contract::export::{IncompleteResult, Outcome};
+use etcd_backup_contract::text;
 use etcd_backup_etcd::Unreadable;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use serde_json::json;
 
-use crate::aws::failure::Failure;
-use crate::operations::{Done, Stopped};
+use crate::aws::error::AwsError;
+use crate::operations::{Done, OperationError};
 
 /// Why a run ended without a result.
 #[derive(Debug)]
@@ -30,8 +30,8 @@ pub(crate) enum ExportError {
     NotCommanded(String),
 }
 
-impl From<Failure> for ExportError {
-    fn from(failure: Failure) -> Self {
+impl From<AwsError> for ExportError {
+    fn from(failure: AwsError) -> Self {
         if failure.is_passing() {
             Self::Failed(failure.to_string())
         } else {
@@ -54,10 +54,10 @@ impl From<Unreadable> for ExportError {
     }
 }
 
-impl From<Fault> for ExportError {
-    fn from(fault: Fault) -> Self {
+impl From<DataError> for ExportError {
+    fn from(fault: DataError) -> Self {
         match fault {
-            Fault::Unreadable(unreadable) => unreadable.into(),
+            DataError::Unreadable(unreadable) => unreadable.into(),
             fault => Self::Failed(format!("the db could not be read: {fault}")),
         }
     }
@@ -75,7 +75,7 @@ impl From<Refusal> for ExportError {
     }
 }
 
-impl From<ExportError> for Stopped {
+impl From<ExportError> for OperationError {
     fn from(error: ExportError) -> Self {
         let message = match error {
             ExportError::Refused(refusal) => return refusal.into(),

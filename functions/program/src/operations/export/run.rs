@@ -1,14 +1,14 @@
 //! Observe, plan, execute, report.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::export::{Event, ListResult, Response};
-use etcd_backup_core::contract::nothing::NothingResult;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::export::{Event, ListResult, Response};
+use etcd_backup_contract::nothing::NothingResult;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::export::{self, ExportRequest, Request};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::uncounted::Existing;
-use etcd_backup_core::model::reading::{Observed, WhichSnapshot};
-use etcd_backup_core::{field, text};
+use etcd_backup_core::model::reading::{ListedSnapshots, WhichSnapshot};
 use tokio::join;
 use tokio::time::timeout_at;
 
@@ -21,7 +21,7 @@ use crate::aws::ec2::Ec2;
 use crate::aws::s3::S3;
 use crate::aws::time;
 use crate::operations::sink::Progress;
-use crate::operations::{Operation, Run, Stopped};
+use crate::operations::{Operation, OperationError, Run};
 
 impl Operation for Export {
     type Config = ExportConfig;
@@ -46,7 +46,7 @@ impl Operation for Export {
 
     /// Most calls have their own time-out, but no deadline. A call that hangs near the end must not
     /// keep the run from reporting it.
-    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, Stopped> {
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, OperationError> {
         let answering = Box::pin(self.observe_and_act(&request, run));
         let Ok(response) = timeout_at(run.deadline.end, answering).await else {
             let why = "AWS did not respond before the deadline";
@@ -58,7 +58,11 @@ impl Operation for Export {
 
 impl Export {
     /// The whole run, without a limit of its time.
-    async fn observe_and_act(&self, request: &Request, run: Run<'_>) -> Result<Response, Stopped> {
+    async fn observe_and_act(
+        &self,
+        request: &Request,
+        run: Run<'_>,
+    ) -> Result<Response, OperationError> {
         let deadline = run.deadline;
         run.sink.progress(match request {
             Request::Restore(_) | Request::Apply { .. } => {
@@ -100,7 +104,7 @@ impl Export {
     }
 
     /// Lists backups and recovery points, and warns about snapshots that do not count.
-    async fn list(&self, observed: &Observed, scope: &Scope, limit: usize) -> ListResult {
+    async fn list(&self, observed: &ListedSnapshots, scope: &Scope, limit: usize) -> ListResult {
         let (found, snapshots) = join!(
             Box::pin(self.search_stores(scope)),
             Box::pin(self.ec2.etcd_snapshots())
@@ -138,7 +142,7 @@ impl Export {
     }
 
     /// Lists the snapshot that the request names, or those of its scope. A restore needs none.
-    async fn observe(&self, request: &Request) -> Result<Observed, ExportError> {
+    async fn observe(&self, request: &Request) -> Result<ListedSnapshots, ExportError> {
         let permit = self.ec2.permit().await;
         let (snapshots, unreadable) = if let Request::Export(ExportRequest { which, .. }) = request
             && let WhichSnapshot::Snapshot(id) = which
@@ -147,9 +151,9 @@ impl Export {
         } else if let Some(scope) = request.scope(&self.config.settings) {
             self.ec2.marked_snapshots(&scope, &permit).await?
         } else {
-            return Ok(Observed::default());
+            return Ok(ListedSnapshots::default());
         };
-        Ok(Observed {
+        Ok(ListedSnapshots {
             snapshots,
             unreadable,
         })

@@ -7,7 +7,7 @@ use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
 use etcd_backup_etcd::etcd_manager::StoreNames;
 use futures::future::try_join_all;
 
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::operations::export::Export;
 
 impl Export {
@@ -15,7 +15,7 @@ impl Export {
     pub(crate) async fn search_stores(
         &self,
         scope: &Scope,
-    ) -> Result<BTreeSet<EtcdClusterId>, Failure> {
+    ) -> Result<BTreeSet<EtcdClusterId>, AwsError> {
         let mut stores = named_by(scope);
         // A store has two names, and each round finds one.
         for _ in 0..2 {
@@ -26,7 +26,7 @@ impl Export {
     }
 
     /// Adds each name that the bucket has in the place of the first unknown one.
-    async fn next_name(&self, known: StoreNames) -> Result<Vec<StoreNames>, Failure> {
+    async fn next_name(&self, known: StoreNames) -> Result<Vec<StoreNames>, AwsError> {
         let template = &self.config.store;
         let Some(search) = template.search(&known) else {
             return Ok(vec![known]);

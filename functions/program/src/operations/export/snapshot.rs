@@ -1,17 +1,17 @@
 //! Exports one snapshot: examines it, copies its database, and then writes the meta file that makes
 //! the copy a backup.
 
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::export::{Event, Mode};
-use etcd_backup_core::contract::findings::Findings;
-use etcd_backup_core::contract::metric::Metric;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::export::{Event, Mode};
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::export::{
     ExportRequest, ExportResult, Exported, judge, label, report, time_to_export,
 };
 use etcd_backup_core::model::reading::Candidate;
-use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Malformed, Meta, Name, StoreLocation};
 use tokio::time::Instant;
 use tracing::{info, warn};

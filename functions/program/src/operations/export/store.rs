@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::store::contents::Store;
+use etcd_backup_core::model::store::contents::{Store, UnreadableStore};
 use etcd_backup_etcd::etcd_manager::{MOST_BYTES, StoreLocation};
 use futures::future::join_all;
 use tokio::time::timeout_at;
 
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::aws::s3;
 use crate::operations::Deadline;
 use crate::operations::export::Export;
@@ -23,12 +23,12 @@ impl Export {
     }
 
     /// The contents of an etcd cluster's store.
-    pub(crate) async fn list_store(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, Failure> {
+    pub(crate) async fn list_store(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, AwsError> {
         self.s3.list_store(&self.place(etcd_cluster)).await
     }
 
     /// The file with the etcd cluster's spec, as etcd-manager wrote it.
-    pub(crate) async fn spec(&self, place: &StoreLocation) -> Result<Option<Vec<u8>>, Failure> {
+    pub(crate) async fn spec(&self, place: &StoreLocation) -> Result<Option<Vec<u8>>, AwsError> {
         self.s3
             .get(&object(place, place.spec()), MOST_BYTES as u64)
             .await
@@ -38,14 +38,14 @@ impl Export {
     pub(crate) async fn stores(
         &self,
         etcd_clusters: BTreeSet<EtcdClusterId>,
-    ) -> BTreeMap<EtcdClusterId, Result<Store, String>> {
+    ) -> BTreeMap<EtcdClusterId, Result<Store, UnreadableStore>> {
         let listings = etcd_clusters
             .iter()
             .map(|etcd_cluster| self.list_store(etcd_cluster));
         let listings = join_all(listings).await;
         let mut stores = BTreeMap::new();
         for (etcd_cluster, listing) in etcd_clusters.into_iter().zip(listings) {
-            stores.insert(etcd_cluster, listing.map_err(|failure| failure.to_string()));
+            stores.insert(etcd_cluster, listing.map_err(UnreadableStore::because));
         }
         stores
     }

@@ -3,30 +3,30 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::contract::export::WatchResult;
-use etcd_backup_core::contract::metric::Metric;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::export::WatchResult;
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::printable;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::export::{self, ContentsDue, Soundness, StoreToWatch, WatchReport};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::ec2::scope::Scope;
-use etcd_backup_core::model::reading::Observed;
+use etcd_backup_core::model::reading::ListedSnapshots;
 use etcd_backup_etcd::etcd_manager::Name;
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
 use crate::aws::time;
 use crate::operations::export::Export;
-use crate::operations::{Done, Run, Stopped};
+use crate::operations::{Done, OperationError, Run};
 
 /// One check. It fails if a store could not be listed, or a backup could not be read.
 pub(crate) async fn watch(
     exporter: &Export,
-    observed: &Observed,
+    observed: &ListedSnapshots,
     time: Timestamp,
     Run { deadline, sink, .. }: Run<'_>,
-) -> Result<WatchResult, Stopped> {
+) -> Result<WatchResult, OperationError> {
     let stores = stores_to_watch(exporter, observed).await;
     let report = export::watch(&stores, time, time::now());
     #[expect(clippy::cast_precision_loss, reason = "seconds are far below 2^52")]
@@ -54,14 +54,14 @@ pub(crate) async fn watch(
     if failures.is_empty() {
         return Ok(result);
     }
-    let stopped = Stopped::failed(FailureKind::ExportIncomplete, failures.join("; "));
+    let stopped = OperationError::failed(FailureKind::ExportIncomplete, failures.join("; "));
     Err(stopped.after(Done::Watch(result)))
 }
 
 /// Lists the store of each etcd cluster that has recovery points.
 async fn stores_to_watch(
     exporter: &Export,
-    observed: &Observed,
+    observed: &ListedSnapshots,
 ) -> BTreeMap<EtcdClusterId, StoreToWatch> {
     let scope = Scope {
         clusters: exporter.config.settings.clusters.clone(),

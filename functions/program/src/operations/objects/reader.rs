@@ -2,28 +2,29 @@
 
 use std::sync::Arc;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::objects::{Moment, Source};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::objects::{Moment, Source};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::reading::{
-    Candidate, Choice, Looks, NoChoice, Observed, Points, WhichSnapshot, choose,
+    Candidate, ChosenSnapshots, ListedSnapshots, Looks, NoChoice, ReadablePoints, WhichSnapshot,
+    choose,
 };
 use etcd_backup_core::objects::{WhichPoint, doubt_of_tail, doubt_of_verdict, not_found};
-use etcd_backup_core::text;
 use etcd_backup_etcd::history::History;
 use etcd_backup_kubernetes::{Index, Wanted};
 use jiff::Timestamp;
 
-use super::failed::Failed;
+use super::error::ObjectsError;
 use super::input::Opened;
 use crate::aws::config::Shared;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::blocks::{LocalFile, ReadLimits, blocking, downloaded_database};
 use crate::operations::Run;
 use crate::operations::choosing::Chooser;
@@ -109,7 +110,7 @@ impl Reader<'_> {
         file: Option<Opened>,
         which: Option<WhichSnapshot>,
         is_enough: fn(&Index) -> bool,
-    ) -> Result<Read, Failed> {
+    ) -> Result<Read, ObjectsError> {
         if let Some(file) = file {
             return self.read_file(file).await;
         }
@@ -144,11 +145,11 @@ impl Reader<'_> {
     async fn search(
         &self,
         aws: SnapshotAccess<'_>,
-        observed: &Observed,
+        observed: &ListedSnapshots,
         etcd_cluster: &EtcdClusterId,
         is_enough: fn(&Index) -> bool,
-    ) -> Result<Result<Read, Refusal>, Failed> {
-        let points = Points::of(observed, etcd_cluster);
+    ) -> Result<Result<Read, Refusal>, ObjectsError> {
+        let points = ReadablePoints::of(observed, etcd_cluster);
         let mut chooser = aws.chooser();
         let mut read_in_vain = Vec::new();
         loop {
@@ -167,7 +168,7 @@ impl Reader<'_> {
                     return Ok(Err(not_found(etcd_cluster, self.before, read, &skipped)));
                 }
                 // An earlier point may have been pruned meanwhile, or have a key that is denied.
-                Err(Failed::Withheld(why)) if !read_in_vain.is_empty() => {
+                Err(ObjectsError::Withheld(why)) if !read_in_vain.is_empty() => {
                     if let Ok(choice) = chooser.decide(choose).await {
                         let refusal = Refusal::new(RefusalKind::IncompleteRecoveryPoint, why);
                         chooser.refuse(choice.best(), refusal);
@@ -178,7 +179,7 @@ impl Reader<'_> {
         }
     }
 
-    async fn index(&self, db: Arc<LocalFile>) -> Result<Index, Failed> {
+    async fn index(&self, db: Arc<LocalFile>) -> Result<Index, ObjectsError> {
         let wanted = self.wanted.clone();
         let index = move || {
             let history = History::of_database(db)?;
@@ -198,15 +199,17 @@ impl Reader<'_> {
             doubt_of_tail,
             ..
         }: Opened,
-    ) -> Result<Read, Failed> {
+    ) -> Result<Read, ObjectsError> {
         let index = self
             .index(file)
             .await
             .map_err(|failed| failed.about(&name))?;
         if !index.has_keys {
-            return Err(
-                Failed::from(Refusal::new(RefusalKind::UnsupportedSnapshot, NO_KEYS)).about(&name),
-            );
+            return Err(ObjectsError::from(Refusal::new(
+                RefusalKind::UnsupportedSnapshot,
+                NO_KEYS,
+            ))
+            .about(&name));
         }
         let all_doubts = doubts
             .into_iter()
@@ -228,8 +231,8 @@ impl Reader<'_> {
         &self,
         aws: SnapshotAccess<'_>,
         chooser: &mut Chooser<'_>,
-        choose: impl Fn(&Looks) -> Result<Choice, NoChoice<Why>>,
-    ) -> Result<Result<(Read, Downloaded), Why>, Failed> {
+        choose: impl Fn(&Looks) -> Result<ChosenSnapshots, NoChoice<Why>>,
+    ) -> Result<Result<(Read, Downloaded), Why>, ObjectsError> {
         let mut damaged = Vec::new();
         loop {
             let choice = match Box::pin(chooser.decide(&choose)).await {
@@ -247,7 +250,7 @@ impl Reader<'_> {
                     read.warnings.extend(choice.warnings);
                     return Ok(Ok((read, downloaded)));
                 }
-                Err(Failed::Refused(Refusal { kind, message })) => {
+                Err(ObjectsError::Refused(Refusal { kind, message })) => {
                     let message = text![best.snapshot.to_string(), ": ", message];
                     damaged.push((best.slot, text!["passed over: ", &message]));
                     chooser.refuse(best, Refusal::new(kind, message));
@@ -262,7 +265,7 @@ impl Reader<'_> {
         &self,
         aws: SnapshotAccess<'_>,
         candidate: &Candidate,
-    ) -> Result<(Read, Downloaded), Failed> {
+    ) -> Result<(Read, Downloaded), ObjectsError> {
         let Candidate {
             snapshot,
             member_ref,
@@ -319,7 +322,7 @@ pub(super) fn unnamed() -> Refusal {
     Refusal::invalid("no database is named")
 }
 
-pub(super) async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<Observed, Failure> {
+pub(super) async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<ListedSnapshots, AwsError> {
     let permit = ec2.permit().await;
     let (snapshots, unreadable) = match which {
         WhichSnapshot::Snapshot(id) => ec2.account_snapshot(id, &permit).await?,
@@ -328,7 +331,7 @@ pub(super) async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<Observed
                 .await?
         }
     };
-    Ok(Observed {
+    Ok(ListedSnapshots {
         snapshots,
         unreadable,
     })

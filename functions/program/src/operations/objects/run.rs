@@ -1,19 +1,19 @@
 //! Has the databases read, and answers.
 
-use etcd_backup_core::contract::advice::{Text, about};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::objects::{
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::error::{InvalidInput, Refusal, RefusalKind};
+use etcd_backup_contract::objects::{
     Differences, Event, FoundAt, Inventory, List, Log, Mode, Moment, Named,
     Objects as ObjectsResult, Response, Source,
 };
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{GivenFiles, Request, steps_to_get};
-use etcd_backup_core::{field, text};
-use etcd_backup_kubernetes::{Contents, Detail, Exclusion, Form, Index, Object, Wanted, diff};
+use etcd_backup_kubernetes::{Detail, Exclusion, Form, Index, Object, ObjectDigests, Wanted, diff};
 use serde_json::json;
 
-use super::failed::Failed;
+use super::error::ObjectsError;
 use super::history::LogRequest;
 use super::input::Opened;
 use super::reader::{Objects, Read, Reader, SnapshotAccess, incomplete};
@@ -24,7 +24,7 @@ use crate::aws::ec2::Ec2;
 use crate::aws::fit::MOST_RESPONSE;
 use crate::aws::time;
 use crate::blocks::blocking;
-use crate::operations::{Operation, Run, Stopped};
+use crate::operations::{Operation, OperationError, Run};
 
 impl Operation for Objects {
     type Config = Shared;
@@ -46,14 +46,14 @@ impl Operation for Objects {
     }
 
     /// The response has all objects at once, so there is a limit. [`Asked::response`] has none.
-    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, Stopped> {
+    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, OperationError> {
         let aws = Some(self.during(run));
         match asked.respond(Databases::default(), aws).await? {
             Found::Whole(Response::Log(log)) => Ok(Response::Log(fitting(log))),
             Found::Whole(response) => Ok(response),
             Found::Objects(objects) => {
                 let collected = blocking(move || objects.collected()).await;
-                Ok(Response::Get(collected.map_err(Failed::from)??))
+                Ok(Response::Get(collected.map_err(ObjectsError::from)??))
             }
         }
     }
@@ -131,8 +131,8 @@ impl FoundObjects {
     /// Passes on each object, and returns what the operator should know.
     pub(crate) fn each(
         &self,
-        take: impl FnMut(Object) -> Result<(), Failed>,
-    ) -> Result<Vec<Warning>, Failed> {
+        take: impl FnMut(Object) -> Result<(), ObjectsError>,
+    ) -> Result<Vec<Warning>, ObjectsError> {
         Ok([
             self.read.warnings.clone(),
             self.read.index.get(self.form, take)?,
@@ -142,7 +142,7 @@ impl FoundObjects {
 
     /// The whole response. It stops as soon as the objects have more bytes than a function can
     /// return.
-    fn collected(&self) -> Result<ObjectsResult, Failed> {
+    fn collected(&self) -> Result<ObjectsResult, ObjectsError> {
         let mut items = Vec::new();
         let mut bytes = 0;
         let warnings = self.each(|object| {
@@ -199,7 +199,7 @@ impl Asked {
         let selector = selector
             .map(|text| {
                 text.parse()
-                    .map_err(|why: String| about(field!(objects.selector), why))
+                    .map_err(|why: InvalidInput| about(field!(objects.selector), why))
             })
             .transpose()?;
         let exclusions = Exclusion::parse_all(&exclude.unwrap_or_default())
@@ -227,7 +227,7 @@ impl Asked {
         self,
         have: Databases,
         aws: Option<SnapshotAccess<'_>>,
-    ) -> Result<Found, Failed> {
+    ) -> Result<Found, ObjectsError> {
         let Self {
             event,
             request,
@@ -337,7 +337,7 @@ fn found_at(read: Read, event: &Event) -> Result<FoundAt, Refusal> {
 }
 
 /// What a diff compares of a database. Its warnings are added to the others.
-async fn contents(read: Read, warnings: &mut Vec<Warning>) -> Result<Contents, Failed> {
+async fn contents(read: Read, warnings: &mut Vec<Warning>) -> Result<ObjectDigests, ObjectsError> {
     warnings.extend(read.warnings);
     let index = read.index;
     Ok(blocking(move || index.contents()).await??)

@@ -1,15 +1,15 @@
 //! The error of a restore that could not look at the account.
 
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::text;
 use serde_json::json;
 
-use crate::aws::failure::Failure;
-use crate::operations::{Done, Stopped};
+use crate::aws::error::AwsError;
+use crate::operations::{Done, OperationError};
 
 /// EC2 could not be asked. Nothing was changed.
-pub(super) fn unobserved(failure: Failure) -> Stopped {
+pub(super) fn unobserved(failure: AwsError) -> OperationError {
     let correction = if failure.is_passing() {
         ""
     } else {
@@ -22,5 +22,6 @@ pub(super) fn unobserved(failure: Failure) -> Stopped {
         Remedy::again()
     ];
     let nothing_done = json!({"outcome": "interrupted", "steps": [], "warnings": []});
-    Stopped::failed(FailureKind::RestoreInterrupted, message).after(Done::Other(nothing_done))
+    OperationError::failed(FailureKind::RestoreInterrupted, message)
+        .after(Done::Other(nothing_done))
 }

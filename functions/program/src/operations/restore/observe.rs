@@ -1,6 +1,6 @@
 //! Observes the snapshots, the volumes around an etcd cluster, and the masters.
 
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Listing;
@@ -12,7 +12,7 @@ use futures::future::try_join_all;
 
 use super::error::unobserved;
 use crate::aws::ec2::Ec2;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// What a run does if EC2 fails to say its default for encryption, for a reason that may pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub(crate) async fn for_restore(
     ec2: &Ec2,
     request: &RestoreRequest,
     settings: &RestoreSettings,
-) -> Result<Observed, Stopped> {
+) -> Result<Observed, OperationError> {
     let encryption = match &request.apply {
         // A later stage makes no volumes, so EBS's default does not matter to it.
         Some(apply) if !apply.is_later() => DefaultEncryption::Needed,
@@ -57,7 +57,7 @@ async fn for_point(
     ec2: &Ec2,
     etcd_cluster: &EtcdClusterId,
     encryption: DefaultEncryption,
-) -> Result<Observed, Stopped> {
+) -> Result<Observed, OperationError> {
     let scope = Scope::from(etcd_cluster);
     let marked = async {
         let permit = ec2.permit().await;
@@ -83,7 +83,7 @@ async fn for_set(
     ec2: &Ec2,
     set: &NamedSet,
     encryption: DefaultEncryption,
-) -> Result<Observed, Stopped> {
+) -> Result<Observed, OperationError> {
     let lookups = try_join_all(set.snapshots.values().map(|id| ec2.snapshot(id)));
     let lookups = async { lookups.await.map_err(unobserved) };
     let (found, mut observed) =
@@ -97,7 +97,7 @@ async fn for_set(
 
 /// Observes what an undo needs. If its event names no old volumes, as in version 0.1, the snapshots
 /// of the new ones show which these are.
-pub(crate) async fn for_undo(ec2: &Ec2, request: &UndoRequest) -> Result<Observed, Stopped> {
+pub(crate) async fn for_undo(ec2: &Ec2, request: &UndoRequest) -> Result<Observed, OperationError> {
     let mut observed = around(ec2, &request.etcd_cluster, DefaultEncryption::Optional).await?;
     if request.old_volumes.is_some() {
         return Ok(observed);
@@ -126,7 +126,7 @@ pub(crate) struct ForList {
 }
 
 /// Observes what a list needs.
-pub(crate) async fn for_list(ec2: &Ec2) -> Result<ForList, Stopped> {
+pub(crate) async fn for_list(ec2: &Ec2) -> Result<ForList, OperationError> {
     let volumes = async { ec2.etcd_volumes(&ec2.permit().await).await };
     let (snapshots, volumes) = tokio::join!(Box::pin(ec2.etcd_snapshots()), volumes);
     let (snapshots, unreadable) = snapshots.map_err(unobserved)?;
@@ -165,7 +165,7 @@ async fn around(
     ec2: &Ec2,
     etcd_cluster: &EtcdClusterId,
     need: DefaultEncryption,
-) -> Result<Observed, Stopped> {
+) -> Result<Observed, OperationError> {
     let masters = async {
         let permit = ec2.permit().await;
         ec2.masters(&etcd_cluster.cluster, &permit).await

@@ -1,10 +1,11 @@
 //! One run of a list, a plan, an apply or an undo: observe, plan, execute, report.
 
-use etcd_backup_core::contract::advice::{Text, about};
-use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::contract::metric::Metric;
-use etcd_backup_core::contract::notification::DetailType;
-use etcd_backup_core::contract::restore::Response;
+use etcd_backup_contract::advice::{Text, about};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::field;
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::restore::Response;
 use etcd_backup_core::model::ec2::ids::VolumeId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::volume::Volume;
@@ -14,7 +15,7 @@ use etcd_backup_core::restore::{
     self, Event, ListResult, Mode, Refusal, RefusalKind, Request, RestorePlan, RestoreRequest,
     RestoreResult, UndoOutcome, UndoPlan, UndoRequest, WhichSnapshots,
 };
-use etcd_backup_core::{field, status};
+use etcd_backup_core::status;
 use tokio::time::{sleep, timeout_at};
 
 use super::error::unobserved;
@@ -24,13 +25,13 @@ use super::observe::{self, ForList};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::{Modes, RestoreConfig};
 use crate::aws::ec2::Ec2;
+use crate::aws::error::AwsError;
 use crate::aws::events::{Events, MOST_DETAIL};
-use crate::aws::failure::Failure;
 use crate::aws::fit::fit;
 use crate::aws::links::Docs;
 use crate::aws::time;
 use crate::operations::sink::Progress;
-use crate::operations::{Done, Operation, Run, Stopped};
+use crate::operations::{Done, Operation, OperationError, Run};
 
 /// The operation, ready for its requests.
 pub(crate) struct Restore {
@@ -67,7 +68,7 @@ impl Operation for Restore {
         Request::accept(event, &self.config.shared.clusters, fresh)
     }
 
-    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, Stopped> {
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, OperationError> {
         let running = Running { restore: self, run };
         run.sink.progress(Progress::LISTING);
         let result = match &request {
@@ -95,7 +96,7 @@ struct Running<'a> {
 }
 
 impl Running<'_> {
-    async fn list(&self, scope: &Scope, limit: usize) -> Result<ListResult, Stopped> {
+    async fn list(&self, scope: &Scope, limit: usize) -> Result<ListResult, OperationError> {
         let ForList {
             observed,
             has_volumes,
@@ -126,7 +127,7 @@ impl Running<'_> {
     }
 
     /// Answers with a plan, and changes nothing.
-    async fn show(&self, request: &RestoreRequest) -> Result<RestoreResult, Stopped> {
+    async fn show(&self, request: &RestoreRequest) -> Result<RestoreResult, OperationError> {
         let Planned { mut plan, volumes } = self.plan(request).await?;
         // The operator stops the masters next. Before that, she should know whether a policy would
         // deny the apply. Only the function that may change volumes can ask EC2 about it.
@@ -145,7 +146,7 @@ impl Running<'_> {
     }
 
     /// Observes and plans. The plan may have refusals. An error if there is nothing to plan.
-    async fn plan(&self, request: &RestoreRequest) -> Result<Planned<RestorePlan>, Stopped> {
+    async fn plan(&self, request: &RestoreRequest) -> Result<Planned<RestorePlan>, OperationError> {
         let ec2 = &self.restore.ec2;
         let settings = &self.restore.config.settings;
         let observed = self
@@ -165,7 +166,7 @@ impl Running<'_> {
         Err(refusal.into())
     }
 
-    async fn apply(&self, request: &RestoreRequest) -> Result<RestoreResult, Stopped> {
+    async fn apply(&self, request: &RestoreRequest) -> Result<RestoreResult, OperationError> {
         let Planned { plan, volumes } = self.plan(request).await?;
         if let Some(refusal) = Refusal::all(&plan.refusals) {
             return Err(refusal.into());
@@ -184,7 +185,7 @@ impl Running<'_> {
     /// Plans an undo. If a restored volume is not listed, it counts as deleted only after EC2 had
     /// time to list it. Otherwise it could appear after the undo, and start its member with old
     /// data beside the others.
-    async fn plan_undo(&self, request: &UndoRequest) -> Result<Planned<UndoPlan>, Stopped> {
+    async fn plan_undo(&self, request: &UndoRequest) -> Result<Planned<UndoPlan>, OperationError> {
         let mut pause = Pause::for_volumes();
         loop {
             let observed = observe::for_undo(&self.restore.ec2, request).await?;
@@ -202,7 +203,7 @@ impl Running<'_> {
         }
     }
 
-    async fn undo(&self, request: &UndoRequest) -> Result<RestoreResult, Stopped> {
+    async fn undo(&self, request: &UndoRequest) -> Result<RestoreResult, OperationError> {
         let Planned { plan, volumes } = self.in_time(Box::pin(self.plan_undo(request))).await?;
         let Executed { done, why_stopped } =
             execute::undo(&plan, volumes, &self.restore.ec2, self.run).await;
@@ -239,20 +240,20 @@ impl Running<'_> {
 
     /// Ends an apply or an undo that stopped half-way: writes the metric, and logs the result. The
     /// error has the result, because that names the event of the undo.
-    fn interrupted(&self, mut result: RestoreResult, why: Text) -> Stopped {
+    fn interrupted(&self, mut result: RestoreResult, why: Text) -> OperationError {
         let written = self.run.sink.totals(&[(Metric::RestoresInterrupted, 1.0)]);
         result.warnings.extend(written.err());
         log::result(&result);
-        Stopped::failed(FailureKind::RestoreInterrupted, why).after(Done::Restore(result))
+        OperationError::failed(FailureKind::RestoreInterrupted, why).after(Done::Restore(result))
     }
 
     /// Stops waiting at the deadline. It is only used for calls that change nothing.
     async fn in_time<T>(
         &self,
-        look: impl Future<Output = Result<T, Stopped>>,
-    ) -> Result<T, Stopped> {
+        look: impl Future<Output = Result<T, OperationError>>,
+    ) -> Result<T, OperationError> {
         let looked = timeout_at(self.run.deadline.stop_waiting, look).await;
-        looked.unwrap_or_else(|_| Err(unobserved(Failure::no_response("EC2"))))
+        looked.unwrap_or_else(|_| Err(unobserved(AwsError::no_response("EC2"))))
     }
 }
 

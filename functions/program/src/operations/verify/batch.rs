@@ -1,10 +1,10 @@
 //! Handles a batch of EC2's notifications. One listing is enough to ignore all that are about other
 //! people's snapshots.
 
-use etcd_backup_core::contract::notification::DetailType;
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::model::point::failed_backup::FailedBackup;
-use etcd_backup_core::verify::{Announcement, Batch, BatchPlan, Observed};
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_core::model::point::failed_backup::BackupFailedDetail;
+use etcd_backup_core::verify::{Announcement, BatchPlan, MessageBatch, Observed};
 use futures::future::join_all;
 use tracing::{info, warn};
 
@@ -12,11 +12,11 @@ use super::clients::Verify;
 use super::error::failed;
 use super::metrics;
 use super::run::Running;
+use crate::aws::error::AwsError;
 use crate::aws::events::MOST_DETAIL;
-use crate::aws::failure::Failure;
 use crate::aws::fit::{fit, with_failure};
 use crate::aws::time;
-use crate::operations::{Run, Stopped};
+use crate::operations::{OperationError, Run};
 
 impl Verify {
     /// Returns the ids of the messages that have to be delivered again. If EC2 does not answer for
@@ -24,16 +24,19 @@ impl Verify {
     /// snapshots.
     pub(crate) async fn notified(
         &self,
-        batch: &Batch,
+        batch: &MessageBatch,
         run: Run<'_>,
-    ) -> Result<Vec<String>, Stopped> {
+    ) -> Result<Vec<String>, OperationError> {
         respond(&Running { verify: self, run }, batch).await
     }
 }
 
 /// Observes, plans and executes for one batch. Returns the ids of the messages that have to be
 /// delivered again.
-async fn respond(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Stopped> {
+async fn respond(
+    running: &Running<'_>,
+    batch: &MessageBatch,
+) -> Result<Vec<String>, OperationError> {
     let observed = match observe(running, batch).await {
         Ok(observed) => observed,
         Err(failure) if failure.is_passing() => {
@@ -78,7 +81,7 @@ async fn respond(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, St
 }
 
 /// Makes at most two listings for the whole batch.
-async fn observe(running: &Running<'_>, batch: &Batch) -> Result<Observed, Failure> {
+async fn observe(running: &Running<'_>, batch: &MessageBatch) -> Result<Observed, AwsError> {
     let settings = &running.verify.config.settings;
     let notified = running.observe(&batch.to_observe(settings)).await?;
     let around = running
@@ -114,7 +117,7 @@ async fn announce_one<'a>(running: &Running<'_>, announcement: &'a Announcement)
 }
 
 /// Sends the event `Etcd Backup Failed`.
-async fn publish(running: &Running<'_>, report: &FailedBackup) -> Result<(), Warning> {
+async fn publish(running: &Running<'_>, report: &BackupFailedDetail) -> Result<(), Warning> {
     let failure = report.failure.as_str();
     let detail = with_failure(|most| fit(&report.result, most), Some(failure), MOST_DETAIL);
     let events = &running.verify.events;

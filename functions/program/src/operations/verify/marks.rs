@@ -2,17 +2,27 @@
 //! was announced.
 
 use etcd_backup_core::model::ec2::tags::{self, Tags};
-use etcd_backup_core::verify::{Examination, ExaminationOutcome, Findings, Observed};
+use etcd_backup_core::verify::{Examination, ExaminationOutcome, Findings, Observed, Untaggable};
 use futures::future::join_all;
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
 use super::clients::Verify;
+use crate::aws::error::AwsError;
 use crate::aws::time;
 use crate::operations::Deadline;
 
-const LATE: &str = "EC2 did not respond before the deadline";
+/// Why a tag was not written.
+#[derive(Debug, thiserror::Error)]
+enum NotTagged {
+    #[error(transparent)]
+    Aws(#[from] AwsError),
+    #[error(transparent)]
+    Untaggable(#[from] Untaggable),
+    #[error("EC2 did not respond before the deadline")]
+    Late,
+}
 
 /// Tags an unread snapshot before reading it. If reading crashes the function, the tag is the only
 /// trace. If the tag cannot be written within a tenth of the remaining time, the snapshot is read
@@ -23,7 +33,13 @@ pub(crate) async fn mark_as_begun(verify: &Verify, examination: &mut Examination
     }
     let now = Instant::now();
     let a_tenth = until.duration_since(now) / 10;
-    try_to_mark(verify, examination, now + a_tenth, Examination::beforehand).await;
+    try_to_mark(
+        verify,
+        examination,
+        now + a_tenth,
+        Examination::tag_before_reading,
+    )
+    .await;
 }
 
 /// Replaces that tag if it would count as a verdict. The function did not crash, so it reports
@@ -38,7 +54,7 @@ pub(crate) async fn replace_mark(
             verify,
             examination,
             deadline.stop_waiting,
-            Examination::afterwards,
+            Examination::tag_after_failure,
         )
         .await;
     }
@@ -61,7 +77,7 @@ async fn try_to_mark(
     };
     let written = timeout_at(until, written)
         .await
-        .unwrap_or_else(|_| Err(LATE.to_owned()));
+        .unwrap_or(Err(NotTagged::Late));
     if let Err(why) = written {
         let snapshot = &examination.snapshot;
         warn!(snapshot = %snapshot, "The tag of {snapshot} could not be written: {why}");
@@ -107,8 +123,8 @@ async fn record_outcome(
     let writing = write_verdict(verify, examination, findings);
     *unwritten = match timeout_at(deadline.stop_waiting, writing).await {
         Ok(Ok(())) => None,
-        Ok(Err(why)) => Some(why),
-        Err(_) => Some(LATE.to_owned()),
+        Ok(Err(why)) => Some(why.to_string()),
+        Err(_) => Some(NotTagged::Late.to_string()),
     };
 }
 
@@ -117,11 +133,11 @@ async fn write_verdict(
     verify: &Verify,
     examination: &mut Examination,
     findings: &Findings,
-) -> Result<(), String> {
-    if examination.gives_way(findings) {
+) -> Result<(), NotTagged> {
+    if !examination.may_replace_corrupt(findings) {
         see_again(verify, examination).await?;
     }
-    match examination.tag(findings, time::now()) {
+    match examination.tag_after_reading(findings, time::now()) {
         Some(verified) => tag(verify, examination, verified.to_string()).await,
         None => Ok(()),
     }
@@ -130,25 +146,26 @@ async fn write_verdict(
 /// Reads the snapshot's tag again before it is written, because EC2's tags have no
 /// compare-and-swap. So this run can overwrite another run's verdict only within a moment, and not
 /// during the whole examination.
-async fn see_again(verify: &Verify, examination: &mut Examination) -> Result<(), String> {
+async fn see_again(verify: &Verify, examination: &mut Examination) -> Result<(), NotTagged> {
     let permit = verify.ec2.permit().await;
     let listed = verify
         .ec2
         .account_snapshot(&examination.snapshot, &permit)
         .await;
-    let (snapshots, unreadable) = listed.map_err(|failure| failure.to_string())?;
-    examination.see_again(&Observed {
+    let (snapshots, unreadable) = listed?;
+    examination.update_earlier_verdict(&Observed {
         snapshots,
         unreadable,
-    })
+    })?;
+    Ok(())
 }
 
-async fn tag(verify: &Verify, examination: &Examination, value: String) -> Result<(), String> {
+async fn tag(verify: &Verify, examination: &Examination, value: String) -> Result<(), NotTagged> {
     let permit = verify.ec2.permit().await;
     let tags: Tags = [(tags::VERIFIED.to_owned(), value)].into();
     let written = verify
         .ec2
         .tag_snapshot(&examination.snapshot, &tags, &permit)
         .await;
-    written.map_err(|failure| failure.to_string())
+    Ok(written?)
 }

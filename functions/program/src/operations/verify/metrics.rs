@@ -1,8 +1,8 @@
 //! The metrics of `verify`. A count of zero is not written, because CloudWatch charges for a metric
 //! by the hours in which it is written.
 
-use etcd_backup_core::contract::metric::Metric;
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::verify::VerifyMetrics;
 
 use crate::operations::sink::{Sink, summed};

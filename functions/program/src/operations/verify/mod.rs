@@ -9,13 +9,13 @@ mod marks;
 mod metrics;
 mod run;
 
-use etcd_backup_core::contract::advice::Text;
+use etcd_backup_contract::advice::Text;
 use etcd_backup_core::verify::{Event, Request, Response};
 
 pub(crate) use self::clients::Verify;
 pub(crate) use self::error::failed;
 use self::run::Running;
-use super::{Operation, Run, Stopped};
+use super::{Operation, OperationError, Run};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::VerifyConfig;
 use crate::aws::ebs::Ebs;
@@ -43,7 +43,7 @@ impl Operation for Verify {
         Request::accept(&event, &self.config.shared.clusters)
     }
 
-    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, Stopped> {
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, OperationError> {
         Running { verify: self, run }.respond(&request).await
     }
 }

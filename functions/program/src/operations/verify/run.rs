@@ -1,8 +1,8 @@
 //! Observe, plan, execute, report.
 
-use etcd_backup_core::contract::error::{FailureKind, Refusal};
-use etcd_backup_core::contract::notification::DetailType;
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::error::{FailureKind, Refusal};
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::verify::{
     self, Examination, ExaminationOutcome, Examinations, KnownPoints, NewReplacement, Observed,
     Request, Response, ToObserve, VerifyPlan, VerifyReport,
@@ -15,13 +15,13 @@ use super::clients::Verify;
 use super::error::failed;
 use super::examine::examine_each;
 use super::{log, marks, metrics};
+use crate::aws::error::AwsError;
 use crate::aws::events::MOST_DETAIL;
-use crate::aws::failure::Failure;
 use crate::aws::fit::fit;
 use crate::aws::links::Docs;
 use crate::aws::time;
 use crate::operations::sink::Progress;
-use crate::operations::{Done, Run, Stopped};
+use crate::operations::{Done, OperationError, Run};
 
 /// One run.
 pub(super) struct Running<'a> {
@@ -40,7 +40,7 @@ impl Running<'_> {
     /// A run fails if it could not examine a snapshot that it should have, so that Lambda's retry,
     /// the alarm and the failure destination work. Everything else has been examined by then. A
     /// corrupt snapshot is a result, and no failure.
-    pub(super) async fn respond(&self, request: &Request) -> Result<Response, Stopped> {
+    pub(super) async fn respond(&self, request: &Request) -> Result<Response, OperationError> {
         self.run.sink.progress(Progress::LISTING);
         let settings = &self.verify.config.settings;
         let observed = self
@@ -59,14 +59,14 @@ impl Running<'_> {
         match report.failure {
             None => Ok(report.response),
             Some(why) => {
-                let stopped = Stopped::failed(FailureKind::VerifyIncomplete, why);
+                let stopped = OperationError::failed(FailureKind::VerifyIncomplete, why);
                 Err(stopped.after(Done::Verify(report.response)))
             }
         }
     }
 
     /// The error for a refused request. For a point, EC2 is asked what there is instead.
-    async fn refused(&self, request: &Request, refusal: Refusal) -> Stopped {
+    async fn refused(&self, request: &Request, refusal: Refusal) -> OperationError {
         let Request::Point { etcd_cluster, .. } = request else {
             return refusal.into();
         };
@@ -77,7 +77,7 @@ impl Running<'_> {
     }
 
     /// Lists what the request names, and for a single snapshot then the others of its etcd cluster.
-    async fn observe_for(&self, request: &Request) -> Result<Observed, Failure> {
+    async fn observe_for(&self, request: &Request) -> Result<Observed, AwsError> {
         let observed = self
             .observe(&request.to_observe(&self.verify.config.settings))
             .await?;
@@ -89,12 +89,12 @@ impl Running<'_> {
 
     /// Lists the snapshots that the request needs. It stops waiting for EC2 shortly before the
     /// deadline.
-    pub(super) async fn observe(&self, wanted: &ToObserve) -> Result<Observed, Failure> {
+    pub(super) async fn observe(&self, wanted: &ToObserve) -> Result<Observed, AwsError> {
         let observed = timeout_at(self.run.deadline.stop_waiting, self.list(wanted)).await;
-        observed.unwrap_or_else(|_| Err(Failure::no_response("DescribeSnapshots")))
+        observed.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots")))
     }
 
-    async fn list(&self, wanted: &ToObserve) -> Result<Observed, Failure> {
+    async fn list(&self, wanted: &ToObserve) -> Result<Observed, AwsError> {
         let ec2 = &self.verify.ec2;
         let permit = ec2.permit().await;
         let (snapshots, unreadable) = match wanted {
@@ -185,7 +185,7 @@ fn are_examined_together(first: &Examination, second: &Examination) -> bool {
 }
 
 /// The error if the snapshots could not be listed.
-fn not_observed(failure: &Failure) -> Stopped {
+fn not_observed(failure: &AwsError) -> OperationError {
     let advice = if failure.is_passing() {
         "; try again, or leave it to the next sweep"
     } else {

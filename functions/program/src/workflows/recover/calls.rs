@@ -7,13 +7,13 @@ use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::recovery::stored::RecordTags;
 use etcd_backup_core::model::restore_marks::retirement::TagChange;
-use etcd_backup_core::recover::{Call, NewSnapshot};
+use etcd_backup_core::recover::{AwsCall, NewSnapshot};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::driving::SHORT_PAUSE;
 use super::recovery::{FailedCall, Recovery};
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 
 /// How often an optional snapshot or a deletion is tried. EC2 refuses a snapshot for 15 s after
 /// another of the same volume.
@@ -30,12 +30,12 @@ impl Recovery<'_> {
     /// Asks whether a policy would deny any of these calls. That changes nothing.
     pub(crate) async fn ask<'c>(
         &self,
-        calls: impl IntoIterator<Item = &'c Call>,
-    ) -> Result<(), Failure> {
+        calls: impl IntoIterator<Item = &'c AwsCall>,
+    ) -> Result<(), AwsError> {
         let answers = join_all(calls.into_iter().map(|call| Box::pin(self.ask_one(call)))).await;
         // Only a policy's answer counts, or that there was no response. A volume that has failed,
         // say, is no reason against its replacement.
-        let counts = |failure: &Failure| match failure.meaning {
+        let counts = |failure: &AwsError| match failure.meaning {
             Meaning::Denied => true,
             Meaning::Busy => false,
             _ => failure.is_passing(),
@@ -43,16 +43,16 @@ impl Recovery<'_> {
         fail_with_the_worst(answers.into_iter().filter_map(Result::err).filter(counts))
     }
 
-    async fn ask_one(&self, call: &Call) -> Result<(), Failure> {
+    async fn ask_one(&self, call: &AwsCall) -> Result<(), AwsError> {
         let ec2 = &self.ec2;
         let permit = ec2.permit().await;
         match call {
-            Call::Record(RecordTags { snapshot, tags }) => {
+            AwsCall::Record(RecordTags { snapshot, tags }) => {
                 ec2.would_tag_snapshot(snapshot, tags, &permit).await
             }
-            Call::Create(new) => match ec2.would_create_volume(new, &permit).await {
+            AwsCall::Create(new) => match ec2.would_create_volume(new, &permit).await {
                 // The real call is repeated without custom tags too.
-                Err(Failure {
+                Err(AwsError {
                     meaning: Meaning::Denied,
                     ..
                 }) => {
@@ -61,29 +61,29 @@ impl Recovery<'_> {
                 }
                 response => response,
             },
-            Call::Retag(TagChange {
+            AwsCall::Retag(TagChange {
                 volume,
                 write,
                 take,
             }) => ec2.would_change_tags(volume, write, take, &permit).await,
-            Call::Snapshot(NewSnapshot {
+            AwsCall::Snapshot(NewSnapshot {
                 volume,
                 description,
                 tags,
             }) => ec2.would_take_snapshot(volume, description, tags).await,
-            Call::Delete(snapshot) => ec2.would_delete_snapshot(snapshot).await,
-            Call::Resize { group, .. } => self.auto_scaling.would_resize(group).await,
-            Call::Terminate(instance) => ec2.would_terminate(instance).await,
+            AwsCall::Delete(snapshot) => ec2.would_delete_snapshot(snapshot).await,
+            AwsCall::Resize { group, .. } => self.auto_scaling.would_resize(group).await,
+            AwsCall::Terminate(instance) => ec2.would_terminate(instance).await,
         }
     }
 
     /// Makes calls that the recovery needs, all at once.
-    pub(super) async fn make_needed(&mut self, calls: &[Call]) -> Result<(), Failure> {
+    pub(super) async fn make_needed(&mut self, calls: &[AwsCall]) -> Result<(), AwsError> {
         let mut failures = Vec::new();
         for FailedCall { call, mut failure } in self.make_all(calls).await {
             // EC2 protects the instance from termination, but its group still terminates it. So the
             // run only has to wait.
-            if matches!(call, Call::Terminate(_)) && failure.meaning == Meaning::Refused {
+            if matches!(call, AwsCall::Terminate(_)) && failure.meaning == Meaning::Refused {
                 failure.meaning = Meaning::Busy;
             }
             failures.push(failure);
@@ -93,18 +93,18 @@ impl Recovery<'_> {
 
     /// Makes calls that the recovery can do without. Those that it gives up become warnings in the
     /// end.
-    pub(super) async fn try_optional(&mut self, calls: &[Call]) {
+    pub(super) async fn try_optional(&mut self, calls: &[AwsCall]) {
         for failed in self.make_all(calls).await {
             let may_pass = failed.failure.is_passing();
             match &failed.call {
-                Call::Snapshot(NewSnapshot { volume, .. }) => {
+                AwsCall::Snapshot(NewSnapshot { volume, .. }) => {
                     if may_pass && has_tries_left(&mut self.failed_snapshots, volume) {
                         // The core asks for it again.
                         continue;
                     }
                     self.observed.not_snapshotted.insert(volume.clone());
                 }
-                Call::Delete(probe) => {
+                AwsCall::Delete(probe) => {
                     if may_pass && has_tries_left(&mut self.failed_deletions, probe) {
                         continue;
                     }
@@ -128,24 +128,24 @@ impl Recovery<'_> {
         }
     }
 
-    fn deletions_of(&self, probes: &[SnapshotId]) -> Vec<Call> {
+    fn deletions_of(&self, probes: &[SnapshotId]) -> Vec<AwsCall> {
         let unsettled = probes
             .iter()
             .filter(|probe| !self.observed.settled_probes.contains(*probe));
-        unsettled.cloned().map(Call::Delete).collect()
+        unsettled.cloned().map(AwsCall::Delete).collect()
     }
 
     /// After Ctrl-C: a call that was on its way may still stop nodes, and the report must say so.
     pub(super) fn assume_that_nodes_stop(&mut self) {
         for call in std::mem::take(&mut self.in_flight) {
-            if matches!(call, Call::Resize { size, .. } if size.desired == 0) {
+            if matches!(call, AwsCall::Resize { size, .. } if size.desired == 0) {
                 self.remember(&call, Made::Nothing);
             }
         }
     }
 
     /// Makes the calls at once, and returns those that have failed.
-    async fn make_all(&mut self, calls: &[Call]) -> Vec<FailedCall> {
+    async fn make_all(&mut self, calls: &[AwsCall]) -> Vec<FailedCall> {
         self.in_flight = calls.to_vec();
         let results = join_all(calls.iter().map(|call| Box::pin(self.make_one(call)))).await;
         self.in_flight.clear();
@@ -162,15 +162,15 @@ impl Recovery<'_> {
         failed
     }
 
-    async fn make_one(&self, call: &Call) -> Result<Made, Failure> {
+    async fn make_one(&self, call: &AwsCall) -> Result<Made, AwsError> {
         let ec2 = &self.ec2;
         let permit = ec2.permit().await;
         match call {
-            Call::Create(new) => {
+            AwsCall::Create(new) => {
                 let volume = ec2.create_volume_anyhow(new, &permit).await?;
                 return Ok(Made::Volume(volume));
             }
-            Call::Snapshot(NewSnapshot {
+            AwsCall::Snapshot(NewSnapshot {
                 volume,
                 description,
                 tags,
@@ -178,10 +178,10 @@ impl Recovery<'_> {
                 let taken = ec2.take_snapshot(volume, description, tags).await?;
                 return Ok(Made::Snapshot(taken.snapshot));
             }
-            Call::Record(RecordTags { snapshot, tags }) => {
+            AwsCall::Record(RecordTags { snapshot, tags }) => {
                 ec2.tag_snapshot(snapshot, tags, &permit).await?;
             }
-            Call::Retag(TagChange {
+            AwsCall::Retag(TagChange {
                 volume,
                 write,
                 take,
@@ -193,38 +193,38 @@ impl Recovery<'_> {
                     ec2.untag_volume(volume, take, &permit).await?;
                 }
             }
-            Call::Delete(snapshot) => ec2.delete_snapshot(snapshot, &permit).await?,
-            Call::Resize { group, size, max } => {
+            AwsCall::Delete(snapshot) => ec2.delete_snapshot(snapshot, &permit).await?,
+            AwsCall::Resize { group, size, max } => {
                 self.auto_scaling.resize(group, *size, *max).await?;
             }
-            Call::Terminate(instance) => ec2.terminate(instance).await?,
+            AwsCall::Terminate(instance) => ec2.terminate(instance).await?,
         }
         Ok(Made::Nothing)
     }
 
     /// Notes what a call has done, because the next listing may not show it yet.
-    fn remember(&mut self, call: &Call, made: Made) {
+    fn remember(&mut self, call: &AwsCall, made: Made) {
         match (call, made) {
-            (Call::Create(new), Made::Volume(volume)) => {
+            (AwsCall::Create(new), Made::Volume(volume)) => {
                 self.observed.created.insert(new.snapshot.clone(), volume);
             }
-            (Call::Snapshot(new), Made::Snapshot(snapshot)) => {
+            (AwsCall::Snapshot(new), Made::Snapshot(snapshot)) => {
                 if new.tags.contains_key(tags::PROBE) {
                     self.probes.push(snapshot.clone());
                 }
                 self.unlisted.insert(snapshot, Instant::now());
             }
-            (Call::Delete(probe), _) => {
+            (AwsCall::Delete(probe), _) => {
                 self.observed.settled_probes.insert(probe.clone());
             }
-            (Call::Resize { group, size, .. }, _) => {
+            (AwsCall::Resize { group, size, .. }, _) => {
                 for observed in &mut self.observed.groups {
                     if observed.name == *group {
                         observed.size = *size;
                     }
                 }
             }
-            (Call::Record(written), _) => {
+            (AwsCall::Record(written), _) => {
                 for snapshot in &mut self.observed.snapshots {
                     if snapshot.id == written.snapshot {
                         snapshot.tags.extend(written.tags.clone());
@@ -244,8 +244,8 @@ fn has_tries_left<Id: Ord + Clone>(failures: &mut BTreeMap<Id, u32>, id: &Id) ->
 }
 
 /// Fails if there is a failure. One that will not pass says most, so it is preferred.
-fn fail_with_the_worst(failures: impl IntoIterator<Item = Failure>) -> Result<(), Failure> {
-    match failures.into_iter().min_by_key(Failure::is_passing) {
+fn fail_with_the_worst(failures: impl IntoIterator<Item = AwsError>) -> Result<(), AwsError> {
+    match failures.into_iter().min_by_key(AwsError::is_passing) {
         Some(worst) => Err(worst),
         None => Ok(()),
     }

@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::advice::{Shell, Text, Tool};
-use etcd_backup_core::contract::error::Refusal;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::recovery::consistency::LAG;
 use etcd_backup_core::recover::{
-    self, Action, Call, CurrentPhase, Job, Next, Observed, Phase, Proposal, Response, Settings,
-    Stop, Unjudged, Way,
+    self, Action, AwsCall, CurrentPhase, Job, Next, Observed, Phase, Proposal, Response, Settings,
+    StopReason, Unjudged, Way,
 };
-use etcd_backup_core::text;
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 
 use super::recovery::{FailedCall, Recovery};
 use super::streak::{LongWait, Streak};
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::operations::sink::Progress;
 use crate::workflows::ctrl_c::unless_stopped;
 
@@ -48,8 +48,8 @@ enum Interruption {
     CredentialsExpired(Text),
 }
 
-impl From<Failure> for Interruption {
-    fn from(failure: Failure) -> Self {
+impl From<AwsError> for Interruption {
+    fn from(failure: AwsError) -> Self {
         if failure.meaning == Meaning::Expired {
             return Self::CredentialsExpired(text![RENEW_CREDENTIALS, ". ", failure.message]);
         }
@@ -121,7 +121,7 @@ impl Recovery<'_> {
         let ended = unless_stopped(work).await;
         let mut response = ended.unwrap_or_else(|| {
             self.assume_that_nodes_stop();
-            self.stopped(&job, Stop::because("you have interrupted it"))
+            self.stopped(&job, StopReason::because("you have interrupted it"))
         });
 
         let was_warned_of_status_checks = proposal
@@ -140,20 +140,27 @@ impl Recovery<'_> {
         response
     }
 
-    async fn carry_out(&mut self, begin: &[Call], job: &mut Job, advise: Advise<'_>) -> Response {
+    async fn carry_out(
+        &mut self,
+        begin: &[AwsCall],
+        job: &mut Job,
+        advise: Advise<'_>,
+    ) -> Response {
         match self.begin_and_drive(begin, job, advise).await {
             Ok(()) => self.ended(job),
             Err(Interruption::Refused(refusals)) => {
                 recover::refused(&self.observed.cluster, job.way, refusals)
             }
-            Err(Interruption::CredentialsExpired(why)) => self.stopped(job, Stop::because(why)),
+            Err(Interruption::CredentialsExpired(why)) => {
+                self.stopped(job, StopReason::because(why))
+            }
             Err(Interruption::GaveUp(why)) => self.give_up(job, why, advise).await,
         }
     }
 
     async fn begin_and_drive(
         &mut self,
-        begin: &[Call],
+        begin: &[AwsCall],
         job: &mut Job,
         advise: Advise<'_>,
     ) -> Result<(), Interruption> {
@@ -191,7 +198,7 @@ impl Recovery<'_> {
         let nodes_stay_down = given_back.err().map(Interruption::into_text);
         self.stopped(
             job,
-            Stop {
+            StopReason {
                 why,
                 nodes_stay_down,
             },
@@ -206,11 +213,11 @@ impl Recovery<'_> {
             .find(|record| record.id == job.id)
         {
             Some(record) => recover::ended(&self.observed, record),
-            None => self.stopped(job, Stop::because("the recovery's record is gone")),
+            None => self.stopped(job, StopReason::because("the recovery's record is gone")),
         }
     }
 
-    fn stopped(&self, job: &Job, stop: Stop) -> Response {
+    fn stopped(&self, job: &Job, stop: StopReason) -> Response {
         recover::stopped(&self.observed, job, stop, &self.settings, self.ec2.now())
     }
 
@@ -279,9 +286,9 @@ impl Recovery<'_> {
     /// look leads to another action. Or a request has expired on its way, while the laptop slept.
     async fn pause_or_fail(
         &self,
-        failure: Failure,
+        failure: AwsError,
         same_failure: &mut Streak<Meaning>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         if let Some(has_lasted) = same_failure.again(failure.meaning, self.ec2.now()) {
             let may_pass = failure.is_passing() && failure.meaning != Meaning::Expired;
             if !may_pass || has_lasted > REPEATED_FOR {
@@ -293,7 +300,7 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    async fn look_and_decide(&mut self, decide: Decide<'_>, job: &Job) -> Result<Next, Failure> {
+    async fn look_and_decide(&mut self, decide: Decide<'_>, job: &Job) -> Result<Next, AwsError> {
         let phase = job.phase().unwrap_or(Phase::Prepare);
         self.look(phase).await?;
 
@@ -314,7 +321,7 @@ impl Recovery<'_> {
     }
 
     /// Carries out an action after which the loop goes on.
-    async fn act(&mut self, action: Action, job: &mut Job, phase: Phase) -> Result<(), Failure> {
+    async fn act(&mut self, action: Action, job: &mut Job, phase: Phase) -> Result<(), AwsError> {
         match action {
             Action::Read(snapshots) => self.read(&snapshots).await?,
             Action::Call {
@@ -383,11 +390,11 @@ fn title(phase: Phase, way: Way) -> &'static str {
 /// The warning about an optional call that was given up.
 fn warning_of(FailedCall { call, failure }: &FailedCall) -> Warning {
     match call {
-        Call::Snapshot(new) => Warning::new(
+        AwsCall::Snapshot(new) => Warning::new(
             WarningType::NotExamined,
             format!("{} got no snapshot: {failure}", new.volume),
         ),
-        Call::Delete(probe) => Warning::new(
+        AwsCall::Delete(probe) => Warning::new(
             WarningType::DeletionRefused,
             text![
                 "the probe {probe} could not be deleted: {failure}. If it still exists, delete it: ",

@@ -12,7 +12,7 @@ use futures::future::{join_all, try_join_all};
 use super::recovery::Recovery;
 use super::stores::ReadStores;
 use crate::aws::autoscaling::LaunchSource;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::operations::sink::Progress;
 
 /// How often the snapshots that a proposal could not read are read again. One block that fails ends
@@ -22,7 +22,7 @@ const READ_AGAIN: u32 = 5;
 impl Recovery<'_> {
     /// Looks at everything, and reads the snapshots that decide. It changes nothing, and never
     /// answers with [`Proposed::Read`].
-    pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, Failure> {
+    pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, AwsError> {
         self.sink.progress(Progress::LISTING);
         self.observe_everything().await?;
         if request.wants_the_newest_data()
@@ -49,7 +49,7 @@ impl Recovery<'_> {
     }
 
     /// Lists everything, in two rounds of calls. What was read in snapshots stays known.
-    async fn observe_everything(&mut self) -> Result<(), Failure> {
+    async fn observe_everything(&mut self) -> Result<(), AwsError> {
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;
         // A recovery can do without these two.
@@ -83,7 +83,7 @@ impl Recovery<'_> {
     async fn observe_what_those_name(
         &mut self,
         launch_sources: &[Option<LaunchSource>],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let observed = &self.observed;
         let mut unlisted = observed.named_volumes();
         unlisted.retain(|id| !observed.volumes.iter().any(|volume| volume.id == *id));
@@ -107,7 +107,7 @@ impl Recovery<'_> {
     }
 
     /// Lists what may have changed, in one round of calls.
-    pub(super) async fn look(&mut self, phase: Phase) -> Result<(), Failure> {
+    pub(super) async fn look(&mut self, phase: Phase) -> Result<(), AwsError> {
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;
         let (snapshots, volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
@@ -138,14 +138,14 @@ impl Recovery<'_> {
     }
 
     /// The stores matter from the confirmation until the nodes start.
-    async fn stores_if_they_matter(&self, phase: Phase) -> Result<ReadStores, Failure> {
+    async fn stores_if_they_matter(&self, phase: Phase) -> Result<ReadStores, AwsError> {
         if phase == Phase::Judge || phase > Phase::CutOver {
             return Ok(ReadStores::new());
         }
         self.read_stores().await
     }
 
-    async fn read_stores(&self) -> Result<ReadStores, Failure> {
+    async fn read_stores(&self) -> Result<ReadStores, AwsError> {
         let Some(stores) = &self.stores else {
             return Ok(ReadStores::new());
         };
@@ -207,7 +207,7 @@ impl Recovery<'_> {
     }
 
     /// What a group would launch from this template or configuration.
-    async fn launch(&self, source: Option<&LaunchSource>) -> Result<Launch, Failure> {
+    async fn launch(&self, source: Option<&LaunchSource>) -> Result<Launch, AwsError> {
         match source {
             Some(LaunchSource::Template { id, version }) => {
                 self.ec2.launch_of_template(id, version).await

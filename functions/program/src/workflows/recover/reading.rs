@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::model::continuation::{Ancestry, Comparison};
+use etcd_backup_contract::position::Ancestry;
+use etcd_backup_core::model::continuation::Comparison;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::recover::Reading;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::{ancestry, find_last_put};
 use etcd_backup_etcd::{Depth, Findings, Unreadable};
 use etcd_backup_kubernetes::timeline::renewed_at;
@@ -14,7 +15,7 @@ use jiff::Timestamp;
 use tokio::time::Instant;
 
 use super::recovery::Recovery;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::blocks::{MountedSnapshot, ReadLimits, blocking, examined};
 use crate::operations::sink::Progress;
 
@@ -30,7 +31,7 @@ impl Recovery<'_> {
     pub(super) async fn read_for_proposal(
         &mut self,
         readings: Vec<Reading>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), AwsError> {
         let mut snapshots = Vec::new();
         let mut comparisons = Vec::new();
         for reading in readings {
@@ -50,7 +51,7 @@ impl Recovery<'_> {
 
     /// Reads the etcd in each of these snapshots. If one fails, what was read in the others is
     /// kept.
-    pub(super) async fn read(&mut self, snapshots: &[SnapshotId]) -> Result<(), Failure> {
+    pub(super) async fn read(&mut self, snapshots: &[SnapshotId]) -> Result<(), AwsError> {
         let readings: Vec<_> = stream::iter(snapshots)
             .map(async |id| (id.clone(), self.examine(id, Depth::Shallow).await))
             .buffer_unordered(READ_AT_ONCE)
@@ -67,7 +68,7 @@ impl Recovery<'_> {
     }
 
     /// All members will get the survivor's data, so every page of them is read.
-    async fn read_survivor(&mut self, probe: SnapshotId) -> Result<(), Failure> {
+    async fn read_survivor(&mut self, probe: SnapshotId) -> Result<(), AwsError> {
         self.sink
             .progress(Progress::Doing("Reading the data of a survivor"));
         let findings = self.examine(&probe, Depth::Deep).await?;
@@ -80,7 +81,7 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    async fn examine(&self, snapshot: &SnapshotId, depth: Depth) -> Result<Findings, Failure> {
+    async fn examine(&self, snapshot: &SnapshotId, depth: Depth) -> Result<Findings, AwsError> {
         let limits = (self.ec2.concurrency(), Instant::now() + READ_WITHIN);
         match examined(&self.ebs, snapshot, depth, limits).await {
             Ok((findings, _)) => Ok(findings),
@@ -93,7 +94,7 @@ impl Recovery<'_> {
         &self,
         probe: &SnapshotId,
         last_index: u64,
-    ) -> Result<Option<Timestamp>, Failure> {
+    ) -> Result<Option<Timestamp>, AwsError> {
         let Some(mounted) = self.mount(probe).await? else {
             return Ok(None);
         };
@@ -101,7 +102,7 @@ impl Recovery<'_> {
         found.flatten().map_err(|why| failure(probe, why))
     }
 
-    async fn compare_all(&mut self, comparisons: Vec<Comparison>) -> Result<(), Failure> {
+    async fn compare_all(&mut self, comparisons: Vec<Comparison>) -> Result<(), AwsError> {
         let compared: Vec<_> = stream::iter(comparisons)
             .map(async |comparison| (self.compare(&comparison).await, comparison))
             .buffer_unordered(READ_AT_ONCE)
@@ -116,7 +117,7 @@ impl Recovery<'_> {
     async fn compare(
         &self,
         Comparison { earlier, later }: &Comparison,
-    ) -> Result<Ancestry, Failure> {
+    ) -> Result<Ancestry, AwsError> {
         let found = |id| self.observed.found.get(id).cloned().unwrap_or_default();
         let (of_earlier, of_later) = (found(earlier), found(later));
         let mounted = tokio::try_join!(self.mount(earlier), self.mount(later))?;
@@ -129,7 +130,7 @@ impl Recovery<'_> {
     }
 
     /// `None` if the snapshot has no data directory.
-    async fn mount(&self, snapshot: &SnapshotId) -> Result<Option<MountedSnapshot>, Failure> {
+    async fn mount(&self, snapshot: &SnapshotId) -> Result<Option<MountedSnapshot>, AwsError> {
         let limits = ReadLimits {
             concurrency: self.ec2.concurrency(),
             memory: MEMORY_FOR_A_LOG,
@@ -137,17 +138,17 @@ impl Recovery<'_> {
         };
         match MountedSnapshot::open(&self.ebs, snapshot, limits).await {
             Ok(mounted) => Ok(Some(mounted)),
-            Err(Fault::Unreadable(unreadable)) => Err(failure(snapshot, unreadable)),
+            Err(DataError::Unreadable(unreadable)) => Err(failure(snapshot, unreadable)),
             Err(_) => Ok(None),
         }
     }
 }
 
-fn failure(snapshot: &impl std::fmt::Display, unreadable: Unreadable) -> Failure {
+fn failure(snapshot: &impl std::fmt::Display, unreadable: Unreadable) -> AwsError {
     let Unreadable {
         is_passing, why, ..
     } = unreadable;
-    Failure {
+    AwsError {
         meaning: if is_passing {
             Meaning::Unknown
         } else {

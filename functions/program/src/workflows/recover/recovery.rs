@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_core::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
-use etcd_backup_core::recover::{Call, Observed, Settings};
+use etcd_backup_core::recover::{AwsCall, Observed, Settings};
 use etcd_backup_etcd::etcd_manager::Template;
 use tokio::time::Instant;
 
@@ -12,7 +12,7 @@ use crate::aws::autoscaling::AutoScaling;
 use crate::aws::clients::SdkConfig;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::operations::sink::Sink;
 
 /// What a run is set up with.
@@ -45,15 +45,15 @@ pub(crate) struct Recovery<'a> {
     /// How often the deletion of a probe has failed.
     pub(super) failed_deletions: BTreeMap<SnapshotId, u32>,
     /// The calls that are on their way.
-    pub(super) in_flight: Vec<Call>,
+    pub(super) in_flight: Vec<AwsCall>,
     /// The optional calls that were given up.
     pub(super) given_up: Vec<FailedCall>,
 }
 
 /// A call, and why it has failed.
 pub(super) struct FailedCall {
-    pub(super) call: Call,
-    pub(super) failure: Failure,
+    pub(super) call: AwsCall,
+    pub(super) failure: AwsError,
 }
 
 impl<'a> Recovery<'a> {

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
-use etcd_backup_core::model::store::contents::{self, Control};
-use etcd_backup_core::recover::{Store, StoreSpec};
-use etcd_backup_etcd::etcd_manager::{ClusterSpec, Listing, MOST_BYTES, Template};
+use etcd_backup_core::model::store::contents::{self, Control, UnreadableStore};
+use etcd_backup_core::recover::{ControlFiles, StoreSpec};
+use etcd_backup_etcd::etcd_manager::{ClusterSpec, MOST_BYTES, StoreListing, Template};
 use futures::future::{join_all, try_join_all};
 
 use crate::aws::clients::SdkConfig;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::aws::s3::{ObjectAddress, S3};
 
 /// The store of each etcd cluster, or why it cannot be read.
-pub(super) type ReadStores = BTreeMap<EtcdCluster, Result<Store, String>>;
+pub(super) type ReadStores = BTreeMap<EtcdCluster, Result<ControlFiles, UnreadableStore>>;
 
 /// etcd-manager's stores.
 pub(super) struct Stores {
@@ -33,11 +33,11 @@ impl Stores {
         &self,
         cluster: &Cluster,
         names: BTreeSet<EtcdCluster>,
-    ) -> Result<ReadStores, Failure> {
+    ) -> Result<ReadStores, AwsError> {
         let read = async |name: EtcdCluster| match self.read(cluster, &name).await {
             Ok(store) => Ok((name, Ok(store))),
             Err(failure) if failure.is_passing() => Err(failure),
-            Err(failure) => Ok((name, Err(failure.to_string()))),
+            Err(failure) => Ok((name, Err(UnreadableStore::because(failure)))),
         };
         let stores = try_join_all(names.into_iter().map(read)).await?;
         Ok(stores.into_iter().collect())
@@ -49,27 +49,27 @@ impl Stores {
         &self,
         cluster: &Cluster,
         names: BTreeSet<EtcdCluster>,
-    ) -> BTreeMap<EtcdCluster, Result<contents::Store, String>> {
+    ) -> BTreeMap<EtcdCluster, Result<contents::Store, UnreadableStore>> {
         let list = async |name: EtcdCluster| {
             let place = self.template.of(cluster.as_str(), name.as_str());
             let listed = self.s3.list_store(&place).await;
-            (name, listed.map_err(|failure| failure.to_string()))
+            (name, listed.map_err(UnreadableStore::because))
         };
         let listings = join_all(names.into_iter().map(list)).await;
         listings.into_iter().collect()
     }
 
-    async fn read(&self, cluster: &Cluster, name: &EtcdCluster) -> Result<Store, Failure> {
+    async fn read(&self, cluster: &Cluster, name: &EtcdCluster) -> Result<ControlFiles, AwsError> {
         let place = self.template.of(cluster.as_str(), name.as_str());
         let objects = self.s3.list(&place.bucket, &place.control()).await?;
         let keys_and_sizes = objects
             .iter()
             .map(|object| (object.key.as_str(), object.bytes));
-        let Listing {
+        let StoreListing {
             has_created,
             commands,
             ..
-        } = Listing::of(&place, keys_and_sizes);
+        } = StoreListing::of(&place, keys_and_sizes);
 
         let spec_file = ObjectAddress {
             bucket: place.bucket.clone(),
@@ -80,7 +80,7 @@ impl Stores {
             Some(_) => self.s3.get(&spec_file, MOST_BYTES as u64).await?,
             None => None,
         };
-        Ok(Store {
+        Ok(ControlFiles {
             place: place.to_string(),
             template: self.template.of("{cluster}", "{etcd_cluster}").to_string(),
             control: Control {
@@ -94,9 +94,10 @@ impl Stores {
     }
 }
 
-fn parse_spec(file: Option<&[u8]>) -> Result<StoreSpec, String> {
-    let file = file.ok_or("`control/etcd-cluster-spec` is missing")?;
-    let spec = ClusterSpec::read(file).map_err(|why| why.to_string())?;
+fn parse_spec(file: Option<&[u8]>) -> Result<StoreSpec, UnreadableStore> {
+    let file =
+        file.ok_or_else(|| UnreadableStore::because("`control/etcd-cluster-spec` is missing"))?;
+    let spec = ClusterSpec::read(file).map_err(UnreadableStore::because)?;
     Ok(StoreSpec {
         members: usize::try_from(spec.members).unwrap_or_default(),
         etcd_version: spec.etcd_version,

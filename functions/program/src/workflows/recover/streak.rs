@@ -1,8 +1,8 @@
 //! Notices that the same thing happens again and again.
 
-use etcd_backup_core::contract::advice::Text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::text;
 use etcd_backup_core::recover::{Action, HELP_AFTER};
-use etcd_backup_core::text;
 use jiff::{SignedDuration, Timestamp};
 
 /// The same thing several times in a row, such as an action or a failure.

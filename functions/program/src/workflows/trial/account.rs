@@ -1,8 +1,8 @@
 //! How a trial has an operation run: through the stack's functions, or with the caller's own
 //! permissions.
 
-use etcd_backup_core::contract::advice::Request;
-use etcd_backup_core::contract::restore::{Event, ListResult, Mode, Response};
+use etcd_backup_contract::advice::Request;
+use etcd_backup_contract::restore::{Event, ListResult, Mode, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -13,7 +13,7 @@ use crate::aws::ec2::Ec2;
 use crate::aws::functions::Functions;
 use crate::lambda::{invoke, read_response};
 use crate::operations::restore::Restore;
-use crate::operations::{Operation, Run, Stopped, configured};
+use crate::operations::{Operation, OperationError, Run, configured};
 
 /// The account in which a trial runs.
 pub(super) struct Account<'a> {
@@ -39,7 +39,7 @@ impl Account<'_> {
     }
 
     /// Has an operation answer the event: in the stack's function if there is a stack.
-    pub(super) async fn ask<O>(&self, event: O::Event) -> Result<O::Response, Stopped>
+    pub(super) async fn ask<O>(&self, event: O::Event) -> Result<O::Response, OperationError>
     where
         O: Operation<Event: Clone + Into<Request>, Response: DeserializeOwned>,
     {
@@ -55,7 +55,7 @@ impl Account<'_> {
         &self,
         function: &str,
         event: &impl Serialize,
-    ) -> Result<Value, Stopped> {
+    ) -> Result<Value, OperationError> {
         invoke(
             &Functions::new(self.sdk),
             &self.function_name(function),
@@ -70,7 +70,10 @@ impl Account<'_> {
     }
 
     /// Has an operation answer the event in this process, with the caller's own permissions.
-    pub(super) async fn here<O: Operation>(&self, event: O::Event) -> Result<O::Response, Stopped> {
+    pub(super) async fn here<O: Operation>(
+        &self,
+        event: O::Event,
+    ) -> Result<O::Response, OperationError> {
         let config = configured(|name| match name {
             "PRUNE" => Some("off".to_owned()),
             "EVENT_BUS" => Some(String::new()),

@@ -3,16 +3,14 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::backup;
-use etcd_backup_core::contract::metric::Metric;
-use etcd_backup_core::contract::restore::Event;
-use etcd_backup_core::contract::variable;
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::{backup, text, variable};
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::required_tags;
 use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::model::snapshot::SnapshotState;
 use etcd_backup_core::model::trial::{self, Belongings};
-use etcd_backup_core::text;
 use jiff::Timestamp;
 use tokio::time::sleep;
 
@@ -20,7 +18,7 @@ use super::account::Account;
 use super::step_result::{Passed, StepError, StepResult, apply_event, restore_result};
 use super::volume::{GIB, blocks};
 use crate::aws::ebs::Ebs;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::aws::functions::Functions;
 use crate::aws::metrics;
 use crate::operations::backup::Backup;
@@ -46,7 +44,7 @@ impl Account<'_> {
             self.ec2.would_delete_volume(&volume).await,
             self.may_mark(&snapshot).await,
         ];
-        let failures: Vec<Failure> = answers.into_iter().filter_map(Result::err).collect();
+        let failures: Vec<AwsError> = answers.into_iter().filter_map(Result::err).collect();
         if failures.is_empty() {
             return Ok(Passed::works((), "EC2 would allow it"));
         }
@@ -62,7 +60,7 @@ impl Account<'_> {
     }
 
     /// Guard rails let the same roles write this tool's tags, and delete its snapshots.
-    async fn may_mark(&self, snapshot: &SnapshotId) -> Result<(), Failure> {
+    async fn may_mark(&self, snapshot: &SnapshotId) -> Result<(), AwsError> {
         let mark = Tags::from([(tags::RECOVERY_POINT.to_owned(), String::new())]);
         let permit = self.ec2.permit().await;
         let mut asked = self.ec2.would_tag_snapshot(snapshot, &mark, &permit).await;

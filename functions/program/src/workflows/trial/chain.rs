@@ -4,7 +4,7 @@ use etcd_backup_core::model::trial::Belongings;
 use serde::{Serialize, Serializer};
 
 use super::account::Account;
-use super::clean_up::{Listing, clean_up};
+use super::clean_up::{ListingState, clean_up};
 use super::step_result::{Passed, StepError, StepResult};
 use super::steps::TrialEtcd;
 use crate::aws::time;
@@ -18,7 +18,7 @@ const ACCOUNT_DIGITS: usize = 12;
 
 /// A step, as it is reported.
 #[derive(Debug, Serialize)]
-pub(crate) struct Step {
+pub(crate) struct TrialStep {
     #[serde(rename = "step")]
     pub(crate) name: &'static str,
     pub(crate) state: State,
@@ -61,7 +61,7 @@ pub(super) struct Ended;
 pub(super) struct Chain<'a> {
     aws: &'a Account<'a>,
     cluster: &'a str,
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<TrialStep>,
 }
 
 impl<'a> Chain<'a> {
@@ -124,9 +124,9 @@ impl<'a> Chain<'a> {
         let Self { aws, cluster, .. } = *self;
         let cleaned = async {
             let listing = if has_worked {
-                Listing::Complete
+                ListingState::Complete
             } else {
-                Listing::MayLag
+                ListingState::MayLag
             };
             let deleted =
                 clean_up(&aws.ec2, Belongings::of(cluster), listing, aws.run.sink).await?;
@@ -152,7 +152,7 @@ impl<'a> Chain<'a> {
         self.aws.run.sink.progress(Progress::Doing(&doing));
         let ended = unless_stopped(work).await;
         let mut note = |state, message: &str| {
-            self.steps.push(Step {
+            self.steps.push(TrialStep {
                 name,
                 state,
                 seconds: time::now().duration_since(began).as_secs(),

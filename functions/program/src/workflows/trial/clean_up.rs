@@ -5,8 +5,9 @@ use std::time::Duration;
 use etcd_backup_core::model::trial::{Belongings, Remains};
 use tokio::time::sleep;
 
+use super::step_result::StepError;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::operations::sink::{Progress, Sink};
 
 /// An hourly backup can take a snapshot of a volume at any moment, and EC2 lists it some seconds
@@ -22,7 +23,7 @@ const UNTIL_LISTED: Duration = Duration::from_secs(30);
 
 /// Whether EC2 has already listed all that the trial made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Listing {
+pub(super) enum ListingState {
     Complete,
     MayLag,
 }
@@ -32,10 +33,10 @@ pub(super) enum Listing {
 pub(super) async fn clean_up(
     ec2: &Ec2,
     mut belongings: Belongings,
-    listing: Listing,
+    listing: ListingState,
     sink: &dyn Sink,
-) -> Result<usize, String> {
-    if listing == Listing::MayLag {
+) -> Result<usize, StepError> {
+    if listing == ListingState::MayLag {
         sink.progress(Progress::Waiting(
             "EC2 may take half a minute to list what was just made",
         ));
@@ -81,11 +82,14 @@ pub(super) async fn clean_up(
             break;
         }
     }
-    Err(format!("{}. {last_failure}", what_is_left(&remains)))
+    Err(StepError(format!(
+        "{}. {last_failure}",
+        what_is_left(&remains)
+    )))
 }
 
 /// Tries to delete each of these. Returns the failures.
-async fn delete(ec2: &Ec2, remains: &Remains) -> Vec<Failure> {
+async fn delete(ec2: &Ec2, remains: &Remains) -> Vec<AwsError> {
     let permit = ec2.permit().await;
     let mut failures = Vec::new();
     for snapshot in &remains.snapshots {

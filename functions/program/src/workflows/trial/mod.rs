@@ -8,23 +8,22 @@ mod step_result;
 mod steps;
 mod volume;
 
-use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::{text, variable};
 use etcd_backup_core::model::trial::{self, Belongings};
-use etcd_backup_core::text;
 use serde::Serialize;
 
 use self::account::Account;
 use self::chain::{CLEAN_UP, Chain};
-pub(crate) use self::chain::{State, Step};
-use self::clean_up::{Listing, clean_up};
+pub(crate) use self::chain::{State, TrialStep};
+use self::clean_up::{ListingState, clean_up};
 use crate::aws::clients::SdkConfig;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Meaning;
+use crate::aws::error::Meaning;
 use crate::aws::functions::Functions;
 use crate::aws::time;
-use crate::operations::{Run, Stopped};
+use crate::operations::{OperationError, Run};
 use crate::workflows::ctrl_c::unless_stopped;
-use etcd_backup_core::contract::variable;
 
 /// The most calls to EC2 that run at once.
 const CONCURRENCY: u32 = 4;
@@ -52,7 +51,7 @@ pub(crate) struct Trial<'a> {
 pub(crate) struct Report {
     outcome: Outcome,
     cluster: String,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<TrialStep>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -75,22 +74,24 @@ impl Report {
 }
 
 /// Deletes what all trials have left. Returns the number of volumes and snapshots.
-pub(crate) async fn clean_up_all(sdk: &SdkConfig, run: Run<'_>) -> Result<usize, Stopped> {
+pub(crate) async fn clean_up_all(sdk: &SdkConfig, run: Run<'_>) -> Result<usize, OperationError> {
     let ec2 = connected(sdk).await?;
-    let cleaning = clean_up(&ec2, Belongings::default(), Listing::MayLag, run.sink);
+    let cleaning = clean_up(&ec2, Belongings::default(), ListingState::MayLag, run.sink);
     let cleaned = unless_stopped(cleaning).await;
-    let cleaned = cleaned.unwrap_or_else(|| Err("you stopped it".to_owned()));
-    cleaned.map_err(|why| Stopped::outside(text!["{why}. To delete the rest, ", Remedy::again()]))
+    let cleaned = cleaned.unwrap_or_else(|| Err("you stopped it".into()));
+    cleaned.map_err(|step_result::StepError(why)| {
+        OperationError::outside(text!["{why}. To delete the rest, ", Remedy::again()])
+    })
 }
 
 /// A client of EC2. This also sets the program's clock to that of AWS.
-async fn connected(sdk: &SdkConfig) -> Result<Ec2, Stopped> {
+async fn connected(sdk: &SdkConfig) -> Result<Ec2, OperationError> {
     let ec2 = Ec2::new(sdk, CONCURRENCY);
     match ec2.ask_the_time().await {
         Ok(now) => time::set(now),
         // The first step is denied too, and reports it.
         Err(failure) if failure.meaning == Meaning::Denied => {}
-        Err(failure) => return Err(Stopped::outside(failure.message)),
+        Err(failure) => return Err(OperationError::outside(failure.message)),
     }
     Ok(ec2)
 }
@@ -102,7 +103,7 @@ impl<'a> Trial<'a> {
         prefix: &'a str,
         extras: Extras,
         run: Run<'a>,
-    ) -> Result<Self, Stopped> {
+    ) -> Result<Self, OperationError> {
         let ec2 = connected(sdk).await?;
         let functions = Functions::new(sdk);
         let Worker { is_stack, how } = choose_worker(&functions, prefix).await;
@@ -111,14 +112,14 @@ impl<'a> Trial<'a> {
                 "--invoke, --with-export and --with-mail need the stack. This trial would work \
                  {how}"
             );
-            return Err(Stopped::invalid(why));
+            return Err(OperationError::invalid(why));
         }
         if extras.export {
             let export = functions.settings(&format!("{prefix}-export")).await;
-            let export = export.map_err(|why| Stopped::outside(why.to_string()))?;
+            let export = export.map_err(|why| OperationError::outside(why.to_string()))?;
             if export.is_none() {
                 let why = format!("--with-export: {prefix} has no `Store`");
-                return Err(Stopped::invalid(why));
+                return Err(OperationError::invalid(why));
             }
         }
         let snapshot_tags = setting(&functions, &format!("{prefix}-backup"), "SNAPSHOT_TAGS").await;
@@ -144,8 +145,8 @@ impl<'a> Trial<'a> {
     /// cluster's name and who does the work.
     pub(crate) async fn run(
         self,
-        agrees: impl AsyncFnOnce(&str, &str) -> Result<(), Stopped>,
-    ) -> Result<Report, Stopped> {
+        agrees: impl AsyncFnOnce(&str, &str) -> Result<(), OperationError>,
+    ) -> Result<Report, OperationError> {
         let mut chain = Chain::new(&self.account, &self.cluster);
         let mut worked = chain.prepare().await.is_ok();
         if worked {

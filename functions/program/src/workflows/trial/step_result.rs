@@ -1,11 +1,11 @@
 //! How a step of a trial ends.
 
-use etcd_backup_core::contract::restore::{Event, Response, RestoreResult};
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::restore::{Event, Response, RestoreResult};
+use etcd_backup_contract::warning::Warning;
 
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::aws::functions::NoSettings;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// How a step that did not fail has ended.
 pub(super) struct Passed<T> {
@@ -33,10 +33,10 @@ macro_rules! reasons {
     };
 }
 
-reasons!(String, &str, Failure, NoSettings);
+reasons!(String, &str, AwsError, NoSettings);
 
-impl From<Stopped> for StepError {
-    fn from(Stopped { cause, message, .. }: Stopped) -> Self {
+impl From<OperationError> for StepError {
+    fn from(OperationError { cause, message, .. }: OperationError) -> Self {
         Self(format!("{}: {}", cause.name(), message.as_str()))
     }
 }

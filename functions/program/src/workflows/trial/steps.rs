@@ -1,10 +1,9 @@
 //! The steps of a trial: each asks for what a person or a schedule would ask for.
 
-use etcd_backup_core::contract::console;
-use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::contract::point::{PointState, Verdict};
-use etcd_backup_core::contract::restore::{Acceptance, Event, Mode, Outcome};
-use etcd_backup_core::contract::{backup, export, objects, verify};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::point::{PointState, Verdict};
+use etcd_backup_contract::restore::{Acceptance, Event, Mode, Outcome};
+use etcd_backup_contract::{backup, console, export, objects, verify};
 use jiff::Timestamp;
 use serde_json::json;
 

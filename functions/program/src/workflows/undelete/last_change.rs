@@ -1,23 +1,25 @@
 //! Finds the moment before the last change of one object that exists, for `--overwrite`.
 
-use etcd_backup_core::contract::objects::Moment;
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_kubernetes::timeline::{Change, Timeline};
-use etcd_backup_kubernetes::undelete::{NamedObject, Version, VersionChoice, versions_of};
+use etcd_backup_contract::objects::Moment;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_kubernetes::timeline::{ObjectChange, Timeline};
+use etcd_backup_kubernetes::undelete::{NamedObject, ObjectVersion, VersionChoice, versions_of};
 use jiff::Timestamp;
 use tokio::time::Instant;
 
-use super::proposal::{Choice, Proposal, TIME_FOR_OLDER};
+use super::proposal::{MomentReason, Proposal, TIME_FOR_OLDER};
 use super::undeletion::Undeletion;
-use crate::operations::objects::{Failed, Histories, Period, RECENT, Start, warning_of_gap};
+use crate::operations::objects::{
+    Histories, HistoryPeriod, ObjectsError, RECENT, Start, warning_of_gap,
+};
 
 /// What the history knows about an object.
 struct Past {
     /// Newest first.
-    versions: Vec<Version>,
+    versions: Vec<ObjectVersion>,
     choice: VersionChoice,
     /// The period with the version that is chosen, and the moment of that version.
-    chosen: Option<(Period, Moment)>,
+    chosen: Option<(HistoryPeriod, Moment)>,
     doubts: Vec<Warning>,
 }
 
@@ -28,7 +30,7 @@ pub(super) async fn take_back(
     newest: Proposal,
     named: NamedObject,
     now: Timestamp,
-) -> Result<Proposal, Failed> {
+) -> Result<Proposal, ObjectsError> {
     let Past {
         mut versions,
         choice,
@@ -43,18 +45,18 @@ pub(super) async fn take_back(
     proposal.doubt(doubts);
     proposal.doubt(histories.warning_of_withheld());
     Ok(proposal.because(match choice {
-        VersionChoice::Newest => Choice::Newest,
+        VersionChoice::Newest => MomentReason::Newest,
         VersionChoice::Before(chosen) => {
             let changed = versions[0].since;
             versions.retain(|version| version.revision < chosen.revision);
-            Choice::BeforeChange {
+            MomentReason::BeforeChange {
                 changed,
                 older: versions,
             }
         }
         VersionChoice::AlreadyRestored(_) | VersionChoice::Unchanged => {
             versions.retain(|version| !named.has(version));
-            Choice::NoChange { others: versions }
+            MomentReason::NoChange { others: versions }
         }
     }))
 }
@@ -65,7 +67,7 @@ async fn read_past(
     histories: &mut Histories<'_>,
     named: NamedObject,
     now: Timestamp,
-) -> Result<Past, Failed> {
+) -> Result<Past, ObjectsError> {
     let day_ago = now.checked_sub(RECENT).ok();
     histories
         .skip_after_revision(named.last_write, day_ago)
@@ -76,7 +78,7 @@ async fn read_past(
         chosen: None,
         doubts: Vec::new(),
     };
-    let mut after_gaps = Vec::<Change>::new();
+    let mut after_gaps = Vec::<ObjectChange>::new();
     let mut timeline = Timeline::new(histories.wanted());
     let mut deadline = None;
     while histories.has_recent_period(now)

@@ -7,6 +7,6 @@ mod search;
 mod undeletion;
 
 pub(crate) use period::take_back_period;
-pub(crate) use proposal::{Choice, PlannedPeriod, Proposal};
+pub(crate) use proposal::{MomentReason, PlannedPeriod, Proposal};
 pub(crate) use search::search;
 pub(crate) use undeletion::Undeletion;

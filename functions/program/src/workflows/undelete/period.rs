@@ -1,16 +1,16 @@
 //! Has the plan made for a period that the person has named.
 
-use etcd_backup_kubernetes::timeline::{Damage, Listing};
+use etcd_backup_kubernetes::timeline::{Damage, LogScope};
 
-use super::proposal::{Choice, Proposal};
+use super::proposal::{MomentReason, Proposal};
 use super::undeletion::Undeletion;
-use crate::operations::objects::{Bounds, Failed, Histories, Located};
+use crate::operations::objects::{Bounds, Histories, Located, ObjectsError};
 
 pub(crate) async fn take_back_period(
     mut histories: Histories<'_>,
     undeletion: &mut Undeletion<'_>,
     bounds: Bounds,
-) -> Result<Proposal, Failed> {
+) -> Result<Proposal, ObjectsError> {
     let damage = if undeletion.overwrites() {
         Damage::DeletionsAndChanges
     } else {
@@ -24,7 +24,7 @@ pub(crate) async fn take_back_period(
     let mut proposal = undeletion
         .plan_period(&part, revisions, damage, histories.wanted())
         .await?;
-    proposal.log = part.timeline.log(&Listing {
+    proposal.log = part.timeline.log(&LogScope {
         revisions: revisions.first..=revisions.last.unwrap_or(i64::MAX),
         lists_routine: undeletion.lists_routine,
         is_before_restore: false,
@@ -33,5 +33,5 @@ pub(crate) async fn take_back_period(
     proposal.is_before_restore = is_before_restore;
     proposal.namesakes = part.timeline.namesakes(revisions);
     proposal.doubt(histories.warning_of_withheld());
-    Ok(proposal.because(Choice::Period))
+    Ok(proposal.because(MomentReason::Period))
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::objects::{Log, Moment, Named, Source};
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::objects::{Log, Moment, Named, Source};
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_kubernetes::timeline::{Namesake, Revisions};
-use etcd_backup_kubernetes::undelete::{Plan, Version};
+use etcd_backup_kubernetes::undelete::{ObjectVersion, Plan};
 use jiff::Timestamp;
 
 /// When the moment is found, older periods are read for at most so long, only to complete the
@@ -26,7 +26,7 @@ pub(crate) struct Proposal {
     pub(crate) is_before_restore: bool,
     /// What may be wrong with the snapshot.
     pub(crate) doubts: Vec<Warning>,
-    pub(crate) choice: Choice,
+    pub(crate) choice: MomentReason,
     /// What else the history has, as far as it was read.
     pub(crate) log: Log,
     /// Whether there was time to read all of the last day.
@@ -48,7 +48,7 @@ pub(crate) struct PlannedPeriod {
 
 /// Why a proposal has its moment.
 #[derive(Debug, Clone)]
-pub(crate) enum Choice {
+pub(crate) enum MomentReason {
     /// The person has named it.
     Named,
     /// It is the end of the history, because the deletion or the change came later.
@@ -69,19 +69,19 @@ pub(crate) enum Choice {
         /// When that was.
         changed: Option<Timestamp>,
         /// The versions before the chosen one, newest first, as far as there was time to read them.
-        older: Vec<Version>,
+        older: Vec<ObjectVersion>,
     },
     /// The named object has contents that it had before, or never had others. So nothing is to do.
     NoChange {
         /// Its other versions, newest first.
-        others: Vec<Version>,
+        others: Vec<ObjectVersion>,
     },
     /// Nothing was deleted.
     NoDeletion,
 }
 
 impl Proposal {
-    pub(super) fn because(self, choice: Choice) -> Self {
+    pub(super) fn because(self, choice: MomentReason) -> Self {
         Self { choice, ..self }
     }
 

@@ -2,23 +2,25 @@
 
 use std::mem;
 
-use etcd_backup_core::contract::error::Refusal;
-use etcd_backup_core::contract::objects::{Gap, Log};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::text;
-use etcd_backup_kubernetes::timeline::{Damage, Listing, Revisions};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::objects::{Gap, Log};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_kubernetes::timeline::{Damage, LogScope, Revisions};
 use etcd_backup_kubernetes::undelete::{Before, FoundAccident, Next, Search, Target};
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
 use super::last_change;
-use super::proposal::{Choice, Proposal, TIME_FOR_OLDER};
+use super::proposal::{MomentReason, Proposal, TIME_FOR_OLDER};
 use super::undeletion::Undeletion;
-use crate::operations::objects::{Failed, Histories, Part, Period, RECENT, Start, warning_of_gap};
+use crate::operations::objects::{
+    Histories, HistoryPart, HistoryPeriod, ObjectsError, RECENT, Start, warning_of_gap,
+};
 
 /// A part of the history, and what lies before it.
 struct ReadPart {
-    part: Part,
+    part: HistoryPart,
     /// Whether the next period makes it longer.
     goes_on: bool,
     gap_before: Option<Gap>,
@@ -45,7 +47,7 @@ pub(crate) async fn search(
     mut histories: Histories<'_>,
     undeletion: &mut Undeletion<'_>,
     now: Timestamp,
-) -> Result<Proposal, Failed> {
+) -> Result<Proposal, ObjectsError> {
     let Some(read) = histories.next_point().await? else {
         return Err(Refusal::invalid("there is no snapshot to read").into());
     };
@@ -82,7 +84,7 @@ pub(crate) async fn search(
 }
 
 impl Reading<'_, '_> {
-    async fn propose(&mut self, newest: Proposal) -> Result<Proposal, Failed> {
+    async fn propose(&mut self, newest: Proposal) -> Result<Proposal, ObjectsError> {
         let namespaces = self.histories.wanted().namespaces.clone();
         let comparison = |point: &Proposal| point.plan.comparison(&namespaces, point.as_of());
         let mut search = Search::new(comparison(&newest), self.damage);
@@ -115,11 +117,13 @@ impl Reading<'_, '_> {
                 drop((fallback, compared));
                 return self.take_back(found).await;
             }
-            Target::NewestPoint => fallback.because(Choice::Newest),
-            Target::Nothing => fallback.because(Choice::NoDeletion),
+            Target::NewestPoint => fallback.because(MomentReason::Newest),
+            Target::Nothing => fallback.because(MomentReason::NoDeletion),
             Target::OnlyChurn => self.since_end_of_history().await?,
-            Target::PointBeforeGap => compared.unwrap_or(fallback).because(Choice::BeforeGap),
-            Target::OldPoint => compared.unwrap_or(fallback).because(Choice::OldPoint),
+            Target::PointBeforeGap => compared
+                .unwrap_or(fallback)
+                .because(MomentReason::BeforeGap),
+            Target::OldPoint => compared.unwrap_or(fallback).because(MomentReason::OldPoint),
         };
         if target != Target::NewestPoint {
             // Something that was created and deleted in a gap would show nowhere.
@@ -137,7 +141,7 @@ impl Reading<'_, '_> {
         Ok(proposal)
     }
 
-    async fn read_history(&mut self, search: &mut Search) -> Result<(), Failed> {
+    async fn read_history(&mut self, search: &mut Search) -> Result<(), ObjectsError> {
         let read = match self.histories.next().await {
             Ok(Some(period)) => {
                 self.doubts.extend(period.doubts());
@@ -170,11 +174,11 @@ impl Reading<'_, '_> {
     }
 
     /// Adds a period to the last part, or begins another part with it.
-    async fn add(&mut self, period: Period) -> Result<Before, Failed> {
+    async fn add(&mut self, period: HistoryPeriod) -> Result<Before, ObjectsError> {
         let wanted = self.histories.wanted();
         let mut part = match self.parts.pop_if(|last| last.goes_on) {
             Some(last) => last.part,
-            None => Part::new(wanted),
+            None => HistoryPart::new(wanted),
         };
         part.add(period.clone(), wanted).await?;
         let goes_on = period.start == Start::Joined && self.histories.has_recent_period(self.now);
@@ -194,7 +198,7 @@ impl Reading<'_, '_> {
         Ok(before)
     }
 
-    async fn compare_point(&mut self) -> Result<Option<Proposal>, Failed> {
+    async fn compare_point(&mut self) -> Result<Option<Proposal>, ObjectsError> {
         // The point at which the next period ends has been compared, and its history is not read.
         if !mem::take(&mut self.has_read_up_to_point) {
             self.histories.skip();
@@ -206,7 +210,7 @@ impl Reading<'_, '_> {
     }
 
     /// Unlike the newest point, a period brings no churn back.
-    async fn since_end_of_history(&mut self) -> Result<Proposal, Failed> {
+    async fn since_end_of_history(&mut self) -> Result<Proposal, ObjectsError> {
         let part = &self.parts[0].part;
         let revisions = Revisions {
             first: part.timeline.reach().end() + 1,
@@ -217,10 +221,10 @@ impl Reading<'_, '_> {
             .undeletion
             .plan_period(part, revisions, self.damage, wanted)
             .await?;
-        Ok(proposal.because(Choice::NoDeletion))
+        Ok(proposal.because(MomentReason::NoDeletion))
     }
 
-    async fn take_back(&mut self, found: &FoundAccident) -> Result<Proposal, Failed> {
+    async fn take_back(&mut self, found: &FoundAccident) -> Result<Proposal, ObjectsError> {
         let revisions = Revisions {
             first: *found.revisions.start(),
             last: Some(*found.revisions.end()),
@@ -265,7 +269,7 @@ impl Reading<'_, '_> {
                 || !found.revisions.contains(&(other.revision + 1))
         });
         let changed_later = found.changed_later.iter().cloned();
-        Ok(proposal.because(Choice::Accident {
+        Ok(proposal.because(MomentReason::Accident {
             changed_later: changed_later.map(Into::into).collect(),
         }))
     }
@@ -331,7 +335,7 @@ impl Reading<'_, '_> {
             let clock = part.timeline.clock();
             log.until = log.until.or(clock.span().map(|span| *span.end()));
             let first = since.map_or(0, |since| clock.first_revision_since(since));
-            log.add_earlier(part.timeline.log(&Listing {
+            log.add_earlier(part.timeline.log(&LogScope {
                 revisions: first..=i64::MAX,
                 lists_routine: self.undeletion.lists_routine,
                 is_before_restore: self.is_before_restore(number),

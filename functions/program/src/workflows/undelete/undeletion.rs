@@ -4,25 +4,25 @@ use std::cell::Cell;
 use std::mem;
 use std::time::Duration;
 
-use etcd_backup_core::contract::advice::{Remedy, switch};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::Log;
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::{Remedy, switch};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::Log;
+use etcd_backup_contract::{printable, text};
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_kubernetes::Wanted;
 use etcd_backup_kubernetes::timeline::{Damage, Revisions, TakenBack};
 use etcd_backup_kubernetes::undelete::{
-    ClusterMatch, ClusterState, Options, Permission, Plan, Planner, ReadyObject, ReconcileResult,
-    Refused, Report, Scheduler,
+    ClusterMatch, ClusterState, ErrorResponse, Options, Permission, Plan, Planner, ReadyObject,
+    ReconcileResult, Report, Scheduler,
 };
 use futures::{StreamExt, stream};
 use tokio::time::sleep;
 
-use super::proposal::{Choice, PlannedPeriod, Proposal};
+use super::proposal::{MomentReason, PlannedPeriod, Proposal};
 use crate::blocks::blocking;
-use crate::kubernetes::{AS_ADMINISTRATOR, AT_ONCE, Cluster, Failure};
-use crate::operations::objects::{Failed, Part, Read};
+use crate::kubernetes::{AS_ADMINISTRATOR, AT_ONCE, ApiError, Cluster};
+use crate::operations::objects::{HistoryPart, ObjectsError, Read};
 use crate::operations::sink::{Progress, Sink};
 
 /// The most permissions that a refusal names.
@@ -62,7 +62,7 @@ impl<'a> Undeletion<'a> {
         options: Options,
         lists_routine: bool,
         sink: &'a dyn Sink,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, ObjectsError> {
         sink.progress(Progress::Doing("Connecting to Kubernetes"));
         let state = cluster
             .discover()
@@ -82,18 +82,18 @@ impl<'a> Undeletion<'a> {
     }
 
     /// The plan for all objects as they were at one moment.
-    pub(crate) async fn plan(&mut self, read: Read) -> Result<Proposal, Failed> {
+    pub(crate) async fn plan(&mut self, read: Read) -> Result<Proposal, ObjectsError> {
         self.ask_for_plan(read, None).await
     }
 
     /// The plan that takes back these revisions of a part of the history.
     pub(super) async fn plan_period(
         &mut self,
-        part: &Part,
+        part: &HistoryPart,
         revisions: Revisions,
         damage: Damage,
         wanted: &Wanted,
-    ) -> Result<Proposal, Failed> {
+    ) -> Result<Proposal, ObjectsError> {
         let (read, taken_back) = part.read(revisions, damage, wanted).await?;
         let has_flags = !taken_back.keeps_a_change();
         let mut proposal = self.ask_for_plan(read, Some(taken_back)).await?;
@@ -115,7 +115,7 @@ impl<'a> Undeletion<'a> {
         &mut self,
         read: Read,
         period: Option<TakenBack>,
-    ) -> Result<Proposal, Failed> {
+    ) -> Result<Proposal, ObjectsError> {
         let Read {
             index,
             source,
@@ -146,7 +146,7 @@ impl<'a> Undeletion<'a> {
                     taken,
                     is_before_restore: false,
                     doubts: warnings,
-                    choice: Choice::Named,
+                    choice: MomentReason::Named,
                     log: Log::default(),
                     has_whole_day: true,
                     namesakes: Vec::new(),
@@ -159,7 +159,7 @@ impl<'a> Undeletion<'a> {
 
     /// Refuses a plan that is for another cluster, or that the caller may not carry out. Returns a
     /// warning if only the API server can tell that.
-    pub(crate) async fn check(&self, plan: &Plan) -> Result<Option<String>, Failed> {
+    pub(crate) async fn check(&self, plan: &Plan) -> Result<Option<String>, ObjectsError> {
         if plan.has_requested_objects() {
             self.check_cluster(plan.cluster_match)?;
         }
@@ -184,7 +184,7 @@ impl<'a> Undeletion<'a> {
         Err(Refusal::new(RefusalKind::OtherCluster, why))
     }
 
-    async fn check_permissions(&self, plan: &Plan) -> Result<Option<String>, Failed> {
+    async fn check_permissions(&self, plan: &Plan) -> Result<Option<String>, ObjectsError> {
         self.sink
             .progress(Progress::Doing("Checking your permissions"));
         let lacking = self.cluster.lacking(plan.permissions()).await;
@@ -250,23 +250,21 @@ impl<'a> Undeletion<'a> {
                 Ok(result) => batch_result.results.push(result),
                 Err(why) => {
                     is_stopped.set(true);
-                    batch_result.stopped = Some(why);
+                    batch_result.stopped = Some(why.to_string());
                 }
             }
         }
         batch_result
     }
 
-    /// Makes the calls for one object. The error says why no other object can be written either.
+    /// Makes the calls for one object.
     async fn reconcile(
         &self,
         scheduler: &Scheduler,
         object: ReadyObject,
         counter: &WriteCounter,
-    ) -> Result<ReconcileResult, String> {
-        let mut reconciler = scheduler
-            .reconciler(object)
-            .map_err(|fault| fault.to_string())?;
+    ) -> Result<ReconcileResult, Halt> {
+        let mut reconciler = scheduler.reconciler(object)?;
         if scheduler.is_new(object) {
             counter.begun.set(counter.begun.get() + 1);
         }
@@ -283,14 +281,21 @@ impl<'a> Undeletion<'a> {
             }
             match response.result {
                 Ok(object) => reconciler.take_answer(Ok(object)),
-                Err(Failure::Refused(refused)) => reconciler.take_answer(Err(refused)),
-                Err(Failure::Down(why)) => {
-                    return Err(format!("the API server cannot be used: {why}"));
-                }
+                Err(ApiError::Refused(refused)) => reconciler.take_answer(Err(refused)),
+                Err(ApiError::Down(why)) => return Err(Halt::ApiServer(why)),
             }
         }
         Ok(reconciler.into_result())
     }
+}
+
+/// Why no other object can be written either.
+#[derive(Debug, thiserror::Error)]
+enum Halt {
+    #[error(transparent)]
+    Database(#[from] DataError),
+    #[error("the API server cannot be used: {0}")]
+    ApiServer(String),
 }
 
 fn in_words(permissions: &[Permission]) -> String {
@@ -299,13 +304,13 @@ fn in_words(permissions: &[Permission]) -> String {
 }
 
 /// A question has no response. All are asked before the first write, so nothing was changed.
-fn unanswered(cluster: &Cluster, failure: Failure) -> Failed {
+fn unanswered(cluster: &Cluster, failure: ApiError) -> ObjectsError {
     let Cluster {
         context, server, ..
     } = cluster;
     match failure {
-        Failure::Refused(Refused {
-            code: Refused::FORBIDDEN,
+        ApiError::Refused(ErrorResponse {
+            code: ErrorResponse::FORBIDDEN,
             message,
             ..
         }) => {
@@ -314,12 +319,12 @@ fn unanswered(cluster: &Cluster, failure: Failure) -> Failed {
                 format!("you lack a permission in the cluster: {message}. {AS_ADMINISTRATOR}");
             Refusal::new(RefusalKind::NotPermitted, why).into()
         }
-        Failure::Refused(Refused { message: why, .. }) | Failure::Down(why) => {
+        ApiError::Refused(ErrorResponse { message: why, .. }) | ApiError::Down(why) => {
             let why = format!(
                 "the API server at {server} (context {context}) cannot be used: {why}. Nothing \
                  was changed. If the control plane is down, `etcd-backup status` says what to do"
             );
-            Failed::NotRead(printable::sentence(&why).to_string())
+            ObjectsError::NotRead(printable::sentence(&why).to_string())
         }
     }
 }

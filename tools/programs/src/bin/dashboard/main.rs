@@ -19,7 +19,6 @@ use std::panic;
 use std::process::ExitCode;
 
 use scenarios::{LocalAws, browser};
-
 use scene::Scene;
 
 /// The error is a sentence that says why the dashboard cannot continue.

@@ -1,7 +1,7 @@
 //! One member's snapshot is corrupt. We restore the other members without it, and then it joins
 //! empty.
 
-use etcd_backup_core::contract::point::Verdict;
+use etcd_backup_contract::point::Verdict;
 use scenarios::disk::Written;
 use scenarios::{Kops, LocalAws};
 use serde_json::json;

@@ -26,9 +26,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Instant;
 
-use scenarios::LocalAws;
-
 use lab::{ClonedSet, Lab};
+use scenarios::LocalAws;
 use tally::{Tally, Tried};
 
 /// The error is a sentence that says why the proof cannot continue.

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::PathBuf;
 
-use etcd_backup_core::contract::backup::BackupResult;
-use etcd_backup_core::contract::verify::VerifyResult;
+use etcd_backup_contract::backup::BackupResult;
+use etcd_backup_contract::verify::VerifyResult;
 use jiff::{SignedDuration, Timestamp};
 use scenarios::contract::read;
 use scenarios::disk::{Written, written};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use etcd_backup_core::contract::restore::{Event, Outcome, RestoreResult};
+use etcd_backup_contract::restore::{Event, Outcome, RestoreResult};
 use scenarios::contract::read;
 use scenarios::{Account, Function, RunningFunction};
 use serde_json::{Value, json};

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use etcd_backup_core::contract::point::SetOrder;
-use etcd_backup_core::contract::restore::RestoreResult;
+use etcd_backup_contract::point::SetOrder;
+use etcd_backup_contract::restore::RestoreResult;
 use scenarios::{Account, Kops};
 use serde_json::json;
 

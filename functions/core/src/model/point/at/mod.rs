@@ -5,11 +5,11 @@ mod printed;
 mod tests;
 mod typed;
 
+use etcd_backup_contract::restore::ListedPoint;
 use jiff::Timestamp;
 
 pub use self::typed::{NotATime, read_beginning, read_time};
 use super::usable::{has_nothing_after, why_unusable};
-use crate::contract::restore::ListedPoint;
 
 /// The newest usable point that has nothing from after this time.
 pub fn newest_at<'a>(

@@ -1,7 +1,7 @@
+use etcd_backup_contract::point::{PointState, SetReport, Verdict};
 use jiff::tz::TimeZone;
 
 use super::*;
-use crate::contract::point::{PointState, SetReport, Verdict};
 
 /// The rules of tzdata for 2026, in the form of POSIX.
 const BERLIN: &str = "CET-1CEST,M3.5.0,M10.5.0/3";

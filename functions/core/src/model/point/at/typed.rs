@@ -1,11 +1,10 @@
 //! Reads a time that somebody has typed.
 
-use jiff::Timestamp;
-use jiff::ToSpan;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::friendly::SpanParser;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
+use jiff::{Timestamp, ToSpan};
 
 use super::printed::with_year_first;
 

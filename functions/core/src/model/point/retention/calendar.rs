@@ -80,7 +80,7 @@ impl Within {
 
 /// A calendar unit. The newest point of each unit is kept.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Unit {
+pub(super) enum CalendarUnit {
     /// A moment, so that each point is in one of its own.
     Moment,
     Hour,
@@ -92,7 +92,7 @@ pub(super) enum Unit {
 
 /// One particular moment, hour, day, week, month or year.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Bucket {
+pub(super) enum CalendarBucket {
     Moment {
         second: i64,
     },
@@ -113,31 +113,31 @@ pub(super) enum Bucket {
     Year(i16),
 }
 
-impl Unit {
+impl CalendarUnit {
     /// A value that is equal for two moments if, and only if, they are in the same unit.
-    pub(super) fn bucket(self, time: Timestamp) -> Bucket {
+    pub(super) fn bucket(self, time: Timestamp) -> CalendarBucket {
         let utc = time.to_zoned(TimeZone::UTC);
         match self {
-            Self::Moment => Bucket::Moment {
+            Self::Moment => CalendarBucket::Moment {
                 second: time.as_second(),
             },
-            Self::Hour => Bucket::Hour {
+            Self::Hour => CalendarBucket::Hour {
                 date: utc.date(),
                 hour: utc.hour(),
             },
-            Self::Day => Bucket::Day(utc.date()),
+            Self::Day => CalendarBucket::Day(utc.date()),
             Self::Week => {
                 let week = utc.date().iso_week_date();
-                Bucket::Week {
+                CalendarBucket::Week {
                     year: week.year(),
                     week: week.week(),
                 }
             }
-            Self::Month => Bucket::Month {
+            Self::Month => CalendarBucket::Month {
                 year: utc.year(),
                 month: utc.month(),
             },
-            Self::Year => Bucket::Year(utc.year()),
+            Self::Year => CalendarBucket::Year(utc.year()),
         }
     }
 }

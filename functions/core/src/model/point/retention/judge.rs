@@ -2,17 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::backup::KeepReason;
+
 use super::policy::{COUNTED, Policy};
-use crate::contract::backup::KeepReason;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::{Contents, KEPT_FOR};
+use crate::model::point::replaced_data::{KEPT_FOR, PointFindings};
 
 /// The policy's judgement of one complete recovery point. The point is deleted if there is no
 /// reason to keep it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Judgement {
+pub struct RetentionJudgement {
     /// The point.
     pub slot: Slot,
     /// The reasons to keep it.
@@ -29,11 +30,11 @@ pub struct Judgement {
 /// without reading. A point stays if any judgement keeps it. So no finding causes an earlier
 /// deletion, even if there are flaws as well.
 #[must_use]
-pub fn judge(complete: &[&RecoveryPoint], policy: &Policy) -> Vec<Judgement> {
+pub fn judge(complete: &[&RecoveryPoint], policy: &Policy) -> Vec<RetentionJudgement> {
     let judged = judge_with_verdicts(complete, policy);
     judged
         .into_iter()
-        .map(|judged| Judgement {
+        .map(|judged| RetentionJudgement {
             slot: judged.point.slot,
             reasons: judged.reasons,
         })
@@ -45,7 +46,7 @@ struct Judged<'a> {
     point: &'a RecoveryPoint,
     volumes: BTreeMap<&'a Member, &'a VolumeId>,
     /// What `verify` found, as far as it counts.
-    data: Option<Contents<'a>>,
+    data: Option<PointFindings<'a>>,
     reasons: BTreeSet<KeepReason>,
 }
 
@@ -92,7 +93,7 @@ impl<'a> Judged<'a> {
             .map(|(member, snapshot)| (member, &snapshot.volume.id))
             .collect();
         let data = match findings {
-            Findings::Used => Contents::of(point),
+            Findings::Used => PointFindings::of(point),
             Findings::Ignored => None,
         };
         Self {

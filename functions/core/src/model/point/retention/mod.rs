@@ -11,6 +11,6 @@ mod policy;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use crate::contract::backup::KeepReason;
-pub use judge::{Judgement, judge};
+pub use etcd_backup_contract::backup::KeepReason;
+pub use judge::{RetentionJudgement, judge};
 pub use policy::{InvalidPolicy, Policy};

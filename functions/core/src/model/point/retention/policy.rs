@@ -1,17 +1,18 @@
 //! The policy: `RETENTION`, parsed.
 
-use super::calendar::{Unit, Within};
-use crate::contract::backup::KeepReason;
+use etcd_backup_contract::backup::KeepReason;
+
+use super::calendar::{CalendarUnit, Within};
 
 /// The counted rules: each keeps the newest point of so many units. The reason's name is the rule's
 /// word.
-pub(super) const COUNTED: [(KeepReason, Unit); 6] = [
-    (KeepReason::KeepLast, Unit::Moment),
-    (KeepReason::KeepHourly, Unit::Hour),
-    (KeepReason::KeepDaily, Unit::Day),
-    (KeepReason::KeepWeekly, Unit::Week),
-    (KeepReason::KeepMonthly, Unit::Month),
-    (KeepReason::KeepYearly, Unit::Year),
+pub(super) const COUNTED: [(KeepReason, CalendarUnit); 6] = [
+    (KeepReason::KeepLast, CalendarUnit::Moment),
+    (KeepReason::KeepHourly, CalendarUnit::Hour),
+    (KeepReason::KeepDaily, CalendarUnit::Day),
+    (KeepReason::KeepWeekly, CalendarUnit::Week),
+    (KeepReason::KeepMonthly, CalendarUnit::Month),
+    (KeepReason::KeepYearly, CalendarUnit::Year),
 ];
 
 /// What to keep. Zero switches a rule off, and at least one rule is on.

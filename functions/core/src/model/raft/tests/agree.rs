@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 
 use super::super::agree::agreement;
-use super::super::{Agreement, Judgement, Position, judge};
+use super::super::{Agreement, Position, SetJudgement, judge};
 use super::{set, stands};
 
 /// A member of an etcd cluster of three. Its database has this index and this revision.
@@ -117,7 +117,7 @@ fn a_real_member_that_lacks_keys_differs_from_the_others() {
         ("b", fourth.clone()),
         ("c", torn.clone()),
     ];
-    let Judgement::Contradicts(why) = judge(3, &set(members)) else {
+    let SetJudgement::Contradicts(why) = judge(3, &set(members)) else {
         panic!("c lacks keys")
     };
     assert_eq!(why.len(), 1, "{why:?}");
@@ -130,7 +130,7 @@ fn a_real_member_that_lacks_keys_differs_from_the_others() {
     assert_eq!(left(three.clone(), fourth.clone(), torn), "a b best b");
     let members = set([("a", three), ("b", fourth)]);
     assert!(
-        matches!(judge(3, &members), Judgement::Ordered(_)),
+        matches!(judge(3, &members), SetJudgement::Ordered(_)),
         "without it they are sound"
     );
 }
@@ -148,17 +148,17 @@ proptest! {
     fn a_quorum_that_is_named_can_be_started_has_the_best_and_differs_from_all_others(members in prop::collection::vec(positions(), 3..=5)) {
         let members: std::collections::BTreeMap<_, _> =
             ["a", "b", "c", "d", "e"].iter().map(|name| super::member(name)).zip(members).collect();
-        let Judgement::Contradicts(_) = judge(members.len(), &members) else { return Ok(()) };
+        let SetJudgement::Contradicts(_) = judge(members.len(), &members) else { return Ok(()) };
         let Agreement { best, quorum } = agreement(members.len(), &members);
         let best = best.expect("none contradicts itself");
         if !quorum.is_empty() {
             let named = members.clone().into_iter().filter(|(member, _)| quorum.contains(member)).collect();
-            prop_assert!(matches!(judge(members.len(), &named), Judgement::Ordered(_)));
+            prop_assert!(matches!(judge(members.len(), &named), SetJudgement::Ordered(_)));
             prop_assert!(quorum.contains(&best));
             for (other, left_out) in members.iter().filter(|(member, _)| !quorum.contains(member)) {
                 for one in &quorum {
                     let pair = [(one.clone(), members[one].clone()), (other.clone(), left_out.clone())].into();
-                    prop_assert!(matches!(judge(2, &pair), Judgement::Contradicts(_)), "{} and {}", one, other);
+                    prop_assert!(matches!(judge(2, &pair), SetJudgement::Contradicts(_)), "{} and {}", one, other);
                 }
             }
             let most = named.values().map(|position| position.revision).max();

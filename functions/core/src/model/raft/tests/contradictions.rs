@@ -1,13 +1,13 @@
 //! Contradictions that no history of one etcd cluster can cause.
 
-use super::super::{Judgement, Position, Voters, judge};
+use super::super::{Position, SetJudgement, Voters, judge};
 use super::{set, stands};
 
 fn why(members: [(&str, Position); 3]) -> Vec<String> {
     match judge(3, &set(members)) {
-        Judgement::Contradicts(why) => why,
-        Judgement::Ordered(_) => Vec::new(),
-        other @ Judgement::TooFew { .. } => panic!("{other:?}"),
+        SetJudgement::Contradicts(why) => why,
+        SetJudgement::Ordered(_) => Vec::new(),
+        other @ SetJudgement::TooFew { .. } => panic!("{other:?}"),
     }
 }
 

@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 
-use super::super::{Judgement, LogEnd, Order, Position, judge, quorum};
+use super::super::{LogEnd, Order, Position, SetJudgement, judge, quorum};
 use super::history::{Disk, sets, sets_without_skew};
 use super::restart::can_get_stuck;
 use super::{Member, member};
@@ -34,7 +34,7 @@ fn position(disk: &Disk) -> Position {
 }
 
 /// Judges the disks with these numbers.
-fn judged(disks: &[Disk], which: &[usize]) -> Judgement {
+fn judged(disks: &[Disk], which: &[usize]) -> SetJudgement {
     let members: BTreeMap<Member, Position> = which
         .iter()
         .map(|nth| (member(NAMES[*nth]), position(&disks[*nth])))
@@ -66,7 +66,7 @@ fn at_once(disks: &[Disk]) -> bool {
 }
 
 fn check(disks: &[Disk]) -> Result<(), TestCaseError> {
-    if let Judgement::Ordered(order) = judged(disks, &all(disks)) {
+    if let SetJudgement::Ordered(order) = judged(disks, &all(disks)) {
         prop_assert!(
             !can_get_stuck(disks, disks.len(), &numbers(&order)),
             "in the order {:?}",
@@ -81,7 +81,7 @@ fn check(disks: &[Disk]) -> Result<(), TestCaseError> {
         if which.len() != quorum(disks.len()) {
             continue;
         }
-        if let Judgement::Ordered(order) = judged(disks, &which) {
+        if let SetJudgement::Ordered(order) = judged(disks, &which) {
             prop_assert_eq!(order.stages.len(), 1, "a bare quorum has one stage");
             let stuck = can_get_stuck(disks, disks.len(), &numbers(&order));
             prop_assert!(!stuck, "{which:?} alone");
@@ -100,7 +100,7 @@ proptest! {
 
     #[test]
     fn what_was_copied_at_one_moment_is_safe_in_any_order(disks in sets_without_skew(3)) {
-        let Judgement::Ordered(order) = judged(&disks, &all(&disks)) else {
+        let SetJudgement::Ordered(order) = judged(&disks, &all(&disks)) else {
             return Err(TestCaseError::fail("it contradicts itself"));
         };
         prop_assert!(!can_get_stuck(&disks, 3, &numbers(&order)));
@@ -129,13 +129,13 @@ fn tally(members: usize, of: usize) -> [usize; 4] {
             .expect("a set")
             .current();
         match judged(&disks, &all(&disks)) {
-            Judgement::Ordered(order) if order.any_order => tally[0] += 1,
-            Judgement::Ordered(_) => {
+            SetJudgement::Ordered(order) if order.any_order => tally[0] += 1,
+            SetJudgement::Ordered(_) => {
                 tally[1] += 1;
                 tally[3] += usize::from(at_once(&disks));
             }
-            Judgement::Contradicts(_) => tally[2] += 1,
-            Judgement::TooFew { .. } => panic!("they are all there"),
+            SetJudgement::Contradicts(_) => tally[2] += 1,
+            SetJudgement::TooFew { .. } => panic!("they are all there"),
         }
     }
     tally
@@ -173,7 +173,7 @@ fn an_index_alone_would_let_a_member_get_stuck() {
         disk(&[1, 3], 3, 2),
     ];
     assert!(at_once(&disks));
-    let Judgement::Ordered(order) = judged(&disks, &[0, 1, 2]) else {
+    let SetJudgement::Ordered(order) = judged(&disks, &[0, 1, 2]) else {
         panic!("it has an order")
     };
     assert_eq!(numbers(&order), [vec![2, 0], vec![1]]);

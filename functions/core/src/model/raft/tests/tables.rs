@@ -1,12 +1,12 @@
 //! Sets with the order that they need. Some of them were measured with real etcds.
 
-use super::super::{Judgement, LogEnd, Order, Position, judge, quorum};
+use super::super::{LogEnd, Order, Position, SetJudgement, judge, quorum};
 use super::{Member, member, set, stands};
 
 #[track_caller]
 fn order<const N: usize>(expected: usize, members: [(&str, Position); N]) -> Order {
     match judge(expected, &set(members)) {
-        Judgement::Ordered(order) => order,
+        SetJudgement::Ordered(order) => order,
         other => panic!("{other:?}"),
     }
 }
@@ -97,7 +97,7 @@ fn a_longer_log_of_an_older_term_may_end_in_what_was_never_committed() {
         ("b", of_term_5),
         ("c", stands(3, 50, 10)),
     ];
-    let Judgement::Contradicts(why) = judge(3, &set(unsure.clone())) else {
+    let SetJudgement::Contradicts(why) = judge(3, &set(unsure.clone())) else {
         panic!("a may lack 50")
     };
     assert!(
@@ -190,14 +190,14 @@ fn a_bare_quorum_alone_is_safe_whichever_it_is_of() {
 fn fewer_than_a_quorum_cannot_start() {
     assert_eq!(
         judge(3, &set([("a", stands(2, 9, 9))])),
-        Judgement::TooFew {
+        SetJudgement::TooFew {
             members: 1,
             quorum: 2
         }
     );
     assert_eq!(
         judge(3, &set([])),
-        Judgement::TooFew {
+        SetJudgement::TooFew {
             members: 0,
             quorum: 2
         }
@@ -223,7 +223,7 @@ fn who_has_a_vote_is_what_the_databases_say() {
     let [a, b, _] = three;
     assert_eq!(
         judge(3, &set([a, b])),
-        Judgement::TooFew {
+        SetJudgement::TooFew {
             members: 2,
             quorum: 3
         }
@@ -251,7 +251,7 @@ fn logs_are_ordered_by_term_and_then_by_index() {
             .map(|name| (member(name), stands(2, 4, 4)))
             .into(),
     );
-    let Judgement::Ordered(order) = by_name else {
+    let SetJudgement::Ordered(order) = by_name else {
         panic!("sound")
     };
     assert_eq!(order.stages[0], ["a", "b", "c", "d", "e"].map(member));
@@ -283,10 +283,10 @@ fn a_member_whose_db_is_ahead_of_its_log_starts_with_one_that_has_the_entries() 
     ]);
     assert!(matches!(
         judge(3, &none_has_them),
-        Judgement::Contradicts(_)
+        SetJudgement::Contradicts(_)
     ));
     assert!(
-        matches!(judge(1, &set([("a", ahead)])), Judgement::Contradicts(_)),
+        matches!(judge(1, &set([("a", ahead)])), SetJudgement::Contradicts(_)),
         "nobody sends them"
     );
 }

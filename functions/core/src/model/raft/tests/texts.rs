@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::super::{Judgement, LogEnd, Position, Voters, judge, quorum};
+use super::super::{LogEnd, Position, SetJudgement, Voters, judge, quorum};
 use super::member;
 
 proptest! {
@@ -45,7 +45,7 @@ proptest! {
             (position.last.index, position.commit, position.revision) = (index, commit, Some(revision));
         }
         match judge(expected, &members) {
-            Judgement::Ordered(order) => {
+            SetJudgement::Ordered(order) => {
                 let mut all: Vec<_> = order.stages.concat();
                 all.sort();
                 prop_assert_eq!(&all, &members.keys().cloned().collect::<Vec<_>>());
@@ -54,8 +54,8 @@ proptest! {
                 prop_assert!(order.stages.iter().all(|stage| !stage.is_empty()));
                 prop_assert!(!order.why.is_empty());
             }
-            Judgement::Contradicts(why) => prop_assert!(!why.is_empty()),
-            Judgement::TooFew { members: few, quorum: needed } => {
+            SetJudgement::Contradicts(why) => prop_assert!(!why.is_empty()),
+            SetJudgement::TooFew { members: few, quorum: needed } => {
                 prop_assert_eq!((few, needed), (members.len(), quorum(expected)));
                 prop_assert!(few < needed);
             }

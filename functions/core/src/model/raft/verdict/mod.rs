@@ -4,13 +4,12 @@ mod tag;
 #[cfg(test)]
 mod tests;
 
-pub use crate::contract::point::Verdict;
+pub use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::printable;
+use jiff::Timestamp;
 pub use tag::{begun, begun_at, is_begun};
 
-use jiff::Timestamp;
-
 use super::position::Position;
-use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
 
 /// The verdict at the beginning of a tag's value. `None` if there is none, as if nothing had been

@@ -9,13 +9,13 @@ use super::*;
 pub(crate) fn choose_without_blocks(
     snapshots: Vec<Snapshot>,
     which: &WhichSnapshot,
-) -> Result<Choice, Refusal> {
+) -> Result<ChosenSnapshots, Refusal> {
     let unclear = |_: &SnapshotId| Look::Unclear("it has no blocks".to_owned());
     decide(&listing(snapshots), which, &mut Looks::new(), unclear)
 }
 
-fn listing(snapshots: Vec<Snapshot>) -> Observed {
-    Observed {
+fn listing(snapshots: Vec<Snapshot>) -> ListedSnapshots {
+    ListedSnapshots {
         snapshots,
         unreadable: Vec::new(),
     }
@@ -23,11 +23,11 @@ fn listing(snapshots: Vec<Snapshot>) -> Observed {
 
 /// Looks at snapshots as the program does, until there is a choice.
 fn decide(
-    observed: &Observed,
+    observed: &ListedSnapshots,
     which: &WhichSnapshot,
     looks: &mut Looks,
     look: impl Fn(&SnapshotId) -> Look,
-) -> Result<Choice, Refusal> {
+) -> Result<ChosenSnapshots, Refusal> {
     loop {
         let unseen = match choose(observed, which, &ClusterSet::All, looks) {
             Ok(choice) => return Ok(choice),

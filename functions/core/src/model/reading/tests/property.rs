@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use etcd_backup_contract::position::DbPosition;
 use proptest::prelude::*;
 
 use super::*;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::fixtures::{our_snapshot, stood};
-use crate::model::raft::{DbPosition, quorum};
+use crate::model::raft::quorum;
 use crate::model::snapshot::SnapshotState;
 
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];

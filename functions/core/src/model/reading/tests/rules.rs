@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use etcd_backup_contract::position::DbPosition;
+
 use super::*;
 use crate::model::ec2::slot::Slot;
 use crate::model::fixtures::{MEMBERS, main_of_example, point};
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::raft::DbPosition;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
 /// Points an hour apart, and what a look at each snapshot shows.
@@ -80,7 +81,7 @@ impl Account {
         })
     }
 
-    fn observed(&self) -> Observed {
+    fn observed(&self) -> ListedSnapshots {
         listing(
             self.points
                 .iter()
@@ -89,18 +90,18 @@ impl Account {
         )
     }
 
-    fn choice(&self, which: &WhichSnapshot, looks: &mut Looks) -> Choice {
+    fn choice(&self, which: &WhichSnapshot, looks: &mut Looks) -> ChosenSnapshots {
         let look = |id: &SnapshotId| Look::At(self.positions[id]);
         decide(&self.observed(), which, looks, look).unwrap()
     }
 
-    fn latest(&self) -> Choice {
+    fn latest(&self) -> ChosenSnapshots {
         self.choice(&of_main(WhichPoint::Latest, None), &mut Looks::new())
     }
 }
 
 /// The hour of the point and the candidates, such as `1 b a`.
-fn told(choice: &Choice) -> String {
+fn told(choice: &ChosenSnapshots) -> String {
     let hour = (0..24).find(|hour| slot(*hour) == choice.best().slot);
     let mut words = vec![hour.unwrap().to_string()];
     let members = choice.candidates.iter().map(|one| &one.member_ref.member);
@@ -108,7 +109,7 @@ fn told(choice: &Choice) -> String {
     words.join(" ")
 }
 
-fn doubts(choice: &Choice) -> String {
+fn doubts(choice: &ChosenSnapshots) -> String {
     Text::join(choice.doubts(), "\n").to_string()
 }
 
@@ -249,7 +250,7 @@ fn a_late_backup_is_newer_than_one_that_was_taken_while_it_waited() {
         snapshot.started = slot(2).time();
     }
     assert_eq!(told(&account.latest()), "0 a b c");
-    let points = Points::of(&account.observed(), &main_of_example());
+    let points = ReadablePoints::of(&account.observed(), &main_of_example());
     let slots: Vec<Slot> = points.dates().map(|date| date.slot).collect();
     assert_eq!(slots, [slot(0), slot(1)]);
 }

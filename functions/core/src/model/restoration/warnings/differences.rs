@@ -1,15 +1,15 @@
 //! How the new volumes differ from those that the snapshots were taken of.
 
-use crate::contract::advice::Text;
-use crate::contract::links;
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, printable, text};
+
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::shared_warning::{Affected, SharedWarnings};
-use crate::model::ec2::{printable, tags};
+use crate::model::ec2::tags;
 use crate::model::restoration::member_plan::MemberPlan;
 use crate::model::restoration::overrides::Overrides;
 use crate::model::restoration::source::{Source, Sources};
-use crate::text;
 
 /// How a member's new volume differs from the one that its snapshot was taken of.
 #[derive(PartialEq)]

@@ -1,12 +1,13 @@
 //! New volumes that are encrypted in another way than the old ones. kops cannot change that.
 
-use crate::contract::advice::{Remedy, Text, join, valued};
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, Text, join, valued};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
 use crate::model::restoration::encryption::comparable;
 use crate::model::restoration::member_plan::MemberPlan;
 use crate::model::restoration::overrides::Overrides;
 use crate::model::restoration::source::Sources;
-use crate::{field, text};
 
 /// One warning for each way in which the encryption of these members changes.
 pub(crate) fn changed_encryption(

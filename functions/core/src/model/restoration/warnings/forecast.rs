@@ -1,9 +1,9 @@
 //! Whether protokube, etcd-manager and kops would accept the volumes after the restore.
 
+use etcd_backup_contract::restore::Acceptance;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use crate::contract::restore::Acceptance;
-use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::kops::acceptance::{acceptance, complaints};

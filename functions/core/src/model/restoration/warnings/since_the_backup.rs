@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use crate::contract::advice::{Remedy, Text, fields, join};
-use crate::contract::restore::{Event, VolumeSettings};
-use crate::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, Text, fields, join};
+use etcd_backup_contract::restore::{Event, VolumeSettings};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::MemberPlan;
 use crate::model::restoration::overrides::Overrides;
-use crate::text;
 
 /// A change of a volume's settings, in words.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]

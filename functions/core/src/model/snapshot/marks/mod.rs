@@ -12,7 +12,7 @@ mod packed;
 use std::collections::BTreeSet;
 
 pub use self::description::Description;
-pub(crate) use self::named::Named;
+pub(crate) use self::named::NamesInTags;
 pub use self::packed::{pack, unpack};
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef};

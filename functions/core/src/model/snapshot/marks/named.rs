@@ -6,14 +6,14 @@ use crate::model::ec2::tags::{self, Tags};
 /// What tags say about a resource: this tool's marks of a snapshot, or kops' tags. Some tools copy
 /// those of a volume to its snapshots.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Named<'a> {
+pub(crate) struct NamesInTags<'a> {
     pub cluster: Option<&'a str>,
     pub etcd_cluster: Option<&'a str>,
     /// The value of the etcd tag.
     pub member: Option<&'a str>,
 }
 
-impl<'a> Named<'a> {
+impl<'a> NamesInTags<'a> {
     /// `None` if there are several etcd tags.
     pub(crate) fn by(tags: &'a Tags) -> Option<Self> {
         let word = |key| tags.get(key).map(String::as_str);

@@ -1,10 +1,9 @@
 //! The screen of `objects diff`.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::fields::{FieldName, flag};
-use etcd_backup_core::contract::objects::{Differences, Differing, FieldValues, Moment, Named};
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::fields::{FieldName, flag};
+use etcd_backup_contract::objects::{Differences, Differing, FieldValues, Moment, Named};
+use etcd_backup_contract::{field, printable, text};
 use jiff::Timestamp;
 use serde_json::Value;
 

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Event, Mode};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Event, Mode};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::objects::WhichPoint;
 

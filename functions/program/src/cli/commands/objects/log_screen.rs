@@ -2,15 +2,15 @@
 
 use std::cmp::Reverse;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Change, Gap, Log, Moment, What};
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Change, Gap, Log, Moment, What};
+use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
 use crate::aws::time;
 use crate::cli::accidents::{
-    Burst, Period, as_undelete, bursts_of, by_kind, has_choice, in_words, table_of_changes,
+    Burst, RevisionRange, as_undelete, bursts_of, by_kind, has_choice, in_words, table_of_changes,
     undelete_at,
 };
 use crate::cli::line::{Line, Stack};
@@ -215,7 +215,7 @@ impl LogScreen<'_> {
             && let Some(first) = revisions().map(|revisions| *revisions.start()).min()
             && let Some(last) = revisions().map(|revisions| *revisions.end()).max()
         {
-            let all = Period {
+            let all = RevisionRange {
                 revisions: first..=last,
                 since: None,
                 until: None,

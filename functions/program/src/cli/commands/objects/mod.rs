@@ -8,32 +8,31 @@ mod screen;
 use std::io::{self, IsTerminal};
 use std::path::Path;
 
-use etcd_backup_core::contract::advice::about;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Event, Mode, Moment, Response, Source};
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Event, Mode, Moment, Response, Source};
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{GivenFiles, Request};
 use etcd_backup_kubernetes::Keys;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+pub(crate) use self::flags::Objects;
 use self::flags::Wanted;
 use crate::aws::time;
 use crate::cli::choose::named;
 use crate::cli::command::Command;
 use crate::cli::filter::keys;
 use crate::cli::output::{Each, Shown};
-use crate::cli::saved::{Saved, typed};
+use crate::cli::saved::{Saved, parse_event};
 use crate::cli::screen::{moment, moment_of_history};
 use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::Given;
 use crate::lambda::read_response;
 use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
 use crate::operations::sink::Progress;
-use crate::operations::{Operation, Sink, Stopped};
-
-pub(crate) use self::flags::Objects;
+use crate::operations::{Operation, OperationError, Sink};
 
 impl Command for Objects {
     fn name(&self) -> &'static str {
@@ -48,26 +47,26 @@ impl Command for Objects {
         self.common().file.path.as_deref()
     }
 
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
         let wanted = self.wanted();
         session.must_judge = wanted.exit_code;
         session.has_only_read.set(true);
-        let mut event = over_saved(wanted.event.clone(), typed(saved, Event::FIELDS)?);
+        let mut event = over_saved(wanted.event.clone(), parse_event(saved, Event::FIELDS)?);
         session.related.asked = wanted.line(&event).flag(flag::TO_AT, wanted.to_at.as_ref());
         if wanted.at.is_some() && event.snapshot.is_some() {
-            return Err(Stopped::invalid(about(
+            return Err(OperationError::invalid(about(
                 flag::AT,
                 "cannot be combined with the `snapshot` in the file",
             )));
         }
         if session.options.invoke && wanted.encryption.is_some() {
-            return Err(Stopped::invalid(
+            return Err(OperationError::invalid(
                 "--invoke: your keys are never sent to the deployed function. Leave out --invoke \
                  or --encryption-config",
             ));
         }
         if session.options.invoke && wanted.fresh {
-            return Err(Stopped::invalid(about(
+            return Err(OperationError::invalid(about(
                 flag::FRESH,
                 "cannot be combined with --invoke. Run `etcd-backup backup --invoke` first",
             )));
@@ -98,7 +97,7 @@ fn over_saved(of_flags: Event, mut saved: Event) -> Event {
 }
 
 /// Puts the times that a person has typed into the event.
-fn read_times(event: &mut Event, wanted: &Wanted, session: &Session) -> Result<(), Stopped> {
+fn read_times(event: &mut Event, wanted: &Wanted, session: &Session) -> Result<(), OperationError> {
     let times = [
         (&mut event.as_of, field!(objects.as_of), &wanted.as_of),
         (
@@ -125,13 +124,13 @@ async fn choose_points(
     event: &mut Event,
     wanted: &Wanted,
     session: &mut Session,
-) -> Result<(), Stopped> {
+) -> Result<(), OperationError> {
     if wanted.db.is_none() && event.snapshot.is_none() {
         session.choose(named!(event), wanted.at.as_deref()).await?;
     }
     if let Some(to_at) = &wanted.to_at {
         let Some(cluster) = &event.cluster else {
-            return Err(Stopped::invalid(about(
+            return Err(OperationError::invalid(about(
                 field!(objects.cluster),
                 "is missing",
             )));
@@ -147,9 +146,13 @@ async fn choose_points(
 }
 
 /// Lets the deployed function read.
-async fn invoke(event: &Event, wanted: &Wanted, session: &Session) -> Result<Shown, Stopped> {
+async fn invoke(
+    event: &Event,
+    wanted: &Wanted,
+    session: &Session,
+) -> Result<Shown, OperationError> {
     if wanted.db.is_some() || wanted.to_db.is_some() {
-        return Err(Stopped::invalid(
+        return Err(OperationError::invalid(
             "--invoke: the deployed function cannot read your files",
         ));
     }
@@ -177,11 +180,11 @@ async fn read(
     wanted: &Wanted,
     keys: Keys,
     session: &Session,
-) -> Result<Shown, Stopped> {
+) -> Result<Shown, OperationError> {
     let from = wanted.db.clone().map(Input::from);
     let to = wanted.to_db.clone().map(Input::from);
     if from == Some(Input::Stdin) && to == Some(Input::Stdin) {
-        return Err(Stopped::invalid(
+        return Err(OperationError::invalid(
             "--to-db: --db already reads standard input",
         ));
     }
@@ -200,7 +203,7 @@ async fn read(
         ..
     } = &asked.request;
     if wanted.earlier_db.is_some() && *mode != Mode::Log && moment.or(*to_moment).is_none() {
-        return Err(Stopped::invalid(about(
+        return Err(OperationError::invalid(about(
             flag::EARLIER_DB,
             "is only used to read the objects at a certain time or revision. Add --as-of or \
              --revision",
@@ -266,7 +269,7 @@ impl Session {
         &self,
         event: Event,
         files: GivenFiles,
-    ) -> Result<(Asked, Option<objects::Objects>), Stopped> {
+    ) -> Result<(Asked, Option<objects::Objects>), OperationError> {
         let compares_with_snapshot =
             !files.has_other && (event.to.is_some() || event.to_snapshot.is_some());
         let mut aws = None;
@@ -277,14 +280,14 @@ impl Session {
         let clusters = aws
             .as_ref()
             .map_or(&ClusterSet::All, |aws| &aws.config.clusters);
-        let asked = Asked::accept(event, clusters, files).map_err(Stopped::invalid)?;
+        let asked = Asked::accept(event, clusters, files).map_err(OperationError::invalid)?;
         Ok((asked, aws))
     }
 
     /// Takes a recovery point of the etcd cluster that the event names.
-    pub(super) async fn take_fresh_point_for(&self, event: &Event) -> Result<(), Stopped> {
+    pub(super) async fn take_fresh_point_for(&self, event: &Event) -> Result<(), OperationError> {
         let (Some(cluster), Some(etcd_cluster)) = (&event.cluster, &event.etcd_cluster) else {
-            return Err(Stopped::invalid(about(
+            return Err(OperationError::invalid(about(
                 flag::FRESH,
                 "needs a cluster, and cannot be combined with a snapshot",
             )));
@@ -300,10 +303,10 @@ impl Session {
         &self,
         path: Option<&Path>,
         later: Option<&Opened>,
-    ) -> Result<Option<Opened>, Stopped> {
+    ) -> Result<Option<Opened>, OperationError> {
         let Some(path) = path else { return Ok(None) };
         let Some(later) = later.filter(|later| later.has_log()) else {
-            return Err(Stopped::invalid(about(
+            return Err(OperationError::invalid(about(
                 flag::DB,
                 "with --earlier-db, it must be a member's data directory with `member/wal`, or an \
                  archive of one, because a snapshot file has no log",
@@ -311,7 +314,7 @@ impl Session {
         };
         let earlier = Input::from(path.to_owned());
         if earlier == Input::Stdin && later.is_from_stdin() {
-            return Err(Stopped::invalid(about(
+            return Err(OperationError::invalid(about(
                 flag::EARLIER_DB,
                 "--db already reads standard input",
             )));
@@ -320,7 +323,10 @@ impl Session {
     }
 
     /// Finds the database that the caller has named.
-    pub(super) async fn open(&self, input: Option<Input>) -> Result<Option<Opened>, Stopped> {
+    pub(super) async fn open(
+        &self,
+        input: Option<Input>,
+    ) -> Result<Option<Opened>, OperationError> {
         let Some(input) = input else { return Ok(None) };
         let sdk = if matches!(input, Input::InS3(_)) {
             Some(self.sdk().await?)
@@ -332,7 +338,7 @@ impl Session {
         Box::pin(input.open(sdk))
             .await
             .map(Some)
-            .map_err(Stopped::invalid)
+            .map_err(OperationError::invalid)
     }
 }
 
@@ -351,4 +357,28 @@ fn each_of(mut response: Value) -> Each {
             .try_for_each(take)?;
         Ok(Deserialize::deserialize(&response["warnings"]).unwrap_or_default())
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cli::commands::Commands;
+    use crate::cli::repeated_flags::lost_flags;
+
+    /// `--at` and `--to-at` become recovery points, and a fresh point need not be taken twice.
+    #[test]
+    fn a_suggested_command_has_every_flag_that_says_what_is_read() {
+        for mode in etcd_backup_contract::objects::Mode::ALL {
+            let mut lost = lost_flags(&format!("objects {mode}"), |typed, session| {
+                let Commands::Objects(flags) = typed else {
+                    panic!("another command")
+                };
+                let wanted = flags.wanted();
+                let mut event = wanted.event.clone();
+                super::read_times(&mut event, &wanted, session).expect("times");
+                wanted.line(&event)
+            });
+            lost.retain(|flag| !["at", "to-at", "fresh", "exit-code"].contains(&flag.as_str()));
+            assert_eq!(lost, [""; 0], "{mode}");
+        }
+    }
 }

@@ -1,16 +1,15 @@
 //! The screens of `objects find` and `list`, and the choice among all screens of `objects`.
 
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Counted, FoundAt, Inventory, Named, Response};
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Counted, FoundAt, Inventory, Named, Response};
+use etcd_backup_contract::{field, text};
 use indicatif::HumanBytes;
 
 use super::{diff_screen, log_screen};
 use crate::aws::time;
 use crate::cli::filter::CHOICE;
 use crate::cli::line::{Line, Stack};
-use crate::cli::screen::{Screen, Tone, count};
-use crate::cli::screen::{moment_of_history, moment_text};
+use crate::cli::screen::{Screen, Tone, count, moment_of_history, moment_text};
 use crate::cli::session::Session;
 
 pub(super) fn of(response: &Response, session: &Session, is_fresh: bool) -> Screen {

@@ -2,23 +2,22 @@
 
 use std::io::{self, IsTerminal, Write};
 
-use etcd_backup_core::contract::advice::{Remedy, Text};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::contract::{links, restore};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::{links, restore, text};
 use etcd_backup_core::recover::{
-    self, Call, Outcome, Proposal, Proposed, Request, Response, Unjudged, Way,
+    self, AwsCall, Outcome, Proposal, Proposed, Request, Response, Unjudged, Way,
 };
-use etcd_backup_core::text;
 
 use super::screen;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::aws::{credentials, time};
 use crate::cli::failure::interrupted_while_reading;
 use crate::cli::output::{ask, print};
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::workflows::ctrl_c::unless_stopped;
 use crate::workflows::recover::{RENEW_CREDENTIALS, Recovery};
 
@@ -55,7 +54,7 @@ const PROBES_STAY: &str = "Only probes were taken, which the next recovery uses 
 enum NotBegun {
     /// This is the result: a refusal, or the report of one that has ended.
     ResponseWithJson(Box<Response>),
-    Failed(Stopped),
+    Failed(OperationError),
 }
 
 impl From<Response> for NotBegun {
@@ -65,7 +64,7 @@ impl From<Response> for NotBegun {
 }
 
 impl Dialogue<'_> {
-    pub(super) async fn hold(mut self, consent: Consent) -> Result<Response, Stopped> {
+    pub(super) async fn hold(mut self, consent: Consent) -> Result<Response, OperationError> {
         let confirmation = unless_stopped(Box::pin(self.get_confirmation(consent))).await;
         let confirmed = match confirmation {
             Some(Ok(proposal)) => proposal,
@@ -94,14 +93,14 @@ impl Dialogue<'_> {
         deleted.unwrap_or_default()
     }
 
-    async fn interrupted(&mut self) -> Stopped {
+    async fn interrupted(&mut self) -> OperationError {
         for warning in self.clean_up().await {
             advise(self.session, warning.message);
         }
         if self.probes != Probes::Awaited {
             return interrupted_while_reading();
         }
-        Stopped::outside(text![
+        OperationError::outside(text![
             "you stopped it. ",
             PROBES_STAY,
             ", ",
@@ -244,9 +243,9 @@ impl Dialogue<'_> {
     }
 
     /// A call has failed before the first change. That is a refusal, unless the failure may pass.
-    fn not_permitted(&self, failure: Failure, proposal: Option<&Proposal>) -> NotBegun {
+    fn not_permitted(&self, failure: AwsError, proposal: Option<&Proposal>) -> NotBegun {
         if failure.meaning == Meaning::Expired {
-            return NotBegun::Failed(Stopped::outside(text![
+            return NotBegun::Failed(OperationError::outside(text![
                 "nothing was changed: ",
                 RENEW_CREDENTIALS,
                 ". ",
@@ -254,7 +253,7 @@ impl Dialogue<'_> {
             ]));
         }
         if failure.is_passing() {
-            return NotBegun::Failed(Stopped::outside(text![
+            return NotBegun::Failed(OperationError::outside(text![
                 "nothing was changed: ",
                 failure.message,
                 "; ",
@@ -300,8 +299,8 @@ fn advise(session: &Session, advice: Text) {
 
 /// Auto Scaling has no dry runs. It can only be asked by a real update that changes nothing, and
 /// that is not sent before the operator has confirmed.
-fn is_asked_by_an_update(call: &Call) -> bool {
-    matches!(call, Call::Resize { .. })
+fn is_asked_by_an_update(call: &AwsCall) -> bool {
+    matches!(call, AwsCall::Resize { .. })
 }
 
 /// Names `plan` and `apply`. For a recovery that has not begun, it has their commands.

@@ -4,13 +4,13 @@ mod confirmation;
 mod screen;
 
 use clap::Args;
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
 use etcd_backup_core::model::ec2::volume::INITIALIZATION_RATES;
 use etcd_backup_core::recover::{self, Request};
-use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::Template;
 use serde_json::json;
 
@@ -26,7 +26,7 @@ use crate::cli::saved::Saved;
 use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::cli::times::read_time_of;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::workflows::ctrl_c::unless_stopped;
 use crate::workflows::recover::{Recovery, Setup};
 
@@ -101,7 +101,7 @@ impl Command for Recover {
         self.settings.given.clone()
     }
 
-    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
         let dialogue = unless_stopped(Box::pin(self.prepare(session))).await;
         let dialogue = dialogue.ok_or_else(interrupted_while_reading)??;
         let response = Box::pin(dialogue.hold(self.consent())).await?;
@@ -121,7 +121,7 @@ impl Command for Recover {
 
 impl Recover {
     /// Finds the cluster and the settings, and makes the request.
-    async fn prepare<'s>(&self, session: &'s mut Session) -> Result<Dialogue<'s>, Stopped> {
+    async fn prepare<'s>(&self, session: &'s mut Session) -> Result<Dialogue<'s>, OperationError> {
         // Messages suggest the same command again. It becomes more exact as more is known.
         session.related.asked = self.command_line();
         self.check_flags(session)?;
@@ -186,9 +186,9 @@ impl Recover {
     }
 
     /// A flag that is wrong costs no call.
-    fn check_flags(&self, session: &Session) -> Result<(), Stopped> {
+    fn check_flags(&self, session: &Session) -> Result<(), OperationError> {
         if session.options.invoke {
-            return Err(Stopped::invalid(text![
+            return Err(OperationError::invalid(text![
                 "--invoke: no function may stop nodes, so a recovery needs your own permissions. \
                  Leave out --invoke, and ",
                 Remedy::again()
@@ -200,16 +200,16 @@ impl Recover {
         Ok(())
     }
 
-    async fn cluster(&self, session: &mut Session) -> Result<Cluster, Stopped> {
+    async fn cluster(&self, session: &mut Session) -> Result<Cluster, OperationError> {
         if let Some(cluster) = &self.cluster {
             return Ok(cluster.clone());
         }
         let name = session.default_cluster().await?;
-        Cluster::parse(&name).map_err(|why| Stopped::invalid(why.to_string()))
+        Cluster::parse(&name).map_err(|why| OperationError::invalid(why.to_string()))
     }
 
     /// A recovery does the work of three functions, so it takes their settings.
-    async fn setup(&self, cluster: Cluster, session: &Session) -> Result<Setup, Stopped> {
+    async fn setup(&self, cluster: Cluster, session: &Session) -> Result<Setup, OperationError> {
         let (restore, backup, stores) = tokio::try_join!(
             session.config::<RestoreConfig>("restore", Pruning::OnlyShown),
             session.config::<BackupConfig>("backup", Pruning::OnlyShown),
@@ -219,7 +219,7 @@ impl Recover {
             .shared
             .clusters
             .named(cluster.as_str())
-            .map_err(Stopped::invalid)?;
+            .map_err(OperationError::invalid)?;
         let settings = recover::Settings {
             restore: restore.settings,
             backup: backup.settings,
@@ -232,7 +232,7 @@ impl Recover {
         })
     }
 
-    async fn stores(&self, session: &Session) -> Result<Option<Template>, Stopped> {
+    async fn stores(&self, session: &Session) -> Result<Option<Template>, OperationError> {
         if self.skip_store_check {
             return Ok(None);
         }
@@ -253,11 +253,28 @@ impl Recover {
     }
 }
 
-fn initialization_rate(typed: &str) -> Result<u32, String> {
+fn initialization_rate(typed: &str) -> Result<u32, InvalidInput> {
     let (least, most) = INITIALIZATION_RATES.into_inner();
     let rate = typed
         .parse()
         .ok()
         .filter(|rate| INITIALIZATION_RATES.contains(rate));
-    rate.ok_or_else(|| format!("it is not a whole number of MiB/s from {least} to {most}"))
+    rate.ok_or_else(|| format!("it is not a whole number of MiB/s from {least} to {most}").into())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cli::commands::Commands;
+    use crate::cli::repeated_flags::lost_flags;
+
+    #[test]
+    fn a_suggested_recovery_has_every_flag_that_says_what_is_restored() {
+        let lost = lost_flags("recover", |typed, _| {
+            let Commands::Recover(flags) = typed else {
+                panic!("another command")
+            };
+            flags.command_line()
+        });
+        assert_eq!(lost, ["dry-run", "yes"]);
+    }
 }

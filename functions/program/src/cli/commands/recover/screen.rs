@@ -1,11 +1,10 @@
 //! The screens of `recover`: before, and after.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::RefusalKind;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::links;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::{links, text};
 use etcd_backup_core::recover::{Change, EtcdClusterReport, GroupReport, Outcome, Response, Way};
-use etcd_backup_core::text;
 use jiff::Timestamp;
 
 use crate::cli::line::Line;

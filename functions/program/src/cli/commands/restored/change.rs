@@ -2,17 +2,20 @@
 
 use std::path::Path;
 
-use etcd_backup_core::contract::restore::{Event, Response, RestoreResult};
+use etcd_backup_contract::restore::{Event, Response, RestoreResult};
 
 use super::screens::{IfRefused, shown};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::session::{ResponseWithJson, Session};
 use crate::operations::restore::Restore;
-use crate::operations::{Done, Stopped};
+use crate::operations::{Done, OperationError};
 
 /// Applies or undoes.
-pub(in crate::cli) async fn change(event: Event, session: &mut Session) -> Result<Shown, Stopped> {
+pub(in crate::cli) async fn change(
+    event: Event,
+    session: &mut Session,
+) -> Result<Shown, OperationError> {
     let answered = session.ask::<Restore>(event).await;
     // The commands are noted before an error is returned, because its message may name the undo.
     if let Some(result) = result_of(&answered) {
@@ -22,7 +25,9 @@ pub(in crate::cli) async fn change(event: Event, session: &mut Session) -> Resul
 }
 
 /// The result of a run that finished, or that stopped half-way.
-fn result_of(answered: &Result<ResponseWithJson<Response>, Stopped>) -> Option<&RestoreResult> {
+fn result_of(
+    answered: &Result<ResponseWithJson<Response>, OperationError>,
+) -> Option<&RestoreResult> {
     match answered {
         Ok(answered) => match &answered.response {
             Response::Restore(result) => Some(result),

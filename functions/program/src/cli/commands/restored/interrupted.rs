@@ -1,9 +1,9 @@
 //! The screen of an apply or an undo that stopped half-way.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::restore::RestoreResult;
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::restore::RestoreResult;
+use etcd_backup_contract::text;
 
 use super::sections::{etcd_cluster, overview};
 use crate::cli::line::Line;

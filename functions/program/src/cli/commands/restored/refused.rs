@@ -1,12 +1,12 @@
 //! The screen of a refused plan. Without `--verbose` it fits one terminal, so that the operator
 //! sees the verdict and the next command at the same time.
 
-use etcd_backup_core::contract::advice::{Remedy, Text};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::restore::RestoreResult;
-use etcd_backup_core::contract::warning::{Warning, distinct};
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::restore::RestoreResult;
+use etcd_backup_contract::warning::{Warning, distinct};
+use etcd_backup_contract::{field, text};
 
 use super::sections::{WITH_DETAILS, etcd_cluster, members, refusals, steps, to_point};
 use crate::cli::failure::way_on;

@@ -1,7 +1,7 @@
 //! The flags by which `plan` and `apply` take a risk.
 
 use clap::Args;
-use etcd_backup_core::contract::restore::Event;
+use etcd_backup_contract::restore::Event;
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Accepting a risk (each flag overrides one refusal)")]

@@ -1,8 +1,8 @@
 //! The screens of a plan that is ready, and of an apply or an undo that finished.
 
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::restore::{Outcome, Response, RestoreResult};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::restore::{Outcome, Response, RestoreResult};
+use etcd_backup_contract::text;
 
 use super::refused::refused;
 use super::sections::{NEXT_STEPS, WITH_DETAILS, etcd_cluster, overview, steps, to_point};
@@ -10,7 +10,7 @@ use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::{ResponseWithJson, Session};
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 
 /// How the command ends if its response is a refused plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,10 +26,10 @@ pub(in crate::cli) fn shown(
     answered: ResponseWithJson<Response>,
     session: &Session,
     if_refused: IfRefused,
-) -> Result<Shown, Stopped> {
+) -> Result<Shown, OperationError> {
     let ResponseWithJson { response, json } = answered;
     let Response::Restore(result) = response else {
-        return Err(Stopped::outside("the function returned a list"));
+        return Err(OperationError::outside("the function returned a list"));
     };
     let in_full = session.options.verbose;
     let has_refusals = !result.refusals.is_empty();

@@ -1,9 +1,9 @@
 //! The sections that several screens of a restore have.
 
-use etcd_backup_core::contract::advice::{Part, Remedy, Step, Text};
-use etcd_backup_core::contract::error::Refusal;
-use etcd_backup_core::contract::restore::{Outcome, RestoreResult};
-use etcd_backup_core::text;
+use etcd_backup_contract::advice::{Part, Remedy, Step, Text};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::restore::{Outcome, RestoreResult};
+use etcd_backup_contract::text;
 
 use crate::aws::time;
 use crate::cli::screen::{Screen, Tone, moment_text};

@@ -2,11 +2,11 @@
 
 use std::mem;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Log, Moment, What};
-use etcd_backup_core::text;
-use etcd_backup_kubernetes::undelete::Version;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Log, Moment, What};
+use etcd_backup_contract::text;
+use etcd_backup_kubernetes::undelete::ObjectVersion;
 use jiff::Timestamp;
 
 use super::flags::{Undelete, as_objects};
@@ -15,7 +15,7 @@ use crate::cli::accidents::{Burst, bursts_of, undelete_at};
 use crate::cli::line::Line;
 use crate::cli::routine::{Counted, say_routine};
 use crate::cli::screen::{Screen, count, moment_text};
-use crate::workflows::undelete::{Choice, Proposal};
+use crate::workflows::undelete::{MomentReason, Proposal};
 
 /// The most other deletions or versions that get a command, and the most bursts of changes.
 const MOST_OTHERS: usize = 10;
@@ -27,7 +27,7 @@ const MOST_CHANGES: usize = 5;
     reason = "each decides about one paragraph"
 )]
 pub(super) struct Explanation {
-    choice: Choice,
+    choice: MomentReason,
     as_of: Option<Timestamp>,
     /// What else the history has, and whether that is all of the last day.
     log: Log,
@@ -79,19 +79,19 @@ impl Explanation {
             if self.is_verbose { usize::MAX } else { 0 },
         );
         match &self.choice {
-            Choice::Named | Choice::OldPoint => {}
-            Choice::Period => self.say_period(screen),
-            Choice::NoDeletion => self.say_no_deletion(screen),
-            Choice::Newest => {
+            MomentReason::Named | MomentReason::OldPoint => {}
+            MomentReason::Period => self.say_period(screen),
+            MomentReason::NoDeletion => self.say_no_deletion(screen),
+            MomentReason::Newest => {
                 self.say_other_deletions(screen, None);
                 self.say_newest(screen);
             }
-            Choice::BeforeGap => screen.say(
+            MomentReason::BeforeGap => screen.say(
                 "The deletion lies in a period whose history cannot be seen, so the objects come \
                  from the last recovery point before that period. They lack any changes between \
                  that point and the deletion",
             ),
-            Choice::Accident { .. } => {
+            MomentReason::Accident { .. } => {
                 let mut words = text!["That is the newest accident with a deletion"];
                 if let Some(until) = self.log.until {
                     words.push(text![
@@ -101,7 +101,7 @@ impl Explanation {
                 }
                 self.say_other_deletions(screen, Some(words));
             }
-            Choice::BeforeChange { changed, older } => {
+            MomentReason::BeforeChange { changed, older } => {
                 screen.say(text![
                     "That is the version before the object's last change",
                     at(*changed)
@@ -111,7 +111,7 @@ impl Explanation {
                     self.offer_versions(screen, older);
                 }
             }
-            Choice::NoChange { others } => self.say_versions(screen, others),
+            MomentReason::NoChange { others } => self.say_versions(screen, others),
         }
     }
 
@@ -200,7 +200,7 @@ impl Explanation {
         }
     }
 
-    fn say_versions(&self, screen: &mut Screen, others: &[Version]) {
+    fn say_versions(&self, screen: &mut Screen, others: &[ObjectVersion]) {
         if others.is_empty() {
             screen.say("The history has no change of this object that could be taken back");
             return;
@@ -212,7 +212,7 @@ impl Explanation {
         self.offer_versions(screen, others);
     }
 
-    fn offer_versions(&self, screen: &mut Screen, versions: &[Version]) {
+    fn offer_versions(&self, screen: &mut Screen, versions: &[ObjectVersion]) {
         for version in versions.iter().take(MOST_OTHERS) {
             let purpose = match version.since {
                 Some(since) => text!["To get the version from ", moment_text(since, time::now())],

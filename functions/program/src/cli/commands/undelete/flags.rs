@@ -3,20 +3,20 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use etcd_backup_core::contract::advice::{about, fields};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::Event;
-use etcd_backup_core::field;
+use etcd_backup_contract::advice::{about, fields};
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::Event;
 use etcd_backup_core::objects::WhichMoment;
 
-use super::period::Period;
+use super::period::PeriodFlags;
 use crate::aws::config::Shared;
 use crate::cli::filter::{Filter, SourceFlags};
 use crate::cli::flags::any_text;
 use crate::cli::line::{Line, Stack};
 use crate::cli::session::Session;
 use crate::cli::settings::Settings;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::operations::objects::Bounds;
 
 /// Brings deleted Kubernetes objects back, and takes back changes
@@ -44,7 +44,7 @@ pub(crate) struct Undelete {
     #[command(flatten)]
     pub(super) from: SourceFlags,
     #[command(flatten)]
-    pub(super) period: Period,
+    pub(super) period: PeriodFlags,
     /// First takes a recovery point, so that no change since the last backup is lost. The point is
     /// taken even with --dry-run
     #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
@@ -74,7 +74,7 @@ pub(crate) struct Undelete {
 
 impl Undelete {
     /// The objects and the snapshot that the flags ask for.
-    pub(super) fn event(&self, session: &Session) -> Result<Event, Stopped> {
+    pub(super) fn event(&self, session: &Session) -> Result<Event, OperationError> {
         Ok(Event {
             as_of: session.time_field(field!(objects.as_of), self.from.as_of.as_deref())?,
             ..self.filter.event(Some(&self.from))
@@ -82,7 +82,7 @@ impl Undelete {
     }
 
     /// Refuses flags that choose nothing, and so would bring back all objects of a cluster.
-    pub(super) fn check_choice(&self, event: &Event) -> Result<(), Stopped> {
+    pub(super) fn check_choice(&self, event: &Event) -> Result<(), OperationError> {
         let choices = [
             (field!(objects.namespace), &event.namespace),
             (field!(objects.kind), &event.kind),
@@ -92,11 +92,11 @@ impl Undelete {
         ];
         for (name, value) in choices {
             if value.as_deref() == Some("") {
-                return Err(Stopped::invalid(about(name, "is empty")));
+                return Err(OperationError::invalid(about(name, "is empty")));
             }
         }
         if event.namespaces.is_none() && choices.iter().all(|(_, value)| value.is_none()) {
-            return Err(Stopped::invalid(
+            return Err(OperationError::invalid(
                 "say what is to come back, with -n, --kind, --name, -l or --helm-release",
             ));
         }
@@ -184,4 +184,23 @@ pub(super) fn as_objects(command: &str, undelete: &Line) -> Line {
         line = line.without(name);
     }
     line
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cli::commands::Commands;
+    use crate::cli::repeated_flags::lost_flags;
+
+    /// `--at` becomes a recovery point, and a fresh point need not be taken twice.
+    #[test]
+    fn a_suggested_undelete_has_every_flag_that_says_what_comes_back() {
+        let lost = lost_flags("undelete", |typed, session| {
+            let Commands::Undelete(flags) = typed else {
+                panic!("another command")
+            };
+            let period = flags.period.bounds(session).expect("a period");
+            flags.line(&flags.event(session).expect("an event"), period)
+        });
+        assert_eq!(lost, ["at", "fresh", "dry-run", "yes"]);
+    }
 }

@@ -9,17 +9,18 @@ mod screen;
 
 use std::io::{self, IsTerminal, Write};
 
-use etcd_backup_core::contract::advice::{Remedy, switch};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Event, Moment};
+use etcd_backup_contract::advice::{Remedy, switch};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Event, Moment};
+use etcd_backup_contract::text;
 use etcd_backup_core::objects::{GivenFiles, Request};
-use etcd_backup_core::text;
 use etcd_backup_kubernetes::undelete::{Options, Plan, Report};
 use serde::Serialize;
 use serde_json::json;
 
 use self::choice_screen::Explanation;
+pub(crate) use self::flags::Undelete;
 use self::moment::{pinned, refuse_if_ambiguous, refuse_unless_recent};
 use self::screen::Screens;
 use crate::aws::time;
@@ -33,11 +34,9 @@ use crate::cli::screen::Screen;
 use crate::cli::session::Session;
 use crate::cli::settings::Given;
 use crate::kubernetes::Cluster;
-use crate::operations::Stopped;
-use crate::operations::objects::{Asked, Bounds, Failed, Input, Opened, Reader};
+use crate::operations::OperationError;
+use crate::operations::objects::{Asked, Bounds, Input, ObjectsError, Opened, Reader};
 use crate::workflows::undelete::{Proposal, Undeletion, search, take_back_period};
-
-pub(crate) use self::flags::Undelete;
 
 impl Command for Undelete {
     fn name(&self) -> &'static str {
@@ -48,7 +47,7 @@ impl Command for Undelete {
         self.settings.given.clone()
     }
 
-    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
         session.has_only_read.set(true);
         // A flag or a file that is wrong costs no call.
         let period = self.period.bounds(session)?;
@@ -109,7 +108,7 @@ impl Undelete {
         &self,
         period: Option<Bounds>,
         session: &mut Session,
-    ) -> Result<Event, Stopped> {
+    ) -> Result<Event, OperationError> {
         let event = self.event(session)?;
         session.related.asked = self
             .line(&event, period)
@@ -117,19 +116,19 @@ impl Undelete {
         if session.options.invoke {
             let why = "--invoke: no function can reach the cluster, so this needs your own \
                        permissions. Leave out --invoke, and ";
-            return Err(Stopped::invalid(text![why, Remedy::again()]));
+            return Err(OperationError::invalid(text![why, Remedy::again()]));
         }
         self.check_choice(&event)?;
         Ok(event)
     }
 
     /// If a flag has named the kubeconfig or the context, a failure is a mistake in the command.
-    async fn cluster(&self) -> Result<Cluster, Stopped> {
+    async fn cluster(&self) -> Result<Cluster, OperationError> {
         let is_named = self.kubeconfig.is_some() || self.context.is_some();
         match Cluster::of(self.kubeconfig.as_deref(), self.context.as_deref()).await {
             Ok(cluster) => Ok(cluster),
-            Err(why) if is_named => Err(Stopped::invalid(why)),
-            Err(why) => Err(Stopped::outside(why)),
+            Err(why) if is_named => Err(OperationError::invalid(why)),
+            Err(why) => Err(OperationError::outside(why)),
         }
     }
 
@@ -139,7 +138,7 @@ impl Undelete {
         mut event: Event,
         period: Option<Bounds>,
         session: &mut Session,
-    ) -> Result<Event, Stopped> {
+    ) -> Result<Event, OperationError> {
         // The commands that are shown name the etcd cluster only if the person has.
         let etcd_cluster = event.etcd_cluster.clone();
         if self.from.db.is_none() && event.snapshot.is_none() {
@@ -165,7 +164,7 @@ impl Undelete {
         request: Request,
         period: Option<Bounds>,
         session: &Session,
-    ) -> Result<Proposal, Stopped> {
+    ) -> Result<Proposal, OperationError> {
         let file = session.open(self.from.db.clone().map(Input::from)).await?;
         let earlier = session
             .open_earlier(self.from.earlier.path.as_deref(), file.as_ref())
@@ -193,7 +192,7 @@ impl Undelete {
         explanation: &Explanation,
         cluster: &Cluster,
         session: &Session,
-    ) -> Result<Shown, Stopped> {
+    ) -> Result<Shown, OperationError> {
         let moment_for_programs = Moment {
             revision: proposal
                 .moment
@@ -334,10 +333,12 @@ fn note_screen(screen: &Screen, session: &Session) {
 }
 
 /// The database, unless its checksum is wrong.
-async fn checked(file: Option<Opened>) -> Result<Option<Opened>, Stopped> {
+async fn checked(file: Option<Opened>) -> Result<Option<Opened>, OperationError> {
     let Some(file) = file else {
         return Ok(None);
     };
-    let checked = blocking(|| file.checked()).await.map_err(Failed::from)?;
-    checked.map(Some).map_err(Stopped::invalid)
+    let checked = blocking(|| file.checked())
+        .await
+        .map_err(ObjectsError::from)?;
+    checked.map(Some).map_err(OperationError::invalid)
 }

@@ -1,19 +1,18 @@
 //! Makes the commands that name the moment or the period of a proposal, and refuses a search whose
 //! result the person must name herself.
 
-use etcd_backup_core::contract::advice::{Fields, Remedy, Text, valued};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Moment, Named, What};
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::{Fields, Remedy, Text, valued};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Moment, Named, What};
+use etcd_backup_contract::{field, printable, text};
 
 use crate::aws::time;
-use crate::cli::accidents::{Period, bursts_of, in_words};
+use crate::cli::accidents::{RevisionRange, bursts_of, in_words};
 use crate::cli::line::Line;
 use crate::cli::screen::moment_text;
 use crate::operations::objects::RECENT;
-use crate::workflows::undelete::{Choice, Proposal};
+use crate::workflows::undelete::{MomentReason, Proposal};
 
 /// The most later accidents that a refusal offers.
 const MOST_OFFERED: usize = 5;
@@ -23,13 +22,13 @@ const MOST_OFFERED: usize = 5;
 pub(super) fn pinned(asked: &Line, proposal: &Proposal) -> Line {
     // The search has found no moment, and nothing to write. With other flags, such as the keys or
     // `--overwrite`, it may find one, which a pinned command would never look for.
-    if matches!(proposal.choice, Choice::NoDeletion) && proposal.plan.write_count() == 0 {
+    if matches!(proposal.choice, MomentReason::NoDeletion) && proposal.plan.write_count() == 0 {
         return asked.clone();
     }
     if proposal.period.is_some_and(|period| !period.has_flags) {
         return asked.clone();
     }
-    let is_named = matches!(proposal.choice, Choice::Named | Choice::Period);
+    let is_named = matches!(proposal.choice, MomentReason::Named | MomentReason::Period);
     match (proposal.moment, &proposal.source) {
         (Some(moment), _) if !is_named => asked.clone().with(&flags_of(proposal, moment)),
         (None, Some(source)) if !asked.has(field!(objects.snapshot)) => asked
@@ -45,7 +44,7 @@ fn flags_of(proposal: &Proposal, moment: Moment) -> Fields {
         let Some(last) = period.revisions.last else {
             return valued(flag::SINCE_REVISION, period.revisions.first);
         };
-        let period = Period {
+        let period = RevisionRange {
             revisions: period.revisions.first..=last,
             since: period.since,
             until: period.until,
@@ -97,7 +96,8 @@ pub(super) fn refuse_unless_recent(proposal: &Proposal) -> Result<(), Refusal> {
 
 /// If other objects were changed after the newest deletion, `--overwrite` may be meant for either.
 pub(super) fn refuse_if_ambiguous(proposal: &Proposal) -> Result<(), Refusal> {
-    let (Choice::Accident { changed_later }, Some(moment)) = (&proposal.choice, proposal.moment)
+    let (MomentReason::Accident { changed_later }, Some(moment)) =
+        (&proposal.choice, proposal.moment)
     else {
         return Ok(());
     };

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_core::contract::objects::Named;
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::objects::Named;
+use etcd_backup_contract::printable;
 use etcd_backup_kubernetes::timeline::Namesake;
 use etcd_backup_kubernetes::undelete::Report;
 

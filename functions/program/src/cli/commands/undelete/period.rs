@@ -1,14 +1,14 @@
 //! The flags that name the period that is taken back.
 
 use clap::Args;
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::field;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
 use etcd_backup_core::objects::{WhichMoment, check_order};
 
 use crate::aws::time;
 use crate::cli::flags::trimmed;
 use crate::cli::session::Session;
-use crate::operations::Stopped;
+use crate::operations::OperationError;
 use crate::operations::objects::Bounds;
 
 /// The flags that name one moment for all objects.
@@ -16,7 +16,7 @@ const OF_MOMENT: [&str; 5] = ["at", "recovery_point", "snapshot", "as_of", "revi
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
-pub(super) struct Period {
+pub(super) struct PeriodFlags {
     /// Takes back all deletions since this time, and with --overwrite all changes: 14:00, '10m ago'
     #[arg(long, value_name = "TIME", conflicts_with_all = OF_MOMENT, conflicts_with = "since_revision")]
     since: Option<String>,
@@ -38,14 +38,14 @@ fn revision(text: &str) -> Result<i64, &'static str> {
     }
 }
 
-impl Period {
+impl PeriodFlags {
     /// `None` if nobody has named a period.
-    pub(super) fn bounds(&self, session: &Session) -> Result<Option<Bounds>, Stopped> {
+    pub(super) fn bounds(&self, session: &Session) -> Result<Option<Bounds>, OperationError> {
         if let Some(since) = self.since_revision {
             let (since_flag, until_flag) = (flag::SINCE_REVISION, flag::UNTIL_REVISION);
             let until = self.until_revision;
             check_order((Some(since), since_flag), (until, until_flag))
-                .map_err(Stopped::invalid)?;
+                .map_err(OperationError::invalid)?;
             return Ok(Some(Bounds {
                 since: WhichMoment::Revision(since, since_flag),
                 until: until.map(|until| WhichMoment::Revision(until, until_flag)),
@@ -61,7 +61,8 @@ impl Period {
         let until = until
             .map(|typed| session.read_time(until_flag, typed, now))
             .transpose()?;
-        check_order((Some(since), since_flag), (until, until_flag)).map_err(Stopped::invalid)?;
+        check_order((Some(since), since_flag), (until, until_flag))
+            .map_err(OperationError::invalid)?;
         Ok(Some(Bounds {
             since: WhichMoment::Time(since, since_flag),
             until: until.map(|until| WhichMoment::Time(until, until_flag)),

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::contract::advice::{Shell, Text, Tool};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Moment, Named};
-use etcd_backup_core::model::ec2::printable;
-use etcd_backup_core::{field, text};
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Moment, Named};
+use etcd_backup_contract::{field, printable, text};
 use etcd_backup_kubernetes::timeline::Namesake;
 use etcd_backup_kubernetes::undelete::{Explained, Plan, Report};
 use jiff::Timestamp;
@@ -18,8 +17,7 @@ use crate::aws::time;
 use crate::cli::accidents::{by_kind, in_words, undelete_at};
 use crate::cli::filter::CHOICE;
 use crate::cli::line::Line;
-use crate::cli::screen::{Screen, Tone, count};
-use crate::cli::screen::{moment_of_history, moment_text};
+use crate::cli::screen::{Screen, Tone, count, moment_of_history, moment_text};
 use crate::kubernetes::Cluster;
 use crate::workflows::undelete::PlannedPeriod;
 

@@ -4,9 +4,9 @@ use etcd_backup_core::backup::{Deletion, DeletionOutcome};
 use tokio::time::{Instant, timeout_at};
 
 use super::pace::Pace;
-use super::wait::Backoff;
+use super::wait::{ec2_backoff, pause};
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Meaning;
+use crate::aws::error::Meaning;
 use crate::operations::Deadline;
 
 /// How often a deletion is tried if its response is lost.
@@ -26,7 +26,7 @@ pub(super) async fn delete(
         reason,
         ..
     } = deletion;
-    let mut backoff = Backoff::new();
+    let mut backoff = ec2_backoff();
     let mut tries = 1;
     loop {
         let start = async {
@@ -61,7 +61,7 @@ pub(super) async fn delete(
         };
         match failure.meaning {
             Meaning::Throttled => pace.refused(),
-            Meaning::Unknown if tries < TRIES && backoff.pause(deadline).await => tries += 1,
+            Meaning::Unknown if tries < TRIES && pause(&mut backoff, deadline).await => tries += 1,
             _ => return DeletionOutcome::Refused(failure.to_string()),
         }
     }

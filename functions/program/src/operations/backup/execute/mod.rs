@@ -1,5 +1,6 @@
 //! Executes a plan: makes its calls, several at once, and collects all failures.
 
+mod attempts;
 mod custom_tags;
 mod delete;
 mod pace;
@@ -9,20 +10,20 @@ mod wait;
 
 use custom_tags::RefusedCustomTags;
 use delete::delete;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::backup::{
     BackupPlan, CallRate, EtcdClusterOutcome, EtcdClusterPlan, MemberOutcome,
 };
-use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::MemberRef;
 use futures::future::join_all;
 use pace::Pace;
 use pending::Pending;
 use tokio::time::timeout_at;
+pub(crate) use wait::{ec2_backoff, gives_up_early, pause};
 
 use crate::aws::ec2::{Ec2, Permit};
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::operations::Deadline;
-pub(crate) use wait::{Backoff, gives_up_early};
 
 /// EC2, and the pace at which a run may call it. Each kind of call has its own limit.
 struct Paced<'a> {
@@ -119,7 +120,7 @@ async fn etcd_cluster(
     outcome
 }
 
-fn custom_tags_warning(member_ref: &MemberRef, denied: &Failure) -> Warning {
+fn custom_tags_warning(member_ref: &MemberRef, denied: &AwsError) -> Warning {
     let MemberRef {
         etcd_cluster,
         member,

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use etcd_backup_core::backup::{Bucket, CallRate};
+use etcd_backup_core::backup::{CallRate, TokenBucket};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
@@ -11,7 +11,7 @@ use crate::aws::ec2::{Ec2, Permit};
 
 /// The pace of one kind of call in one run.
 pub(super) struct Pace {
-    bucket: Mutex<Bucket>,
+    bucket: Mutex<TokenBucket>,
     begun: Instant,
     /// Calls start in the order of their requests. Only one caller at a time waits for EC2's
     /// permits. So thousands of deletions never queue there before a member that still waits for
@@ -22,7 +22,7 @@ pub(super) struct Pace {
 impl Pace {
     pub(super) fn new(limit: CallRate) -> Self {
         Self {
-            bucket: Mutex::new(Bucket::full(limit)),
+            bucket: Mutex::new(TokenBucket::full(limit)),
             begun: Instant::now(),
             turn: Semaphore::new(1),
         }
@@ -53,7 +53,7 @@ impl Pace {
     }
 
     pub(super) fn refused(&self) {
-        self.with_bucket(Bucket::refused);
+        self.with_bucket(TokenBucket::refused);
     }
 
     async fn tokens(&self, calls: usize) {
@@ -63,7 +63,7 @@ impl Pace {
         }
     }
 
-    fn with_bucket<T>(&self, ask: impl FnOnce(&mut Bucket, Duration) -> T) -> T {
+    fn with_bucket<T>(&self, ask: impl FnOnce(&mut TokenBucket, Duration) -> T) -> T {
         ask(
             &mut self.bucket.lock().unwrap_or_else(PoisonError::into_inner),
             self.begun.elapsed(),

@@ -3,18 +3,18 @@
 
 use std::ops::RangeInclusive;
 
-use etcd_backup_core::contract::advice::{Fields, Remedy, Text, valued};
-use etcd_backup_core::contract::fields::flag;
+use etcd_backup_contract::advice::{Fields, Remedy, Text, valued};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::objects::WhichMoment;
-use etcd_backup_core::{field, text};
 use etcd_backup_kubernetes::timeline::{Damage, ONE_TICK, Revisions, Timeline};
 use jiff::Timestamp;
 
 use super::histories::Histories;
 use super::moment::{no_clock, no_such_moment, reason_of};
-use super::part::Part;
+use super::part::HistoryPart;
 use super::period::Start;
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 
 /// The first revision that writes something.
 const FIRST_WRITE: i64 = 2;
@@ -101,7 +101,7 @@ impl Bounds {
 
 /// A period, and the part of the history that has all of it.
 pub(crate) struct Located {
-    pub(crate) part: Part,
+    pub(crate) part: HistoryPart,
     pub(crate) revisions: Revisions,
     /// Whether etcd may have been restored since.
     pub(crate) is_before_restore: bool,
@@ -113,7 +113,7 @@ impl Histories<'_> {
         &mut self,
         bounds: Bounds,
         damage: Damage,
-    ) -> Result<Located, Failed> {
+    ) -> Result<Located, ObjectsError> {
         let is_by_time = matches!(bounds.since, WhichMoment::Time(..));
         // Only the history after the period shows whether an object was changed again.
         match bounds.until.filter(|_| damage == Damage::Deletions) {
@@ -121,7 +121,7 @@ impl Histories<'_> {
             Some(WhichMoment::Revision(last, _)) => self.skip_after_revision(last, None).await?,
             None => {}
         }
-        let mut part = Part::new(self.wanted());
+        let mut part = HistoryPart::new(self.wanted());
         let mut seen_parts = Vec::<Seen>::new();
         let mut gap = None;
         let mut is_before_restore = false;
@@ -166,12 +166,12 @@ impl Histories<'_> {
             if is_before_restore && !is_by_time {
                 break;
             }
-            part = Part::new(self.wanted());
+            part = HistoryPart::new(self.wanted());
         }
         Err(self.not_seen(bounds, &seen_parts, gap.as_ref()))
     }
 
-    fn not_seen(&self, bounds: Bounds, parts: &[Seen], gap: Option<&Start>) -> Failed {
+    fn not_seen(&self, bounds: Bounds, parts: &[Seen], gap: Option<&Start>) -> ObjectsError {
         let mut why = text!["the history does not have all of that period"];
         let mut ways = Vec::new();
         if let Some(start) = gap {

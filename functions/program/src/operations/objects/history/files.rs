@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
-use etcd_backup_core::text;
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
+use etcd_backup_contract::text;
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::history::{History, LogEntries, NoReplay, consistent_index};
 
-use super::period::{Period, Start, own_history};
+use super::period::{HistoryPeriod, Start, own_history};
 use crate::blocks::LocalFile;
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::input::{DataDir, Opened};
 
 /// The one period that these files have. It blocks.
-pub(super) fn period(later: &Opened, earlier: Option<&Opened>) -> Result<Period, Failed> {
+pub(super) fn period(
+    later: &Opened,
+    earlier: Option<&Opened>,
+) -> Result<HistoryPeriod, ObjectsError> {
     let mut period = replayed_or_own(later, earlier)?;
     for doubt in &later.doubts {
         period.warn(text![later.name.clone(), ": ", doubt]);
@@ -20,12 +23,17 @@ pub(super) fn period(later: &Opened, earlier: Option<&Opened>) -> Result<Period,
     Ok(period)
 }
 
-fn replayed_or_own(later: &Opened, earlier: Option<&Opened>) -> Result<Period, Failed> {
+fn replayed_or_own(
+    later: &Opened,
+    earlier: Option<&Opened>,
+) -> Result<HistoryPeriod, ObjectsError> {
     let mut failed_replay = None;
     if let (Some(earlier), Some(data_dir)) = (earlier, &later.data_dir) {
         match replay(earlier, later, data_dir) {
-            Ok(history) => return Ok(Period::new(history, None, Start::Oldest)),
-            Err(NoReplay::Fault(Fault::Unreadable(unreadable))) => return Err(unreadable.into()),
+            Ok(history) => return Ok(HistoryPeriod::new(history, None, Start::Oldest)),
+            Err(NoReplay::Fault(DataError::Unreadable(unreadable))) => {
+                return Err(unreadable.into());
+            }
             Err(why) => {
                 let (earlier, later) = (&earlier.name, &later.name);
                 failed_replay = Some(format!(
@@ -40,7 +48,7 @@ fn replayed_or_own(later: &Opened, earlier: Option<&Opened>) -> Result<Period, F
         Some(data_dir) => own_history(db, data_dir, DataDir::PATH),
         None => History::of_database(db).map(|history| (history, None)),
     };
-    let (history, doubt) = own.map_err(|fault| Failed::from(fault).about(&later.name))?;
+    let (history, doubt) = own.map_err(|fault| ObjectsError::from(fault).about(&later.name))?;
     let start = match &failed_replay {
         // It was never compacted.
         _ if history.reach().first <= 1 => Start::Oldest,
@@ -57,7 +65,7 @@ fn replayed_or_own(later: &Opened, earlier: Option<&Opened>) -> Result<Period, F
             may_be_restore: false,
         },
     };
-    let mut period = Period::new(history, None, start);
+    let mut period = HistoryPeriod::new(history, None, start);
     if let Some(why) = failed_replay {
         period.warn(why);
     }
@@ -69,6 +77,6 @@ fn replayed_or_own(later: &Opened, earlier: Option<&Opened>) -> Result<Period, F
 
 fn replay(earlier: &Opened, later: &Opened, data_dir: &DataDir) -> Result<History, NoReplay> {
     let index = consistent_index(earlier.file.as_ref())?;
-    let log = Log::read(data_dir, DataDir::PATH, index, LocalFile::spool()?)?;
+    let log = LogEntries::read(data_dir, DataDir::PATH, index, LocalFile::spool()?)?;
     History::replayed(earlier.file.clone(), later.file.clone(), &log)
 }

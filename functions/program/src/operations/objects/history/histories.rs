@@ -1,21 +1,21 @@
 //! Goes back through etcd's history, one period after the other. Each costs a download, so whoever
 //! reads them stops as soon as she knows enough.
 
-use etcd_backup_core::contract::advice::{Remedy, Text, switch};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::Moment;
-use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_contract::advice::{Remedy, Text, switch};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::Moment;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::model::reading::{self, WhichSnapshot};
 use etcd_backup_core::objects::not_found;
-use etcd_backup_core::text;
 use etcd_backup_kubernetes::Wanted;
 use jiff::{SignedDuration, Timestamp};
 
 use super::files;
-use super::period::Period;
-use super::points::Points;
+use super::period::HistoryPeriod;
+use super::points::PointCursor;
 use crate::blocks::blocking;
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::input::Opened;
 use crate::operations::objects::reader::{Read, Reader, observe, unnamed};
 
@@ -32,11 +32,11 @@ pub(crate) struct Histories<'a> {
 enum Origin<'a> {
     Files {
         /// Their only period, until it is given out.
-        period: Option<Box<Period>>,
+        period: Option<Box<HistoryPeriod>>,
         /// The earlier database, if the period could not be replayed from it.
         unjoined: Option<Opened>,
     },
-    Points(Box<Points<'a>>),
+    Points(Box<PointCursor<'a>>),
 }
 
 impl<'a> Reader<'a> {
@@ -46,7 +46,7 @@ impl<'a> Reader<'a> {
         later: Option<Opened>,
         earlier: Option<Opened>,
         which: Option<WhichSnapshot>,
-    ) -> Result<Histories<'a>, Failed> {
+    ) -> Result<Histories<'a>, ObjectsError> {
         let origin = if let Some(later) = later {
             let given = earlier.clone();
             let period = blocking(move || files::period(&later, given.as_ref())).await??;
@@ -66,14 +66,14 @@ impl<'a> Reader<'a> {
     }
 
     /// It refuses an etcd cluster that has no point that can be read.
-    async fn points(&self, which: WhichSnapshot) -> Result<Points<'a>, Failed> {
+    async fn points(&self, which: WhichSnapshot) -> Result<PointCursor<'a>, ObjectsError> {
         let aws = self.aws.ok_or_else(unnamed)?;
         let WhichSnapshot::Point { etcd_cluster, .. } = &which else {
             return Err(unnamed().into());
         };
         let ec2 = &aws.objects.ec2;
         let observed = observe(ec2, &which).await?;
-        match Points::of(reading::Points::of(&observed, etcd_cluster), aws) {
+        match PointCursor::of(reading::ReadablePoints::of(&observed, etcd_cluster), aws) {
             Ok(points) => Ok(points),
             Err(skipped) => {
                 let refusal = not_found(etcd_cluster, None, 0, &skipped);
@@ -102,7 +102,7 @@ impl Histories<'_> {
     }
 
     /// The next older period.
-    pub(crate) async fn next(&mut self) -> Result<Option<Period>, Failed> {
+    pub(crate) async fn next(&mut self) -> Result<Option<HistoryPeriod>, ObjectsError> {
         match &mut self.origin {
             Origin::Files { period, .. } => Ok(period.take().map(|period| *period)),
             Origin::Points(points) => Box::pin(points.next_period()).await,
@@ -110,7 +110,7 @@ impl Histories<'_> {
     }
 
     /// The objects in the point at which the next period ends. That period is still to come.
-    pub(crate) async fn next_point(&mut self) -> Result<Option<Read>, Failed> {
+    pub(crate) async fn next_point(&mut self) -> Result<Option<Read>, ObjectsError> {
         match &mut self.origin {
             Origin::Files {
                 period: Some(period),
@@ -173,7 +173,7 @@ impl Histories<'_> {
         &mut self,
         revision: i64,
         oldest: Option<Timestamp>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ObjectsError> {
         let Origin::Points(points) = &mut self.origin else {
             return Ok(());
         };
@@ -185,7 +185,7 @@ impl Histories<'_> {
     pub(super) async fn skip_after_time_up_to_restore(
         &mut self,
         time: Timestamp,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ObjectsError> {
         self.skip_after_revision(0, Some(time)).await
     }
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_core::contract::objects::{Gap, Log};
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_kubernetes::timeline::{Listing, Timeline, Unseen};
+use etcd_backup_contract::objects::{Gap, Log};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_kubernetes::timeline::{LogScope, Timeline, Unseen};
 use jiff::Timestamp;
 
 use super::histories::{Histories, RECENT};
-use super::period::{Period, Start};
-use crate::operations::objects::failed::Failed;
+use super::period::{HistoryPeriod, Start};
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::reader::incomplete;
 
 /// Which part of the history is asked for.
@@ -34,7 +34,11 @@ struct Collector {
 }
 
 impl Histories<'_> {
-    pub(crate) async fn log(mut self, request: LogRequest, now: Timestamp) -> Result<Log, Failed> {
+    pub(crate) async fn log(
+        mut self,
+        request: LogRequest,
+        now: Timestamp,
+    ) -> Result<Log, ObjectsError> {
         let is_of_points = self.is_of_points();
         if let Some(until) = request.until {
             self.skip_after_time_up_to_restore(until).await?;
@@ -102,7 +106,7 @@ impl Collector {
     }
 
     /// Adds what a timeline has, and the gap before its oldest period.
-    fn add(&mut self, timeline: &Timeline, oldest: &Period) {
+    fn add(&mut self, timeline: &Timeline, oldest: &HistoryPeriod) {
         let LogRequest {
             since,
             until,
@@ -111,7 +115,7 @@ impl Collector {
         let clock = timeline.clock();
         let first = since.map_or(0, |since| clock.first_revision_since(since));
         let last = until.map_or(i64::MAX, |until| clock.last_revision_until(until));
-        self.log.add_earlier(timeline.log(&Listing {
+        self.log.add_earlier(timeline.log(&LogScope {
             revisions: first..=last,
             lists_routine,
             is_before_restore: self.is_before_restore,
@@ -135,7 +139,12 @@ impl Collector {
     }
 
     /// Somebody has asked for more than there is.
-    fn add_gap_before_history(&mut self, timeline: &Timeline, oldest: &Period, since: Timestamp) {
+    fn add_gap_before_history(
+        &mut self,
+        timeline: &Timeline,
+        oldest: &HistoryPeriod,
+        since: Timestamp,
+    ) {
         let revision = oldest.history.reach().first;
         let beginning = timeline.clock().span().map(|span| *span.start());
         if revision > 1 && beginning.is_none_or(|beginning| beginning > since) {

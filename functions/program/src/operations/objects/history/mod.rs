@@ -13,5 +13,5 @@ mod snapshots;
 pub(crate) use bounds::{Bounds, Located};
 pub(crate) use histories::{Histories, RECENT};
 pub(super) use log::LogRequest;
-pub(crate) use part::Part;
-pub(crate) use period::{Period, Start, warning_of_gap};
+pub(crate) use part::HistoryPart;
+pub(crate) use period::{HistoryPeriod, Start, warning_of_gap};

@@ -1,20 +1,20 @@
 //! Finds a second or a revision in the history. What the history does not reach is refused, with
 //! the nearest moments that it has.
 
-use etcd_backup_core::contract::advice::{Remedy, Text, valued};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::fields::FieldName;
-use etcd_backup_core::contract::objects::Moment;
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::advice::{Remedy, Text, valued};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::objects::Moment;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::objects::WhichMoment;
-use etcd_backup_core::{field, text};
 use etcd_backup_kubernetes::timeline::{Clock, ONE_TICK, Tick};
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
 use super::histories::Histories;
-use super::period::{Period, Start};
-use crate::operations::objects::failed::Failed;
+use super::period::{HistoryPeriod, Start};
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::reader::Read;
 
 /// Before a gap, the history reaches only to the end of its last tick's second.
@@ -24,7 +24,7 @@ const SILENCE: SignedDuration = SignedDuration::from_secs(15);
 
 impl Histories<'_> {
     /// The wanted objects at this moment.
-    pub(crate) async fn read_at(mut self, moment: WhichMoment) -> Result<Read, Failed> {
+    pub(crate) async fn read_at(mut self, moment: WhichMoment) -> Result<Read, ObjectsError> {
         match moment {
             WhichMoment::Time(time, field) => self.read_at_time(time, field).await,
             WhichMoment::Revision(revision, field) => self.read_at_revision(revision, field).await,
@@ -32,7 +32,7 @@ impl Histories<'_> {
     }
 
     /// For a period in which somebody looks for a revision.
-    pub(super) fn warn_of_reused_revisions(&self, period: &mut Period) {
+    pub(super) fn warn_of_reused_revisions(&self, period: &mut HistoryPeriod) {
         if self.has_restore() || (period.source.is_some() && period.may_follow_restore()) {
             period.warn(
                 "etcd was restored, so this revision number may have been used twice. These are \
@@ -41,7 +41,11 @@ impl Histories<'_> {
         }
     }
 
-    async fn read_at_time(&mut self, time: Timestamp, field: FieldName) -> Result<Read, Failed> {
+    async fn read_at_time(
+        &mut self,
+        time: Timestamp,
+        field: FieldName,
+    ) -> Result<Read, ObjectsError> {
         let mut has_skipped = self.skip_after_time(time);
         // The last period that begins after the time, with its first tick.
         let mut after: Option<(Timestamp, Start)> = None;
@@ -109,7 +113,11 @@ impl Histories<'_> {
         Err(no_such_moment(why, nearest).into())
     }
 
-    async fn read_at_revision(&mut self, revision: i64, field: FieldName) -> Result<Read, Failed> {
+    async fn read_at_revision(
+        &mut self,
+        revision: i64,
+        field: FieldName,
+    ) -> Result<Read, ObjectsError> {
         self.skip_after_revision(revision, None).await?;
         let mut why = text!["the history does not reach the revision {revision}"];
         let mut nearest = Vec::new();
@@ -152,7 +160,7 @@ impl Histories<'_> {
 }
 
 /// If no Lease was renewed for a while, nobody knows when the writes of that time were made.
-fn warn_of_silence(period: &mut Period, clock: &Clock, tick: Tick, time: Timestamp) {
+fn warn_of_silence(period: &mut HistoryPeriod, clock: &Clock, tick: Tick, time: Timestamp) {
     if let Some(next) = clock.first_tick_after(time)
         && time.duration_since(tick.time) > SILENCE
     {
@@ -198,7 +206,7 @@ pub(super) fn no_such_moment(why: Text, nearest: Vec<Text>) -> Refusal {
 }
 
 /// `instead` is the field or flag that names a revision.
-pub(super) fn no_clock(period: &Period, instead: FieldName) -> Refusal {
+pub(super) fn no_clock(period: &HistoryPeriod, instead: FieldName) -> Refusal {
     let reach = period.history.reach();
     let (first, last) = (reach.first, reach.last);
     let why = text![

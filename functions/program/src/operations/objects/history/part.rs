@@ -6,19 +6,19 @@ use std::sync::Arc;
 use etcd_backup_kubernetes::Wanted;
 use etcd_backup_kubernetes::timeline::{Damage, Revisions, TakenBack, Timeline};
 
-use super::period::Period;
+use super::period::HistoryPeriod;
 use crate::blocks::blocking;
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::reader::{Read, incomplete};
 
 /// A part of the history without a gap.
-pub(crate) struct Part {
+pub(crate) struct HistoryPart {
     pub(crate) timeline: Timeline,
     /// Those that may still be read, newest first. Each keeps a database and a log on this machine.
-    pub(crate) periods: Vec<Period>,
+    pub(crate) periods: Vec<HistoryPeriod>,
 }
 
-impl Part {
+impl HistoryPart {
     pub(crate) fn new(wanted: &Wanted) -> Self {
         Self {
             timeline: Timeline::new(wanted),
@@ -27,7 +27,11 @@ impl Part {
     }
 
     /// Adds the period before those that it has. After an error, its timeline is empty.
-    pub(crate) async fn add(&mut self, period: Period, wanted: &Wanted) -> Result<(), Failed> {
+    pub(crate) async fn add(
+        &mut self,
+        period: HistoryPeriod,
+        wanted: &Wanted,
+    ) -> Result<(), ObjectsError> {
         let timeline = mem::replace(&mut self.timeline, Timeline::new(wanted));
         self.timeline = period.add_to(timeline).await?;
         self.periods.push(period);
@@ -41,7 +45,7 @@ impl Part {
         revisions: Revisions,
         damage: Damage,
         wanted: &Wanted,
-    ) -> Result<(Read, TakenBack), Failed> {
+    ) -> Result<(Read, TakenBack), ObjectsError> {
         let taken_back = self.timeline.taken_back(revisions, damage);
         let periods = self.periods.iter();
         let histories = periods.map(|period| Arc::clone(&period.history)).collect();
@@ -50,7 +54,11 @@ impl Part {
             blocking(move || (taken_back.index(histories, &wanted), taken_back)).await?;
         let index = index?;
 
-        let mut warnings: Vec<_> = self.periods.iter().flat_map(Period::doubts).collect();
+        let mut warnings: Vec<_> = self
+            .periods
+            .iter()
+            .flat_map(HistoryPeriod::doubts)
+            .collect();
         let doubts = self
             .timeline
             .doubts()

@@ -2,22 +2,22 @@
 
 use std::sync::Arc;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::objects::{Gap, Moment, Source};
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_etcd::files::{Fault, Files};
-use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::objects::{Gap, Moment, Source};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_etcd::files::{DataError, Files};
+use etcd_backup_etcd::history::{History, LogEntries, NoReplay, consistent_index};
 use etcd_backup_kubernetes::timeline::{Clock, Timeline};
 use etcd_backup_kubernetes::{Index, Wanted};
 use jiff::Timestamp;
 
 use crate::blocks::{LocalFile, blocking};
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::reader::{Read, incomplete};
 
 /// The history up to one recovery point, or up to the end of the caller's data directory.
 #[derive(Clone)]
-pub(crate) struct Period {
+pub(crate) struct HistoryPeriod {
     pub(crate) history: Arc<History>,
     /// The snapshot in which it ends. `None` for a file.
     pub(crate) source: Option<Source>,
@@ -42,7 +42,7 @@ pub(crate) enum Start {
     },
 }
 
-impl Period {
+impl HistoryPeriod {
     pub(super) fn new(history: History, source: Option<Source>, start: Start) -> Self {
         Self {
             history: Arc::new(history),
@@ -98,21 +98,21 @@ impl Period {
         )
     }
 
-    pub(crate) async fn clock(&self, wanted: &Wanted) -> Result<Clock, Failed> {
+    pub(crate) async fn clock(&self, wanted: &Wanted) -> Result<Clock, ObjectsError> {
         let history = Arc::clone(&self.history);
         let wanted = wanted.clone();
         Ok(blocking(move || Clock::of(&history, &wanted)).await??)
     }
 
     /// Adds it to a timeline of newer periods.
-    pub(crate) async fn add_to(&self, mut timeline: Timeline) -> Result<Timeline, Failed> {
+    pub(crate) async fn add_to(&self, mut timeline: Timeline) -> Result<Timeline, ObjectsError> {
         let history = Arc::clone(&self.history);
         let added = move || timeline.add_earlier(&history).map(|()| timeline);
         Ok(blocking(added).await??)
     }
 
     /// The wanted objects at a moment that it has.
-    pub(crate) async fn read(&self, moment: Moment, wanted: &Wanted) -> Result<Read, Failed> {
+    pub(crate) async fn read(&self, moment: Moment, wanted: &Wanted) -> Result<Read, ObjectsError> {
         let history = Arc::clone(&self.history);
         let wanted = wanted.clone();
         let index = blocking(move || Index::at(history, moment.revision, &wanted)).await??;
@@ -141,13 +141,13 @@ pub(super) fn own_history(
     db: Arc<LocalFile>,
     files: &dyn Files,
     data_dir: &str,
-) -> Result<(History, Option<Text>), Fault> {
+) -> Result<(History, Option<Text>), DataError> {
     let index = consistent_index(db.as_ref())?;
-    let with_tail = Log::read(files, data_dir, index, LocalFile::spool()?)
+    let with_tail = LogEntries::read(files, data_dir, index, LocalFile::spool()?)
         .and_then(|log| History::with_tail(db.clone(), &log));
     match with_tail {
         Ok(history) => Ok((history, None)),
-        Err(NoReplay::Fault(Fault::Unreadable(unreadable))) => Err(unreadable.into()),
+        Err(NoReplay::Fault(DataError::Unreadable(unreadable))) => Err(unreadable.into()),
         Err(why) => {
             let doubt = format!(
                 "the writes of the last seconds may be missing, because etcd's log cannot be \

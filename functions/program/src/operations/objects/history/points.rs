@@ -1,29 +1,31 @@
 //! Goes back through the recovery points, and finds the period that ends at each.
 
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::model::reading::{self, Choice, Looks, PointDate, newer_point_skipped};
-use etcd_backup_core::text;
-use etcd_backup_etcd::files::Fault;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_core::model::reading::{
+    self, ChosenSnapshots, Looks, PointDate, newer_point_skipped,
+};
+use etcd_backup_etcd::files::DataError;
 use jiff::Timestamp;
 
-use super::period::{Period, Start};
+use super::period::{HistoryPeriod, Start};
 use super::snapshots::{NotReplayed, Snapshots};
 use crate::operations::choosing::Chooser;
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::reader::{Read, Reader, SnapshotAccess, incomplete};
 
 /// The points of an etcd cluster, and how far they have been read.
-pub(super) struct Points<'a> {
+pub(super) struct PointCursor<'a> {
     snapshots: Snapshots<'a>,
     chooser: Chooser<'a>,
-    listed: reading::Points,
+    listed: reading::ReadablePoints,
     /// Newest first. A point is taken out when it turns out that it cannot be used.
     usable: Vec<PointDate>,
     /// The one at which the next period ends.
     next: usize,
     /// The last period, as long as the next one must go on where that begins.
-    joined: Option<Period>,
+    joined: Option<HistoryPeriod>,
     /// Why the points that are newer than all that were read could not be read.
     skipped: Vec<Refusal>,
     /// About the first earlier point that EBS has not given out.
@@ -32,10 +34,10 @@ pub(super) struct Points<'a> {
     has_read: bool,
 }
 
-impl<'a> Points<'a> {
+impl<'a> PointCursor<'a> {
     /// If no point can be read, it returns the reason for each.
     pub(super) fn of(
-        listed: reading::Points,
+        listed: reading::ReadablePoints,
         aws: SnapshotAccess<'a>,
     ) -> Result<Self, Vec<Refusal>> {
         let mut usable = Vec::new();
@@ -91,7 +93,7 @@ impl<'a> Points<'a> {
         &mut self,
         revision: i64,
         oldest: Option<Timestamp>,
-    ) -> Result<(), Failed> {
+    ) -> Result<(), ObjectsError> {
         let mut last = self.next;
         let mut newer = None;
         for place in self.next.. {
@@ -106,7 +108,7 @@ impl<'a> Points<'a> {
                 Some(own) => own,
                 None => match self.chooser.position_of(&choice.best().snapshot).await {
                     Ok(own) => own,
-                    Err(Fault::Unreadable(unreadable)) if !unreadable.is_withheld => {
+                    Err(DataError::Unreadable(unreadable)) if !unreadable.is_withheld => {
                         return Err(unreadable.into());
                     }
                     Err(_) => break,
@@ -129,7 +131,7 @@ impl<'a> Points<'a> {
         self.joined = None;
     }
 
-    pub(super) async fn next_period(&mut self) -> Result<Option<Period>, Failed> {
+    pub(super) async fn next_period(&mut self) -> Result<Option<HistoryPeriod>, ObjectsError> {
         let joined = self.joined.take();
         while let Some((date, choice)) = self.choose(self.next).await {
             self.next += 1;
@@ -174,11 +176,14 @@ impl<'a> Points<'a> {
             why: "no snapshot that can be read covers that time".to_owned(),
             may_be_restore: false,
         };
-        Ok(Some(Period { start, ..newer }))
+        Ok(Some(HistoryPeriod { start, ..newer }))
     }
 
     /// The objects in the point at which the next period ends.
-    pub(super) async fn next_point(&mut self, reader: &Reader<'_>) -> Result<Option<Read>, Failed> {
+    pub(super) async fn next_point(
+        &mut self,
+        reader: &Reader<'_>,
+    ) -> Result<Option<Read>, ObjectsError> {
         self.joined = None;
         while let Some((date, _)) = self.choose(self.next).await {
             let listed = &self.listed;
@@ -202,7 +207,7 @@ impl<'a> Points<'a> {
     }
 
     /// The first point from this place on that has a member to read. Those before it are taken out.
-    async fn choose(&mut self, place: usize) -> Option<(PointDate, Choice)> {
+    async fn choose(&mut self, place: usize) -> Option<(PointDate, ChosenSnapshots)> {
         loop {
             let date = *self.usable.get(place)?;
             let listed = &self.listed;
@@ -217,7 +222,11 @@ impl<'a> Points<'a> {
     }
 
     /// The period that ends at this point. The point before it is the next one.
-    async fn period_up_to(&mut self, date: PointDate, later: &Choice) -> Result<Period, Failed> {
+    async fn period_up_to(
+        &mut self,
+        date: PointDate,
+        later: &ChosenSnapshots,
+    ) -> Result<HistoryPeriod, ObjectsError> {
         let mut start = Start::Oldest;
         while let Some((earlier_date, earlier)) = self.choose(self.next).await {
             let gap = |why: String, may_be_restore| Start::Gap {
@@ -251,7 +260,11 @@ impl<'a> Points<'a> {
     /// The best member's log may be damaged, and the member that was replayed instead may have
     /// stopped long before. Then the best member's database is a period by itself, and the next
     /// period is that of the other members of the same point.
-    async fn with_newest_data(&mut self, period: Period, later: &Choice) -> Result<Period, Failed> {
+    async fn with_newest_data(
+        &mut self,
+        period: HistoryPeriod,
+        later: &ChosenSnapshots,
+    ) -> Result<HistoryPeriod, ObjectsError> {
         let best = later.best();
         let replayed_to = period.history.reach().last;
         if best.position.is_none_or(|own| own.revision <= replayed_to) {
@@ -260,7 +273,7 @@ impl<'a> Points<'a> {
         let only_best = std::slice::from_ref(best);
         let mut newest = match self.snapshots.own(only_best, Start::Joined).await {
             Ok(newest) => newest,
-            Err(Failed::Refused(refusal)) => {
+            Err(ObjectsError::Refused(refusal)) => {
                 let mut period = period;
                 period.warn(text!["passed over: ", refusal.message]);
                 return Ok(period);
@@ -286,10 +299,10 @@ impl<'a> Points<'a> {
 
     /// Goes on without a point that is damaged, or without an earlier one that was pruned meanwhile
     /// or whose key is denied. Any other failure ends the command.
-    fn pass_over(&mut self, date: PointDate, failed: Failed) -> Result<(), Failed> {
+    fn pass_over(&mut self, date: PointDate, failed: ObjectsError) -> Result<(), ObjectsError> {
         match failed {
-            Failed::Refused(refusal) => self.skipped.push(refusal),
-            Failed::Withheld(why) if self.has_read => self.note_withheld(date, &why),
+            ObjectsError::Refused(refusal) => self.skipped.push(refusal),
+            ObjectsError::Withheld(why) if self.has_read => self.note_withheld(date, &why),
             failed => return Err(failed),
         }
         Ok(())
@@ -311,7 +324,7 @@ impl<'a> Points<'a> {
     }
 
     /// The end of the points. If none could be read, it says why the last one could not.
-    fn end<T>(&mut self) -> Result<Option<T>, Failed> {
+    fn end<T>(&mut self) -> Result<Option<T>, ObjectsError> {
         match self.skipped.last() {
             Some(refusal) if !self.has_read => Err(refusal.clone().into()),
             _ => Ok(None),

@@ -5,17 +5,17 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use etcd_backup_core::model::reading::{Candidate, Choice};
+use etcd_backup_contract::text;
+use etcd_backup_core::model::reading::{Candidate, ChosenSnapshots};
 use etcd_backup_core::objects::doubt_of_verdict;
-use etcd_backup_core::text;
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{History, Log, NoReplay, PartialLog, consistent_index};
+use etcd_backup_etcd::files::DataError;
+use etcd_backup_etcd::history::{History, LogEntries, NoReplay, PartialLog, consistent_index};
 use indicatif::HumanBytes;
 use tokio::time::sleep;
 
-use super::period::{Period, Start, own_history};
+use super::period::{HistoryPeriod, Start, own_history};
 use crate::blocks::{LocalFile, MountedSnapshot, blocking, bytes_fetched};
-use crate::operations::objects::failed::Failed;
+use crate::operations::objects::error::ObjectsError;
 use crate::operations::objects::reader::{Downloaded, SnapshotAccess, incomplete, source_of};
 use crate::operations::sink::Progress;
 
@@ -63,9 +63,9 @@ impl<'a> Snapshots<'a> {
     /// The period between two points. It ends in the best member whose files allow a replay.
     pub(super) async fn replayed(
         &mut self,
-        later: &Choice,
-        earlier: &Choice,
-    ) -> Result<Result<Period, NotReplayed>, Failed> {
+        later: &ChosenSnapshots,
+        earlier: &ChosenSnapshots,
+    ) -> Result<Result<HistoryPeriod, NotReplayed>, ObjectsError> {
         let aws = self.aws;
         let replayed = Box::pin(self.try_each(later, earlier));
         aws.with_progress(later.best(), replayed).await
@@ -73,14 +73,16 @@ impl<'a> Snapshots<'a> {
 
     async fn try_each(
         &mut self,
-        later: &Choice,
-        earlier: &Choice,
-    ) -> Result<Result<Period, NotReplayed>, Failed> {
+        later: &ChosenSnapshots,
+        earlier: &ChosenSnapshots,
+    ) -> Result<Result<HistoryPeriod, NotReplayed>, ObjectsError> {
         // Both wait for one block after the other, so they go side by side.
         let (base, first_mounted) = tokio::join!(self.base(earlier), self.mount(later.best()));
         let mut base = match (base, &first_mounted) {
             (Ok(base), _) => base,
-            (Err(_), Err(Fault::Unreadable(unreadable))) => return Err(unreadable.clone().into()),
+            (Err(_), Err(DataError::Unreadable(unreadable))) => {
+                return Err(unreadable.clone().into());
+            }
             (Err(fault), _) => return without_base(fault).map(Err),
         };
         let mut first_mounted = Some(first_mounted);
@@ -103,7 +105,7 @@ impl<'a> Snapshots<'a> {
                     // Freeing a large file takes time, for which nobody has to wait.
                     tokio::task::spawn_blocking(|| drop(of_this_period));
                     let source = Some(source_of(candidate));
-                    return Ok(Ok(Period::new(history, source, Start::Joined)));
+                    return Ok(Ok(HistoryPeriod::new(history, source, Start::Joined)));
                 }
                 // `replay` has checked the logs of the other members too.
                 Err(NoReplay::DoesNotReachBack { .. }) => {
@@ -133,7 +135,7 @@ impl<'a> Snapshots<'a> {
     }
 
     /// The first snapshot of a point whose database can be opened. It reads only a few blocks.
-    async fn base(&self, point: &Choice) -> Result<Base, Fault> {
+    async fn base(&self, point: &ChosenSnapshots) -> Result<Base, DataError> {
         let mut last_fault = no_snapshot();
         for candidate in &point.candidates {
             let attempt = async {
@@ -161,7 +163,7 @@ impl<'a> Snapshots<'a> {
     async fn replay(
         &mut self,
         candidate: &Candidate,
-        mounted: Result<MountedSnapshot, Fault>,
+        mounted: Result<MountedSnapshot, DataError>,
         others: &[&Candidate],
         base: &mut Base,
     ) -> Result<History, NoReplay> {
@@ -177,7 +179,7 @@ impl<'a> Snapshots<'a> {
             // The log comes first, because a hole that stays in it makes the database useless.
             let log = self.whole_log(Arc::clone(&mounted), others, index).await?;
             let db = blocking(move || database(known, &mounted)).await;
-            Ok::<_, NoReplay>((db.map_err(Fault::from)??, log))
+            Ok::<_, NoReplay>((db.map_err(DataError::from)??, log))
         };
         let (later, earlier) = tokio::join!(read_later, self.database_of(base));
         let earlier = earlier?;
@@ -187,10 +189,10 @@ impl<'a> Snapshots<'a> {
             db: Arc::clone(&later),
         });
         let replayed = blocking(move || History::replayed(earlier, later, &log));
-        replayed.await.map_err(Fault::from)?
+        replayed.await.map_err(DataError::from)?
     }
 
-    async fn any_reaches(&self, candidates: &[&Candidate], index: u64) -> Result<bool, Fault> {
+    async fn any_reaches(&self, candidates: &[&Candidate], index: u64) -> Result<bool, DataError> {
         for candidate in candidates {
             let attempt = async { reaches(Arc::new(self.mount(candidate).await?), index).await };
             match attempt.await {
@@ -209,7 +211,7 @@ impl<'a> Snapshots<'a> {
         own: Arc<MountedSnapshot>,
         others: &[&Candidate],
         index: u64,
-    ) -> Result<Log, NoReplay> {
+    ) -> Result<LogEntries, NoReplay> {
         let read = move || {
             PartialLog::read(
                 own.files.as_ref(),
@@ -218,7 +220,7 @@ impl<'a> Snapshots<'a> {
                 LocalFile::spool()?,
             )
         };
-        let mut log = blocking(read).await.map_err(Fault::from)??;
+        let mut log = blocking(read).await.map_err(DataError::from)??;
         for other in others {
             if !log.has_hole() {
                 break;
@@ -232,7 +234,7 @@ impl<'a> Snapshots<'a> {
                 (log, filled)
             };
             let filled;
-            (log, filled) = blocking(fill).await.map_err(Fault::from)?;
+            (log, filled) = blocking(fill).await.map_err(DataError::from)?;
             if let Err(NoReplay::Fault(fault)) = filled {
                 end_unless_of_this_snapshot(&fault)?;
             }
@@ -240,7 +242,7 @@ impl<'a> Snapshots<'a> {
         log.whole()
     }
 
-    async fn database_of(&self, base: &mut Base) -> Result<Arc<LocalFile>, Fault> {
+    async fn database_of(&self, base: &mut Base) -> Result<Arc<LocalFile>, DataError> {
         if let Some(db) = &base.db {
             return Ok(Arc::clone(db));
         }
@@ -254,7 +256,7 @@ impl<'a> Snapshots<'a> {
         &self,
         candidates: &[Candidate],
         start: Start,
-    ) -> Result<Period, Failed> {
+    ) -> Result<HistoryPeriod, ObjectsError> {
         let mut passed_over = Vec::new();
         let mut last_failure = no_snapshot().into();
         for candidate in candidates {
@@ -268,7 +270,7 @@ impl<'a> Snapshots<'a> {
                     end_unless_of_this_snapshot(&fault)?;
                     let snapshot = &candidate.snapshot;
                     passed_over.push(incomplete(text!["passed over: {snapshot}: {fault}"]));
-                    last_failure = Failed::from(fault).about(snapshot.as_str());
+                    last_failure = ObjectsError::from(fault).about(snapshot.as_str());
                 }
             }
         }
@@ -276,11 +278,15 @@ impl<'a> Snapshots<'a> {
     }
 
     /// No proof vouches for this database. So it is examined, unless `verify` has done that.
-    async fn own_of(&self, candidate: &Candidate, start: Start) -> Result<Period, Fault> {
+    async fn own_of(
+        &self,
+        candidate: &Candidate,
+        start: Start,
+    ) -> Result<HistoryPeriod, DataError> {
         let known = self.known_database(candidate);
         let is_verified = candidate.is_verified;
         let mounted = self.mount(candidate).await?;
-        let read = move || -> Result<_, Fault> {
+        let read = move || -> Result<_, DataError> {
             let mut doubts = Vec::new();
             if !is_verified {
                 doubts.extend(doubt_of_verdict(&mounted.examine()?));
@@ -291,14 +297,14 @@ impl<'a> Snapshots<'a> {
             Ok((history, doubts))
         };
         let (history, doubts) = blocking(read).await??;
-        let mut period = Period::new(history, Some(source_of(candidate)), start);
+        let mut period = HistoryPeriod::new(history, Some(source_of(candidate)), start);
         for doubt in doubts {
             period.warn(text![candidate.snapshot.to_string(), ": ", doubt]);
         }
         Ok(period)
     }
 
-    async fn mount(&self, candidate: &Candidate) -> Result<MountedSnapshot, Fault> {
+    async fn mount(&self, candidate: &Candidate) -> Result<MountedSnapshot, DataError> {
         let ebs = &self.aws.objects.ebs;
         MountedSnapshot::open(ebs, &candidate.snapshot, self.aws.limits(MEMORY)).await
     }
@@ -335,18 +341,18 @@ impl SnapshotAccess<'_> {
 
 /// Another snapshot may do if this one is damaged or withheld. If AWS or this machine has failed,
 /// the command ends, because it would otherwise go on with older data than there are.
-fn end_unless_of_this_snapshot(fault: &Fault) -> Result<(), Fault> {
+fn end_unless_of_this_snapshot(fault: &DataError) -> Result<(), DataError> {
     match fault {
-        Fault::Unreadable(unreadable) if !unreadable.is_withheld => Err(fault.clone()),
+        DataError::Unreadable(unreadable) if !unreadable.is_withheld => Err(fault.clone()),
         _ => Ok(()),
     }
 }
 
 /// What it means that no database of the earlier point can be opened.
-fn without_base(fault: Fault) -> Result<NotReplayed, Failed> {
+fn without_base(fault: DataError) -> Result<NotReplayed, ObjectsError> {
     end_unless_of_this_snapshot(&fault)?;
     Ok(match fault {
-        Fault::Unreadable(withheld) => NotReplayed::EarlierWithheld(withheld.why),
+        DataError::Unreadable(withheld) => NotReplayed::EarlierWithheld(withheld.why),
         fault => NotReplayed::Failed {
             why: format!("the database of the previous recovery point cannot be read: {fault}"),
             contradicts: false,
@@ -355,21 +361,21 @@ fn without_base(fault: Fault) -> Result<NotReplayed, Failed> {
 }
 
 /// Whether the names of the log's files show that it reaches back to this index.
-async fn reaches(mounted: Arc<MountedSnapshot>, index: u64) -> Result<bool, Fault> {
-    blocking(move || Log::reaches(mounted.files.as_ref(), &mounted.data_dir, index)).await?
+async fn reaches(mounted: Arc<MountedSnapshot>, index: u64) -> Result<bool, DataError> {
+    blocking(move || LogEntries::reaches(mounted.files.as_ref(), &mounted.data_dir, index)).await?
 }
 
 /// The database of a snapshot, which is downloaded unless it is known. It blocks.
 fn database(
     known: Option<Arc<LocalFile>>,
     mounted: &MountedSnapshot,
-) -> Result<Arc<LocalFile>, Fault> {
+) -> Result<Arc<LocalFile>, DataError> {
     match known {
         Some(db) => Ok(db),
         None => mounted.download_database().map(Arc::new),
     }
 }
 
-fn no_snapshot() -> Fault {
-    Fault::Missing("a snapshot".to_owned())
+fn no_snapshot() -> DataError {
+    DataError::Missing("a snapshot".to_owned())
 }

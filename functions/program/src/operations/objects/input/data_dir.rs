@@ -6,7 +6,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use etcd_backup_etcd::files::{Entry, Fault, File, Files, Free, Kind};
+use etcd_backup_etcd::files::{DataError, DirectoryEntry, File, FileKind, Files, Free};
 use etcd_backup_etcd::{Findings, Unreadable, examine_data_dir};
 
 use crate::blocks::LocalFile;
@@ -41,9 +41,9 @@ impl DataDir {
     }
 }
 
-fn fault(path: &str, error: &io::Error) -> Fault {
+fn fault(path: &str, error: &io::Error) -> DataError {
     match error.kind() {
-        io::ErrorKind::NotFound => Fault::Missing(path.to_owned()),
+        io::ErrorKind::NotFound => DataError::Missing(path.to_owned()),
         _ => Unreadable::for_good(error.to_string()).into(),
     }
 }
@@ -53,16 +53,16 @@ fn without_root(path: &str) -> &str {
     path.strip_prefix("./").unwrap_or(path)
 }
 
-fn list_folder(folder: &Path) -> io::Result<Vec<Entry>> {
+fn list_folder(folder: &Path) -> io::Result<Vec<DirectoryEntry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         let kind = if entry.path().is_file() {
-            Kind::File
+            FileKind::File
         } else {
-            Kind::Other
+            FileKind::Other
         };
-        entries.push(Entry {
+        entries.push(DirectoryEntry {
             name: entry.file_name().to_string_lossy().into_owned(),
             kind,
         });
@@ -71,7 +71,7 @@ fn list_folder(folder: &Path) -> io::Result<Vec<Entry>> {
 }
 
 impl Files for DataDir {
-    fn list(&self, path: &str) -> Result<Vec<Entry>, Fault> {
+    fn list(&self, path: &str) -> Result<Vec<DirectoryEntry>, DataError> {
         match self {
             Self::Folder(root) => {
                 list_folder(&root.join(path)).map_err(|error| fault(path, &error))
@@ -79,16 +79,16 @@ impl Files for DataDir {
             Self::Unpacked(files) => {
                 let folder = format!("{}/", without_root(path));
                 let names = files.keys().filter_map(|file| file.strip_prefix(&folder));
-                let entry = |name: &str| Entry {
+                let entry = |name: &str| DirectoryEntry {
                     name: name.to_owned(),
-                    kind: Kind::File,
+                    kind: FileKind::File,
                 };
                 Ok(names.map(entry).collect())
             }
         }
     }
 
-    fn open(&self, path: &str) -> Result<Box<dyn File>, Fault> {
+    fn open(&self, path: &str) -> Result<Box<dyn File>, DataError> {
         let opened = match self {
             Self::Folder(root) => OsFile::open(root.join(path)),
             Self::Unpacked(files) => match files.get(without_root(path)) {

@@ -4,11 +4,12 @@ use std::fs::File as OsFile;
 use std::io::Write;
 
 use aws_sdk_s3::primitives::ByteStream;
+use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_etcd::etcd_manager::is_data;
 
 use super::search::first_of;
 use crate::aws::clients::SdkConfig;
-use crate::aws::failure::{Meaning, causes};
+use crate::aws::error::{Meaning, causes};
 use crate::aws::s3::{ObjectAddress, S3};
 use crate::blocks::LocalFile;
 
@@ -20,7 +21,7 @@ pub(super) struct Download {
 }
 
 /// Copies it into a temporary file. `path` is `<bucket>/<key>`.
-pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, String> {
+pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, InvalidInput> {
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
     let s3 = S3::for_bucket(sdk, bucket).await;
     let named = ObjectAddress {
@@ -36,14 +37,14 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, St
     let (place, (stored, body)) = match read {
         Ok(Some(read)) => (named, read),
         Err(failure) if failure.meaning != Meaning::Denied => {
-            return Err(format!("{named}: {failure}"));
+            return Err(format!("{named}: {failure}").into());
         }
         // Who may list only a folder is denied a key that does not exist.
         absent => {
             let place = match (in_folder(&s3, &named).await, absent) {
                 (Ok(place), _) => place,
-                (Err(_), Err(denied)) => return Err(format!("{named}: {denied}")),
-                (Err(why), Ok(_)) => return Err(format!("{named}: {why}")),
+                (Err(_), Err(denied)) => return Err(format!("{named}: {denied}").into()),
+                (Err(why), Ok(_)) => return Err(format!("{named}: {why}").into()),
             };
             let read = s3
                 .read(&place)
@@ -58,7 +59,8 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, St
             "{place}: has {} bytes, and at most {} GiB are read",
             stored.bytes,
             LocalFile::LARGEST >> 30
-        ));
+        )
+        .into());
     }
     let file = copied(body)
         .await
@@ -71,7 +73,7 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, St
 
 /// The only backup in a folder, or else its only object. Each one that is looked into would have to
 /// be downloaded.
-async fn in_folder(s3: &S3, folder: &ObjectAddress) -> Result<ObjectAddress, String> {
+async fn in_folder(s3: &S3, folder: &ObjectAddress) -> Result<ObjectAddress, InvalidInput> {
     let prefix = if folder.key.is_empty() {
         String::new()
     } else {
@@ -90,7 +92,7 @@ async fn in_folder(s3: &S3, folder: &ObjectAddress) -> Result<ObjectAddress, Str
         keys.retain(|key| is_data(key));
     }
     match keys.as_slice() {
-        [] => Err("there is no such object or folder".to_owned()),
+        [] => Err("there is no such object or folder".to_owned().into()),
         [key] => Ok(ObjectAddress {
             bucket: folder.bucket.clone(),
             key: key.clone(),
@@ -104,7 +106,8 @@ async fn in_folder(s3: &S3, folder: &ObjectAddress) -> Result<ObjectAddress, Str
                 "has {} files, and only one can be read. Name that one: {}",
                 several.len(),
                 first_of(last)
-            ))
+            )
+            .into())
         }
     }
 }

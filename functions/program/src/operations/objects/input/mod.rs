@@ -15,14 +15,15 @@ use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use etcd_backup_core::contract::advice::Text;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_core::objects::{doubt_of_tail, doubt_of_verdict};
 use etcd_backup_etcd::files::File;
 use ring::digest;
 
 pub(super) use self::data_dir::DataDir;
 use self::in_s3::Download;
-use self::search::{CHECKSUM, Found, Search};
+use self::search::{CHECKSUM, FoundDatabase, Search};
 use crate::aws::clients::SdkConfig;
 use crate::blocks::{LocalFile, blocking};
 
@@ -66,7 +67,7 @@ impl Opened {
 
     /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a
     /// search, so only what writes into a cluster does it. The error names the file.
-    pub(crate) fn checked(self) -> Result<Self, String> {
+    pub(crate) fn checked(self) -> Result<Self, InvalidInput> {
         const PIECE: u64 = 1 << 20;
         if !self.has_checksum {
             return Ok(self);
@@ -92,7 +93,8 @@ impl Opened {
             "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one \
              anyway, cut off the last 32 bytes of the database",
             self.name
-        ))
+        )
+        .into())
     }
 }
 
@@ -113,7 +115,7 @@ impl From<PathBuf> for Input {
 impl Input {
     /// Finds the database, and unpacks it into a temporary file if that is needed. The error names
     /// the file and its form. Only S3 needs `sdk`.
-    pub(crate) async fn open(self, sdk: Option<&SdkConfig>) -> Result<Opened, String> {
+    pub(crate) async fn open(self, sdk: Option<&SdkConfig>) -> Result<Opened, InvalidInput> {
         let opened = match self {
             Self::Stdin if io::stdin().is_terminal() => {
                 return Err("-: nothing is piped into the command".into());
@@ -132,7 +134,7 @@ impl Input {
     }
 }
 
-fn local(path: &Path) -> Result<Opened, String> {
+fn local(path: &Path) -> Result<Opened, InvalidInput> {
     open(&path.to_string_lossy(), |search, name| {
         let failed = |error| format!("{name}: {error}");
         if fs::metadata(path).map_err(failed)?.is_dir() {
@@ -145,13 +147,13 @@ fn local(path: &Path) -> Result<Opened, String> {
 /// Lets `look` search for the database, and finds out what may be missing from it.
 fn open(
     name: &str,
-    look: impl FnOnce(&mut Search, &str) -> Result<(), String>,
-) -> Result<Opened, String> {
+    look: impl FnOnce(&mut Search, &str) -> Result<(), InvalidInput>,
+) -> Result<Opened, InvalidInput> {
     let mut search = Search::default();
     look(&mut search, name)?;
     let (found, about_packing) = search.end(name)?;
     let mut all_doubts: Vec<Text> = about_packing.into_iter().map(Text::from).collect();
-    let Found {
+    let FoundDatabase {
         file,
         data_dir,
         has_checksum,

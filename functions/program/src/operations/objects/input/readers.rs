@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::io::{self, Read};
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::printable;
 
 /// An error of a reader, with the packing that is damaged.
 #[derive(Debug, thiserror::Error)]

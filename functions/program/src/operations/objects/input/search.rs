@@ -6,7 +6,8 @@ use std::fs::{self, File as OsFile};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
-use etcd_backup_core::model::ec2::printable;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::printable;
 use etcd_backup_etcd::files::File;
 use etcd_backup_etcd::form::{BEGINNING, Form, Other, Packing};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
@@ -38,7 +39,7 @@ const WRITE_BUFFER: usize = 1 << 20;
 pub(super) const CHECKSUM: u64 = 32;
 
 /// A database.
-pub(super) struct Found {
+pub(super) struct FoundDatabase {
     pub(super) file: LocalFile,
     /// The data directory in which it lies, if that has a log.
     pub(super) data_dir: Option<DataDir>,
@@ -48,7 +49,7 @@ pub(super) struct Found {
 /// What has been seen so far.
 #[derive(Default)]
 pub(super) struct Search {
-    first: Option<Found>,
+    first: Option<FoundDatabase>,
     /// The names of all databases.
     databases: Vec<String>,
     others: Vec<OtherFile>,
@@ -68,16 +69,16 @@ struct OtherFile {
 }
 
 /// An error names the file that it is about.
-type Searched = Result<(), String>;
+type Searched = Result<(), InvalidInput>;
 
 impl Search {
     /// The database, and what the person should know about the other files.
-    pub(super) fn end(mut self, name: &str) -> Result<(Found, Vec<String>), String> {
+    pub(super) fn end(mut self, name: &str) -> Result<(FoundDatabase, Vec<String>), InvalidInput> {
         if self.databases.len() > 1 {
-            return Err(self.too_many_databases(name));
+            return Err(self.too_many_databases(name).into());
         }
         let Some(mut found) = self.first else {
-            return Err(self.no_database(name));
+            return Err(self.no_database(name).into());
         };
         if found.data_dir.is_none() {
             found.data_dir = self.member_files.into_data_dir();
@@ -168,7 +169,7 @@ impl Search {
         match form {
             Form::Database(_) => {
                 let file = LocalFile::of(file).map_err(about(name))?;
-                let found = Found {
+                let found = FoundDatabase {
                     file,
                     data_dir: path.and_then(DataDir::of),
                     has_checksum: ends_in_checksum(metadata.len()),
@@ -189,10 +190,11 @@ impl Search {
         let mut whole = beginning.as_slice().chain(stream);
         match Form::of(&beginning) {
             Form::Database(bytes) => self.database(name, &mut whole, bytes),
-            Form::Damaged(why) => Err(format!("{name}: the database is damaged: {why}")),
+            Form::Damaged(why) => Err(format!("{name}: the database is damaged: {why}").into()),
             Form::Packed(_) if self.packings == MOST_PACKINGS => Err(format!(
                 "{name}: is packed more than {MOST_PACKINGS} times, the most that is unpacked"
-            )),
+            )
+            .into()),
             Form::Packed(packing) => {
                 self.packings += 1;
                 let searched = self.packed(name, &mut whole, packing);
@@ -251,9 +253,9 @@ impl Search {
         let file = self.copied(name, stream, bytes + MOST_AFTER + 1)?;
         let length = file.size();
         if length > bytes + MOST_AFTER {
-            return Err(too_much_after(name));
+            return Err(too_much_after(name).into());
         }
-        self.first = Some(Found {
+        self.first = Some(FoundDatabase {
             file,
             data_dir: None,
             has_checksum: ends_in_checksum(length),
@@ -310,13 +312,14 @@ impl Search {
                     let form = Other::Compressed("a password or a rare method of zip", "unzip -p");
                     self.others.push(OtherFile { name, form });
                 }
-                Err(error) => return Err(damaged(&name, error)),
+                Err(error) => return Err(damaged(&name, error).into()),
             }
         }
         if has_equal_names(archive).map_err(about(name))? {
             return Err(format!(
                 "{name}: has several files with the same name. Unpack the right one first"
-            ));
+            )
+            .into());
         }
         Ok(())
     }
@@ -347,7 +350,12 @@ impl Search {
     }
 
     /// Copies at most this many bytes into a temporary file.
-    fn copied(&mut self, name: &str, from: &mut dyn Read, most: u64) -> Result<LocalFile, String> {
+    fn copied(
+        &mut self,
+        name: &str,
+        from: &mut dyn Read,
+        most: u64,
+    ) -> Result<LocalFile, InvalidInput> {
         let mut file =
             BufWriter::with_capacity(WRITE_BUFFER, LocalFile::temporary().map_err(about(name))?);
         self.copy(name, from, &mut file, most)?;
@@ -358,7 +366,7 @@ impl Search {
     /// Reads to the end.
     fn rest(&mut self, name: &str, from: &mut dyn Read) -> Searched {
         if self.copy(name, from, &mut io::sink(), MOST_AFTER + 1)? > MOST_AFTER {
-            return Err(too_much_after(name));
+            return Err(too_much_after(name).into());
         }
         Ok(())
     }
@@ -369,7 +377,7 @@ impl Search {
         from: &mut dyn Read,
         to: &mut dyn Write,
         most: u64,
-    ) -> Result<u64, String> {
+    ) -> Result<u64, InvalidInput> {
         let copied = io::copy(
             &mut from.take(most.min(MOST_UNPACKED + 1 - self.unpacked)),
             to,
@@ -383,9 +391,9 @@ impl Search {
         self.unpacked += bytes;
         if self.unpacked > MOST_UNPACKED {
             let most = MOST_UNPACKED >> 30;
-            return Err(format!(
-                "{name}: with this file, more than {most} GiB would be unpacked"
-            ));
+            return Err(
+                format!("{name}: with this file, more than {most} GiB would be unpacked").into(),
+            );
         }
         Ok(())
     }
@@ -396,7 +404,8 @@ impl Search {
         if self.files > MOST_FILES {
             return Err(format!(
                 "{name}: there are more than {MOST_FILES} files. Name the database itself"
-            ));
+            )
+            .into());
         }
         Ok(())
     }
@@ -436,9 +445,7 @@ fn has_equal_names(archive: ZipArchive<BufReader<OsFile>>) -> io::Result<bool> {
 fn within_largest(name: &str, bytes: u64) -> Searched {
     let largest = LocalFile::LARGEST >> 30;
     if bytes > LocalFile::LARGEST {
-        Err(format!(
-            "{name}: has {bytes} bytes, and at most {largest} GiB are unpacked"
-        ))
+        Err(format!("{name}: has {bytes} bytes, and at most {largest} GiB are unpacked").into())
     } else {
         Ok(())
     }
@@ -452,8 +459,8 @@ fn is_spare(path: &Path) -> bool {
         && (name.ends_with(".snap.db") || name.starts_with("db.tmp"))
 }
 
-fn about(name: &str) -> impl Fn(io::Error) -> String {
-    move |error| format!("{name}: {error}")
+fn about(name: &str) -> impl Fn(io::Error) -> InvalidInput {
+    move |error| format!("{name}: {error}").into()
 }
 
 /// A name that somebody else has chosen.

@@ -73,7 +73,8 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
 
 /// The bytes that come out of a stream, and the doubts about them.
 fn read(mut stream: impl Read) -> Result<(Vec<u8>, Vec<Text>), String> {
-    let opened = open("x", |search, name| search.stream(name, &mut stream))?;
+    let opened = open("x", |search, name| search.stream(name, &mut stream))
+        .map_err(|why| why.to_string())?;
     let mut bytes = vec![0; usize::try_from(opened.file.size()).unwrap()];
     opened.file.read_at(0, &mut bytes).unwrap();
     Ok((bytes, opened.doubts))
@@ -138,7 +139,12 @@ fn a_checksum_is_compared_in_every_packing() {
     }
     let mut damaged = DB.clone();
     damaged[3 * 4096] ^= 1;
-    assert!(checked(&gzip(&damaged)).unwrap_err().contains("SHA-256"));
+    assert!(
+        checked(&gzip(&damaged))
+            .unwrap_err()
+            .to_string()
+            .contains("SHA-256")
+    );
 }
 
 #[test]

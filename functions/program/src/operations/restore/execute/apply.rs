@@ -1,24 +1,23 @@
 //! Executes a plan: create, wait, retire, tag, accept. Between the steps it lists the volumes
 //! again, and the plan decides whether the next step may start.
 
-use etcd_backup_core::contract::advice::{Remedy, Text};
-use etcd_backup_core::contract::links;
-use etcd_backup_core::contract::warning::WarningType;
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::warning::WarningType;
+use etcd_backup_contract::{links, text};
 use etcd_backup_core::model::ec2::ids::{Member, MemberRef};
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::kops::acceptance::acceptance;
 use etcd_backup_core::model::restore_marks::retirement::TagChange;
 use etcd_backup_core::restore::{
-    ApplyPhase, Done, MemberPlan, RestorePlan, StepCheck, StepName, Unlisted,
+    ApplyPhase, Done, MemberPlan, RestorePlan, StepDecision, StepName, Unlisted,
 };
-use etcd_backup_core::text;
 use futures::future::join_all;
 
 use super::calls::{Calls, without_members};
 use super::interruption::{Executed, FailedCall, Interruption};
 use super::pause::Pause;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Meaning;
+use crate::aws::error::Meaning;
 use crate::aws::time;
 use crate::operations::Run;
 
@@ -159,12 +158,12 @@ impl Applying<'_> {
                 Unlisted::MayBeLate
             };
             match self.plan.available(&self.done.made, &volumes, unlisted) {
-                StepCheck::Clear => break volumes,
-                StepCheck::Wait(why) | StepCheck::WaitForRival(why) => {
+                StepDecision::Clear => break volumes,
+                StepDecision::Wait(why) | StepDecision::WaitForRival(why) => {
                     self.calls.pause(&mut pause, &why).await?;
                 }
-                StepCheck::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
-                StepCheck::Over(why) => return Err(Interruption::PlanAgain(why.into())),
+                StepDecision::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
+                StepDecision::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
         };
         for member in self.plan.waited_for() {
@@ -184,24 +183,24 @@ impl Applying<'_> {
         let mut pause = Pause::for_tags();
         loop {
             match self.plan.step_check(&self.done.made, &volumes, phase) {
-                StepCheck::Clear => return Ok(volumes),
+                StepDecision::Clear => return Ok(volumes),
                 // The other restore should have withdrawn and has not, so this one does.
-                StepCheck::WaitForRival(why) if pause.is_over() => {
+                StepDecision::WaitForRival(why) if pause.is_over() => {
                     return Err(Interruption::Withdraw(why.into()));
                 }
-                StepCheck::Wait(why) if pause.is_over() => {
+                StepDecision::Wait(why) if pause.is_over() => {
                     return Err(Interruption::Retry(why.into()));
                 }
-                StepCheck::Wait(why) | StepCheck::WaitForRival(why) => {
+                StepDecision::Wait(why) | StepDecision::WaitForRival(why) => {
                     self.calls.pause(&mut pause, &why).await?;
                 }
-                StepCheck::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
+                StepDecision::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
                 // Somebody has ended this restore. The tags that this run has written must not stay
                 // on its volumes.
-                StepCheck::Over(why) if phase == ApplyPhase::Tagged => {
+                StepDecision::Over(why) if phase == ApplyPhase::Tagged => {
                     return Err(Interruption::Withdraw(why.into()));
                 }
-                StepCheck::Over(why) => return Err(Interruption::PlanAgain(why.into())),
+                StepDecision::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
             volumes = self.calls.list_volumes().await?;
         }
@@ -213,7 +212,7 @@ impl Applying<'_> {
         let retirements = self
             .plan
             .retirements(&self.done.made, &volumes, now)
-            .map_err(|why| Interruption::Retry(why.into()))?;
+            .map_err(Interruption::Retry)?;
         if retirements.is_empty() {
             self.done.passed = Some(StepName::Retire);
             return Ok(volumes);
@@ -278,7 +277,7 @@ impl Applying<'_> {
     fn taggings(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, Interruption> {
         self.plan
             .taggings(&self.done.made, volumes)
-            .map_err(|why| Interruption::Retry(why.into()))
+            .map_err(Interruption::Retry)
     }
 
     /// Removes the tags that only policies required. A failure is only a warning: the volumes also

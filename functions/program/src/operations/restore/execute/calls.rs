@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::interruption::{FailedCall, Interruption};
 use super::pause::Pause;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 use crate::operations::sink::{Progress, Sink};
 use crate::operations::{Deadline, Run};
 
@@ -135,7 +135,7 @@ impl<'a> Calls<'a> {
     /// Makes the calls unless the deadline is near, and waits for all, also if one fails.
     async fn all_at_once(
         &self,
-        calls: Vec<impl Future<Output = Result<(), Failure>>>,
+        calls: Vec<impl Future<Output = Result<(), AwsError>>>,
     ) -> Result<(), Interruption> {
         self.check_time()?;
         let answers = join_all(calls).await;
@@ -148,7 +148,7 @@ impl<'a> Calls<'a> {
     }
 
     /// Makes a member's new volume.
-    pub(super) async fn create_one(&self, member: &MemberPlan) -> Result<VolumeId, Failure> {
+    pub(super) async fn create_one(&self, member: &MemberPlan) -> Result<VolumeId, AwsError> {
         let call = async {
             let permit = self.ec2.permit().await;
             self.ec2.create_volume_anyhow(&member.new, &permit).await
@@ -156,7 +156,7 @@ impl<'a> Calls<'a> {
         answered_in_time(self.deadline, call).await
     }
 
-    async fn ask_one(&self, change: &TagChange) -> Result<(), Failure> {
+    async fn ask_one(&self, change: &TagChange) -> Result<(), AwsError> {
         let TagChange {
             volume,
             write,
@@ -172,7 +172,7 @@ impl<'a> Calls<'a> {
     }
 
     /// Writes the tags of one change.
-    pub(super) async fn write_one(&self, change: &TagChange) -> Result<(), Failure> {
+    pub(super) async fn write_one(&self, change: &TagChange) -> Result<(), AwsError> {
         let call = async {
             let permit = self.ec2.permit().await;
             self.ec2
@@ -183,7 +183,7 @@ impl<'a> Calls<'a> {
     }
 
     /// Removes the tags of one change.
-    pub(super) async fn take_one(&self, change: &TagChange) -> Result<(), Failure> {
+    pub(super) async fn take_one(&self, change: &TagChange) -> Result<(), AwsError> {
         let call = async {
             let permit = self.ec2.permit().await;
             self.ec2
@@ -218,10 +218,10 @@ impl<'a> Calls<'a> {
 /// Makes one call, and stops waiting for it at the deadline.
 pub(super) async fn answered_in_time<T>(
     deadline: Deadline,
-    call: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
+    call: impl Future<Output = Result<T, AwsError>>,
+) -> Result<T, AwsError> {
     let response = timeout_at(deadline.stop_waiting, call).await;
-    response.unwrap_or_else(|_| Err(Failure::no_response("EC2")))
+    response.unwrap_or_else(|_| Err(AwsError::no_response("EC2")))
 }
 
 /// The changes without their members.

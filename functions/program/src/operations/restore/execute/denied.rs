@@ -1,7 +1,7 @@
 //! Adds a warning to a plan for each call that EC2 would refuse. Dry runs (`DryRun`) show this, and
 //! change nothing.
 
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::MemberRef;
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::restore_marks::retirement::TagChange;
@@ -10,7 +10,7 @@ use futures::future::{join, join_all};
 
 use super::calls::answered_in_time;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::error::{AwsError, Meaning};
 use crate::aws::time;
 use crate::operations::Deadline;
 
@@ -65,7 +65,7 @@ struct DryRuns<'a> {
 }
 
 /// The warning, if EC2 would refuse. An error if EC2 did not say.
-type Response = Result<Option<Warning>, Failure>;
+type Response = Result<Option<Warning>, AwsError>;
 
 impl DryRuns<'_> {
     /// Asks whether EC2 would make the member's volume.
@@ -128,8 +128,8 @@ impl DryRuns<'_> {
     /// not say.
     async fn refusal(
         &self,
-        dry_run: impl Future<Output = Result<(), Failure>>,
-    ) -> Result<Option<Failure>, Failure> {
+        dry_run: impl Future<Output = Result<(), AwsError>>,
+    ) -> Result<Option<AwsError>, AwsError> {
         match answered_in_time(self.deadline, dry_run).await {
             Ok(()) => Ok(None),
             Err(failure) if failure.is_passing() => Err(failure),

@@ -1,10 +1,10 @@
 //! Why a run ended before its last step, and what the operator does next.
 
-use etcd_backup_core::contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::text;
 use etcd_backup_core::restore::Done;
-use etcd_backup_core::text;
 
-use crate::aws::failure::Failure;
+use crate::aws::error::AwsError;
 
 /// How far an apply or an undo came.
 pub(crate) struct Executed {
@@ -17,11 +17,11 @@ pub(crate) struct Executed {
 pub(super) struct FailedCall {
     /// The words before the failure's message, which say what the call was about.
     pub(super) prefix: String,
-    pub(super) failure: Failure,
+    pub(super) failure: AwsError,
 }
 
-impl From<Failure> for FailedCall {
-    fn from(failure: Failure) -> Self {
+impl From<AwsError> for FailedCall {
+    fn from(failure: AwsError) -> Self {
         Self {
             prefix: String::new(),
             failure,

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::backoff::Backoff;
+
 /// How long EC2's listings may lag behind a change.
 const LAG: Duration = Duration::from_secs(30);
 
 /// Growing pauses between two listings.
 pub(crate) struct Pause {
-    next: Duration,
-    longest: Duration,
+    backoff: Backoff,
     until: Instant,
 }
 
@@ -18,8 +19,7 @@ impl Pause {
     /// EC2 shows new tags within a moment.
     pub(crate) fn for_tags() -> Self {
         Self {
-            next: Duration::from_millis(200),
-            longest: Duration::from_secs(2),
+            backoff: Backoff::new(Duration::from_millis(200), Duration::from_secs(2)),
             until: Instant::now() + LAG,
         }
     }
@@ -27,8 +27,7 @@ impl Pause {
     /// A new volume takes seconds or minutes.
     pub(crate) fn for_volumes() -> Self {
         Self {
-            next: Duration::from_secs(1),
-            longest: Duration::from_secs(5),
+            backoff: Backoff::new(Duration::from_secs(1), Duration::from_secs(5)),
             until: Instant::now() + LAG,
         }
     }
@@ -38,10 +37,8 @@ impl Pause {
         Instant::now() >= self.until
     }
 
-    /// The length of the next pause. Each is twice as long as the last, up to the longest.
+    /// The length of the next pause.
     pub(crate) fn next(&mut self) -> Duration {
-        let next = self.next;
-        self.next = (next * 2).min(self.longest);
-        next
+        self.backoff.next_pause()
     }
 }

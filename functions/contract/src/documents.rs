@@ -1,0 +1,185 @@
+//! The JSON Schemas in `docs/reference/schemas`, and the tables of fields and variables in
+//! `docs/reference`, are made from these types.
+
+use std::path::Path;
+
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, Schema};
+
+use crate::alarm::Alarm;
+use crate::defaults::WhenAbsent;
+use crate::error::{FailureKind, RefusalKind};
+use crate::fields::{Field, without_links};
+use crate::metric::Metric;
+use crate::variable::{VARIABLES, Variable};
+use crate::warning::WarningType;
+use crate::{backup, console, export, notification, objects, restore, status, verify};
+
+/// The schema of what a function reads.
+fn read<T: JsonSchema>() -> Schema {
+    SchemaSettings::default()
+        .for_deserialize()
+        .into_generator()
+        .into_root_schema_for::<T>()
+}
+
+/// The schema of what a function writes.
+fn written<T: JsonSchema>() -> Schema {
+    SchemaSettings::default()
+        .for_serialize()
+        .into_generator()
+        .into_root_schema_for::<T>()
+}
+
+/// Compares a file with what the types say, or writes it.
+#[track_caller]
+fn is_made(name: &str, make: impl FnOnce(&str) -> String) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../docs/reference")
+        .join(name);
+    let found = std::fs::read_to_string(&path).unwrap_or_default();
+    let text = make(&found);
+    if std::env::var_os("WRITE").is_some() {
+        std::fs::write(&path, &text).expect("a writable folder");
+    } else {
+        assert!(
+            found == text,
+            "docs/reference/{name} differs from the types. If the change is intended, run `make \
+             tables`, and commit the result"
+        );
+    }
+}
+
+macro_rules! schemas {
+    ($($function:ident)+) => {
+        [$(
+            (concat!(stringify!($function), "-event"), read::<$function::Event>()),
+            (concat!(stringify!($function), "-answer"), written::<$function::Response>()),
+        )+]
+    };
+}
+
+macro_rules! fields {
+    ($($function:ident)+) => { [$((stringify!($function), $function::Event::FIELDS)),+] };
+}
+
+#[test]
+fn the_schemas_are_those_of_the_types() {
+    let others = [
+        ("console-event", read::<console::Event>()),
+        ("recover", written::<super::recover::Response>()),
+        ("status", written::<status::Status>()),
+        ("notifications", written::<notification::Notification>()),
+    ];
+    for (name, mut schema) in for_each_function!(schemas).into_iter().chain(others) {
+        schema.insert("title".to_owned(), name.into());
+        let schema = serde_json::to_string_pretty(&schema).expect("JSON");
+        is_made(&format!("schemas/{name}.json"), |_| {
+            format!("{}\n", without_links(&schema))
+        });
+    }
+}
+
+/// A doc comment as the cell of a table. It has a space before each line.
+fn cell(about: &str) -> String {
+    about
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .trim_end_matches('.')
+        .to_owned()
+}
+
+/// The page with other rows in the table that begins with this header.
+fn with_rows<const N: usize>(
+    page: &str,
+    header: &str,
+    rows: impl Iterator<Item = [String; N]>,
+) -> String {
+    let (before, table) = page
+        .split_once(header)
+        .unwrap_or_else(|| panic!("no table begins with {header}"));
+    let after: String = table
+        .split_inclusive('\n')
+        .skip_while(|line| line.starts_with('|'))
+        .collect();
+    let rows = rows
+        .map(|cells| format!("| {} |\n", cells.join(" | ")))
+        .collect::<Vec<_>>()
+        .concat();
+    format!("{before}{header}{}|\n{rows}{after}", "|---".repeat(N))
+}
+
+/// The rows of these types, in the order of their names.
+fn explained(types: &[&[[&str; 3]]]) -> impl Iterator<Item = [String; 3]> {
+    let mut rows = types.concat();
+    rows.sort_unstable();
+    rows.into_iter()
+        .map(|[name, about, remedy]| [format!("`{name}`"), cell(about), remedy.to_owned()])
+}
+
+fn row_of_field(field: &Field) -> [String; 3] {
+    let default = field.default.map(WhenAbsent::in_markdown);
+    [
+        format!("`{}`", field.name.as_str()),
+        default.unwrap_or_default(),
+        cell(field.about),
+    ]
+}
+
+fn row_of_variable(variable: &Variable) -> [String; 3] {
+    [
+        format!("`{}`", variable.name),
+        variable.default.in_markdown(),
+        variable.about.to_owned(),
+    ]
+}
+
+#[test]
+fn the_tables_are_those_of_the_types() {
+    for (name, fields) in for_each_function!(fields) {
+        is_made(&format!("{name}.md"), |page| {
+            let header = "| field | default | meaning |\n";
+            let page = with_rows(page, header, fields.iter().map(row_of_field));
+            let variables: Vec<&Variable> = VARIABLES
+                .iter()
+                .filter(|variable| variable.page == Some(name))
+                .collect();
+            if variables.is_empty() {
+                return page;
+            }
+            let header = "| variable | default | meaning |\n";
+            with_rows(&page, header, variables.into_iter().map(row_of_variable))
+        });
+    }
+    for name in ["backup", "restore", "verify", "export"] {
+        let of_page = |types: &'static [[&'static str; 3]], prefix: &'static str| {
+            let of_page = types.iter().filter(move |[.., page]| *page == name);
+            of_page.map(move |[name, about, _]| [format!("`{prefix}{name}`"), cell(about)])
+        };
+        is_made(&format!("{name}.md"), |page| {
+            let page = with_rows(
+                page,
+                "| metric | meaning |\n",
+                of_page(Metric::MEANINGS, ""),
+            );
+            with_rows(
+                &page,
+                "| alarm | what happened |\n",
+                of_page(Alarm::MEANINGS, "…-"),
+            )
+        });
+    }
+    let what_to_do = |kind: &str| format!("| {kind} | meaning | what to do |\n");
+    is_made("warnings.md", |page| {
+        with_rows(
+            page,
+            &what_to_do("warning"),
+            explained(&[WarningType::MEANINGS]),
+        )
+    });
+    let errors = [RefusalKind::MEANINGS, FailureKind::MEANINGS];
+    is_made("errors.md", |page| {
+        with_rows(page, &what_to_do("error"), explained(&errors))
+    });
+}

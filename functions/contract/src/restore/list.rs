@@ -1,0 +1,106 @@
+//! The response to `list`.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::point::{PointState, SetReport, Verdict};
+use crate::status::EtcdClusterStatus;
+use crate::warning::Warning;
+
+names! {
+    /// How a run ended.
+    pub enum ListOutcome {
+        /// The recovery points were listed.
+        Listed = "listed",
+    }
+}
+
+/// The recovery points.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ListResult {
+    /// How the run ended.
+    pub outcome: ListOutcome,
+    /// The recovery points, grouped by etcd cluster, newest first.
+    pub recovery_points: Vec<ListedPoint>,
+    /// The state of each etcd cluster, the most urgent first. Empty if the volumes could not be listed.
+    #[serde(default)]
+    pub etcd_clusters: Vec<EtcdClusterStatus>,
+    /// What the operator should know.
+    pub warnings: Vec<Warning>,
+}
+
+/// A recovery point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ListedPoint {
+    /// The kops cluster.
+    pub cluster: String,
+    /// The etcd cluster.
+    pub etcd_cluster: String,
+    /// The time that identifies the recovery point.
+    pub recovery_point: Timestamp,
+    /// When EC2 began the last of the snapshots that a restore would use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub taken: Option<Timestamp>,
+    /// Its state.
+    pub state: PointState,
+    /// Why the point does not count as a backup although it is complete. Such a point is never
+    /// chosen as `latest`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub flaw: Option<String>,
+    /// The age of the point in seconds.
+    pub age_seconds: i64,
+    /// The milliseconds between the point's first and last snapshot, or `null` if it has no
+    /// completed snapshot.
+    pub skew_ms: Option<i64>,
+    /// Whether `skew_ms` is more than `MAX_SKEW`.
+    pub skewed: bool,
+    /// Whether it is pinned.
+    pub pinned: bool,
+    /// The worst verdict among the point's members. It is `null` while a member has no verdict yet,
+    /// unless another member's verdict is already worse than `ok`.
+    pub verified: Option<Verdict>,
+    /// How the members can start together, or why that is not known.
+    #[serde(flatten)]
+    pub set: SetReport,
+    /// All members that the point should have, including those without a snapshot.
+    pub members: Vec<ListedMember>,
+}
+
+/// A member of a recovery point.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ListedMember {
+    /// The member.
+    pub member: String,
+    /// The snapshot that a restore would use. If none is usable, any snapshot that the member has
+    /// in this point.
+    pub snapshot: Option<String>,
+    /// The volume from which the snapshot was taken.
+    pub volume: Option<String>,
+    /// That volume's zone.
+    pub zone: Option<String>,
+    /// That volume's size.
+    pub size_gib: Option<u32>,
+    /// The snapshot's state.
+    pub state: ListedState,
+    /// What `verify` wrote into the snapshot's tag.
+    pub verified: Option<String>,
+}
+
+names! {
+    /// The state of a member's snapshot.
+    pub enum ListedState {
+        /// EBS has copied all blocks.
+        Completed = "completed",
+        /// It is taken, and EBS still copies its blocks.
+        Pending = "pending",
+        /// It failed.
+        Error = "error",
+        /// It is in the Recycle Bin, or in a state that this version does not know.
+        Other = "other",
+        /// The member has no snapshot in this point.
+        Missing = "missing",
+    }
+}

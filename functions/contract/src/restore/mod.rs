@@ -1,0 +1,24 @@
+//! The functions `plan` and `restore`.
+
+mod event;
+mod list;
+mod result;
+
+pub use event::{Event, Mode};
+pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
+pub use result::{
+    Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+    VolumeSettings,
+};
+use serde::{Deserialize, Serialize};
+
+/// The response.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(untagged)]
+pub enum Response {
+    /// The response to `plan`, `apply` and `undo`.
+    Restore(Box<RestoreResult>),
+    /// The response to `list`.
+    List(ListResult),
+}

@@ -1,0 +1,50 @@
+//! Numbers and ages, as the terminal and the dashboard write them.
+
+use jiff::{SignedDuration, Timestamp};
+
+/// `1 volume`, `2 volumes`.
+#[must_use]
+pub fn count(number: usize, singular: &str) -> String {
+    let ending = if number == 1 { "" } else { "s" };
+    format!("{number} {singular}{ending}")
+}
+
+/// A unit in which an age is told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Unit {
+    /// Such as `days`.
+    pub plural: &'static str,
+    /// Such as `d`.
+    pub letter: char,
+    length: SignedDuration,
+}
+
+/// The longest first.
+const UNITS: [Unit; 3] = [
+    Unit {
+        plural: "days",
+        letter: 'd',
+        length: SignedDuration::from_hours(24),
+    },
+    Unit {
+        plural: "hours",
+        letter: 'h',
+        length: SignedDuration::from_hours(1),
+    },
+    Unit {
+        plural: "minutes",
+        letter: 'm',
+        length: SignedDuration::from_mins(1),
+    },
+];
+
+/// How long ago it was, in the largest unit that gives at least 2. `None` for less than two
+/// minutes.
+#[must_use]
+pub fn age(time: Timestamp, now: Timestamp) -> Option<(i64, Unit)> {
+    let seconds = now.duration_since(time).as_secs();
+    UNITS
+        .into_iter()
+        .map(|unit| (seconds / unit.length.as_secs(), unit))
+        .find(|(number, _)| *number >= 2)
+}
