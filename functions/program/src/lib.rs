@@ -27,13 +27,13 @@ pub fn run() -> Result<ExitCode, Error> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let ended = runtime.block_on(serve_or_response());
+    let ended = runtime.block_on(serve_or_run_command());
     // After Ctrl-C, a thread may still be reading.
     runtime.shutdown_background();
     ended
 }
 
-async fn serve_or_response() -> Result<ExitCode, Error> {
+async fn serve_or_run_command() -> Result<ExitCode, Error> {
     if env::var_os("AWS_LAMBDA_RUNTIME_API").is_none() {
         return Ok(Box::pin(cli::run()).await);
     }

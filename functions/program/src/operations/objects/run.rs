@@ -45,7 +45,7 @@ impl Operation for Objects {
         Asked::accept(event, &self.config.clusters, GivenFiles::default())
     }
 
-    /// The response has all objects at once, so there is a limit. [`Asked::response`] has none.
+    /// The response has all objects at once, so there is a limit. [`Asked::respond`] has none.
     async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, OperationError> {
         let aws = Some(self.during(run));
         match asked.respond(Databases::default(), aws).await? {
