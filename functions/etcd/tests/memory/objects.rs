@@ -120,9 +120,13 @@ fn measured() {
 
     let db = OnDisk(File::open(&path).expect("a file"));
     let history = History::of_database(Arc::new(db)).expect("sound");
-    Timeline::new(&Wanted::default())
-        .add_earlier(&history)
-        .expect("sound");
+    let mut timeline = Timeline::new(&Wanted::default());
+    timeline.add_earlier(&history).expect("sound");
+    let doubts = timeline.doubts().concat();
+    assert!(
+        doubts.contains("only their deletions are known"),
+        "{doubts}"
+    );
     let taken = most_held() - before;
     println!("their timeline: {} MiB", taken >> 20);
     assert!(taken <= MOST / 2, "{} MiB", taken >> 20);

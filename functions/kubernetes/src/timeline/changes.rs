@@ -23,6 +23,10 @@ use crate::selection::wanted::Wanted;
 
 /// The most fields that are kept of one change. A new schema of a CRD has thousands.
 const MOST_FIELDS: usize = 100;
+/// The most writes of one history whose changes are kept. Each change takes about 650 bytes. The
+/// writes of Pods, Nodes, Leases and Events do not count, and a cluster of 100 nodes has about
+/// 10,000 others in an hour.
+pub(super) const MOST_WRITES: usize = 500_000;
 
 /// What happened to an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,6 +78,7 @@ pub(super) struct Watch<'w> {
     start: i64,
     /// The objects with the wanted name at the start, by their keys.
     at_start: BTreeMap<Id, Place>,
+    /// It ends with the first write that is over the limit.
     writes: Vec<Write>,
 }
 
@@ -99,7 +104,10 @@ impl<'w> Watch<'w> {
     /// `before` is the version that this one replaces.
     pub(super) fn visit(&mut self, version: KeyVersion<'_>, before: Option<Place>) {
         let is_at_start = version.revision <= self.start;
-        if (is_at_start && self.wanted.name.is_none()) || !self.may_be_wanted(version) {
+        if is_at_start && self.wanted.name.is_none() {
+            return;
+        }
+        if self.has_too_many_writes() || !self.may_be_wanted(version) {
             return;
         }
         let key = Id::of(version.key);
@@ -118,6 +126,10 @@ impl<'w> Watch<'w> {
         }
     }
 
+    fn has_too_many_writes(&self) -> bool {
+        self.writes.len() > MOST_WRITES
+    }
+
     /// A namespace also has what its releases of Helm have elsewhere. A tombstone cannot show that.
     fn may_be_wanted(&self, version: KeyVersion<'_>) -> bool {
         let may_be_of_release = || {
@@ -129,12 +141,16 @@ impl<'w> Watch<'w> {
         self.wanted.may_be(version.key) || (self.wanted.name.is_none() && may_be_of_release())
     }
 
-    /// The changes of the wanted objects, oldest first, and without their times.
+    /// The changes of the wanted objects, oldest first, and without their times. `None` if there
+    /// were too many writes.
     pub(super) fn finish(
         self,
         rereader: &Rereader<'_>,
         choice: &mut ObjectChooser<'_>,
-    ) -> Result<Vec<KeptChange>, DataError> {
+    ) -> Result<Option<Vec<KeptChange>>, DataError> {
+        if self.has_too_many_writes() {
+            return Ok(None);
+        }
         let mut changes = Vec::new();
         for place in self.at_start.into_values() {
             if let Some(object) = rereader.object(place)?
@@ -159,7 +175,7 @@ impl<'w> Watch<'w> {
                 changes.extend(KeptChange::between(before, after, write.revision));
             }
         }
-        Ok(changes)
+        Ok(Some(changes))
     }
 }
 

@@ -37,7 +37,7 @@ use etcd_backup_etcd::history::History;
 use self::accidents::REVISIONS_IN_A_MINUTE;
 pub use self::accidents::{Accident, Damage};
 pub(crate) use self::changes::contents_of;
-use self::changes::{KeptChange, Watch};
+use self::changes::{KeptChange, MOST_WRITES, Watch};
 pub use self::changes::{ObjectChange, What};
 use self::choice::ObjectChooser;
 pub(crate) use self::churn::{Churn, Likeness};
@@ -72,6 +72,8 @@ pub struct Timeline {
     removals: Vec<Removal>,
     /// Oldest first, and without their times, which an earlier history can still correct.
     changes: Vec<KeptChange>,
+    /// The end of the newest history that had too many writes to keep its changes.
+    changes_missing_until: Option<i64>,
     unseen: BTreeSet<Unseen>,
     doubts: BTreeSet<String>,
 }
@@ -87,6 +89,7 @@ impl Timeline {
             clock: Clock::default(),
             removals: Vec::new(),
             changes: Vec::new(),
+            changes_missing_until: None,
             unseen: BTreeSet::new(),
             doubts: BTreeSet::new(),
         }
@@ -141,7 +144,17 @@ impl Timeline {
         // The earlier history shows how these objects came to exist.
         self.changes
             .retain(|kept| kept.change.what != What::Existed);
-        self.changes.splice(..0, changes);
+        if let Some(changes) = changes {
+            self.changes.splice(..0, changes);
+        } else {
+            self.changes_missing_until.get_or_insert(end);
+            self.doubts.insert(format!(
+                "the objects were written more than {MOST_WRITES} times between the revisions {} \
+                 and {end}, so only their deletions are known there, and not their changes. To \
+                 get the changes too, select fewer objects by their namespace or their name",
+                reach.first
+            ));
+        }
         if self.start.is_none() {
             self.end = end;
             self.unseen = unseen;

@@ -84,7 +84,10 @@ impl Timeline {
         if damage != Damage::Deletions {
             self.add_changed(&mut objects, &judgement, period.first..=end, damage);
         }
-        add_expected(&mut objects, &judgement, end);
+        // If changes after the period are missing, any contents may include one of them.
+        if self.changes_missing_until.is_none_or(|until| until <= end) {
+            add_expected(&mut objects, &judgement, end);
+        }
         TakenBack {
             objects,
             end,

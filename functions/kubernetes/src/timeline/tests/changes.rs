@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::etcd::{Etcd, everything, named, object};
 use crate::Index;
-use crate::timeline::What;
+use crate::timeline::{Damage, Revisions, What};
 
 #[test]
 fn each_change_of_a_named_object_is_listed_but_none_of_its_status() {
@@ -38,6 +38,27 @@ fn each_change_of_a_named_object_is_listed_but_none_of_its_status() {
     assert_eq!(changes[0].contents, changes[4].contents);
     assert_ne!(changes[3].contents, changes[4].contents);
     assert_eq!(changes[1].contents, None);
+}
+
+#[test]
+fn no_contents_count_as_safe_to_replace_if_later_changes_are_missing() {
+    let good = object("Order", "a/order").with("spec", json!(1));
+    let mut etcd = Etcd::with(&[&good]);
+    let start = etcd.revision();
+    let broken = etcd.put(&good.with("spec", json!(2)));
+    let later = etcd.put(&object("Order", "a/other"));
+    let period = Revisions {
+        first: broken,
+        last: Some(broken),
+    };
+    let mut timeline = etcd.timeline_since(start, &everything());
+
+    for (missing_until, safe_contents) in [(None, 1), (Some(start), 1), (Some(later), 0)] {
+        timeline.changes_missing_until = missing_until;
+        let taken_back = timeline.taken_back(period, Damage::DeletionsAndChanges);
+        let order = taken_back.objects.values().next().unwrap();
+        assert_eq!(order.expected.len(), safe_contents, "{missing_until:?}");
+    }
 }
 
 #[test]
