@@ -206,12 +206,13 @@ async fn of_two_applies_at_once_one_writes_a_command() {
     let (one, other) = (export(&account).await, export(&account).await);
     let shown = one.invoke(plan()).await.unwrap();
     let shown_other = other.invoke(plan()).await.unwrap();
+    let earlier_writes = account.calls("PutObject").await.len();
     account
         .on_next("PutObject")
         .done_after(Duration::from_secs(5))
         .await;
     let later = async {
-        tokio::time::sleep(Duration::from_secs(2)).await;
+        account.until_called("PutObject", earlier_writes + 1).await;
         other.invoke(shown_other["apply"].clone()).await
     };
 

@@ -90,12 +90,19 @@ async fn limits_spare_what_was_older_than_they_and_hold_for_new_pods() {
     team.until_there_are(2, "pods").await;
     team.lose_all().await;
     // The API server has the limits in a cache, which must have them before the first Pod is asked
-    // for.
+    // for. A dry run shows when it does.
+    let limits_apply = async || {
+        let (pods, probe) = (
+            team.path("pods?dryRun=All"),
+            object("Pod", "probe", json!({"spec": containers(1)})),
+        );
+        let admitted = team.cluster.call(Method::POST, &pods, &probe).await;
+        admitted["spec"]["containers"][0]["resources"]["limits"]["cpu"] == "1"
+    };
     let patient = async |call: between::Call| {
-        tokio::time::sleep(std::time::Duration::from_secs(u64::from(
-            call.creates("replicasets"),
-        )))
-        .await;
+        if call.creates("replicasets") {
+            until("the limits apply", &limits_apply).await;
+        }
         call.pass(&team).await
     };
     assert_eq!(

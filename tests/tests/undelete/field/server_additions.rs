@@ -80,15 +80,14 @@ async fn a_service_gives_up_a_node_port_that_the_server_gave_to_two_protocols() 
 #[ignore = "needs Kubernetes"]
 async fn endpoints_of_a_service_without_a_selector_are_a_persons_whatever_their_label_says() {
     let team = Team::new("moved-out").await;
-    for name in ["ldap", "mail", "inside"] {
-        team.create(merged(
-            service(name, 389),
-            json!({"spec": {"selector": {"app": name}}}),
-        ))
-        .await;
+    let create_with_endpoints = async |name: &str| {
+        let selector = json!({"spec": {"selector": {"app": name}}});
+        team.create(merged(service(name, 389), selector)).await;
         team.until(&format!("endpoints/{name}"), Value::is_object)
             .await;
-    }
+    };
+    create_with_endpoints("ldap").await;
+    create_with_endpoints("mail").await;
     let subsets = json!([{"addresses": [{"ip": "192.0.2.41"}, {"ip": "192.0.2.42"}], "ports": [{"port": 389, "protocol": "TCP"}]}]);
     for name in ["ldap", "mail"] {
         team.patch(
@@ -97,8 +96,9 @@ async fn endpoints_of_a_service_without_a_selector_are_a_persons_whatever_their_
         )
         .await;
     }
-    // The controller must have seen that change, or it would take back the next one.
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    // The controller must have seen that change, or it would take back the next one. It sees the
+    // changes of Services in their order, so it has when it has served a later one.
+    create_with_endpoints("inside").await;
     for name in ["ldap", "mail"] {
         team.patch(&format!("endpoints/{name}"), json!({"subsets": subsets}))
             .await;
