@@ -1,22 +1,25 @@
 //! `export` reads, checks, compresses and uploads a database of 435 MB. We compare its time with
-//! that of the longest step alone. To read, `export` first finds the file, with reads that depend
-//! on each other. Then it fetches the file's blocks, as many at once as allowed.
+//! that of the bare work, which counts the latency of calls and the time of the processors. That
+//! is to examine the snapshot, and then to do three things at once: fetch as many blocks, compress
+//! as many, and hash and store as many.
 
-use std::io::Write;
+use std::fs::File;
+use std::io::{self, Write};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
+use ring::digest::{Context, SHA256};
 use scenarios::disk::LargeDisk;
 use serde_json::{Value, json};
+use tokio::task::spawn_blocking;
 
-use crate::measured::{Measured, answer, milliseconds, number, print_head, print_targets, start};
+use crate::measured::{Measured, answer, milliseconds, print_head, print_targets, start};
+use crate::objects::{AT_ONCE, fetching_from};
 use crate::verify::{LATENCY, SNAPSHOT, with_disk};
 
 const STORE: &str = "s3://backups/{cluster}/backups/etcd/{etcd_cluster}";
-/// `CONCURRENCY`, and the number of parts that are sent at once.
-const BLOCKS_AT_ONCE: u32 = 16;
-const PARTS_AT_ONCE: u32 = 4;
 const RUNS: usize = 3;
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -35,33 +38,24 @@ pub(crate) async fn bench(binary: &str, disk: Option<&str>) -> Result<bool, Stri
     let (measured, look) = (Measured::summary(runs), Measured::summary(looks));
     let mib = |bytes: &str| answer[bytes].as_f64().unwrap_or_default() / MIB;
     let (db, packed) = (mib("db_bytes"), mib("bytes"));
-    let rounds =
-        |calls: usize, at_once: u32| LATENCY.mul_f64((number(calls) / f64::from(at_once)).ceil());
-    let of_db = measured.count("GetSnapshotBlock") - look.count("GetSnapshotBlock");
-    let reading = look.wall + rounds(of_db, BLOCKS_AT_ONCE);
-    let sending = rounds(measured.count("UploadPart"), PARTS_AT_ONCE);
-    let compressing = compressing(&disk, db)?;
+    let blocks = measured.count("GetSnapshotBlock") - look.count("GetSnapshotBlock");
+    let mut copies = Vec::new();
+    for _ in 0..RUNS {
+        let copy = copying(&disk, blocks).await;
+        copies.push(copy.map_err(|error| error.to_string())?);
+    }
+    copies.sort_unstable();
+    let bare_work = look.wall + copies[RUNS / 2];
     look.print("examining it first", "");
     measured.print(
         "export",
         &format!("db {db:.0} MiB, compressed {packed:.0} MiB"),
     );
-    for (step, took) in [
-        ("reading", reading),
-        ("compressing", compressing),
-        ("sending", sending),
-    ] {
-        println!(
-            "{step} alone: {:.0} ms, {:.0} MiB/s",
-            milliseconds(took),
-            db / took.as_secs_f64()
-        );
-    }
-    let longest = reading.max(compressing).max(sending);
-    let of_longest = 100.0 * measured.wall.div_duration_f64(longest);
+    println!("the bare work: {:.0} ms", milliseconds(bare_work));
+    let of_bare_work = 100.0 * measured.wall.div_duration_f64(bare_work);
     Ok(print_targets(&[
         ("peak memory, MiB", 256.0, measured.peak_mib),
-        ("per cent of the longest alone", 130.0, of_longest),
+        ("per cent of the bare work", 130.0, of_bare_work),
     ]))
 }
 
@@ -75,7 +69,7 @@ struct Run {
 
 async fn run(binary: &str, disk: &LargeDisk) -> Result<Run, String> {
     let aws = with_disk(disk).await;
-    let at_once = BLOCKS_AT_ONCE.to_string();
+    let at_once = AT_ONCE.to_string();
     let function = start(
         "export",
         binary,
@@ -108,17 +102,34 @@ async fn run(binary: &str, disk: &LargeDisk) -> Result<Run, String> {
     })
 }
 
-/// The time to compress this many MiB of the same disk at the same level.
-fn compressing(disk: &LargeDisk, mib: f64) -> Result<Duration, String> {
-    let mut gzip = GzEncoder::new(std::io::sink(), Compression::new(1));
-    let (started, mut done) = (Instant::now(), 0.0);
-    for block in disk.blocks.values() {
-        if done >= mib {
-            break;
+/// The time to fetch this many blocks, while two threads work on as many blocks that are in memory.
+async fn copying(disk: &LargeDisk, blocks: usize) -> io::Result<Duration> {
+    let in_memory: Arc<[_]> = disk.blocks.values().take(blocks).cloned().collect();
+    let ebs = with_disk(disk).await;
+    let path = std::env::temp_dir().join(format!("bench-export-{}", std::process::id()));
+    let mut file = File::create(&path)?;
+    std::fs::remove_file(path)?;
+
+    let started = Instant::now();
+    let to_compress = Arc::clone(&in_memory);
+    let compressing = spawn_blocking(move || {
+        let mut gzip = GzEncoder::new(io::sink(), Compression::new(1));
+        for block in to_compress.iter() {
+            gzip.write_all(block)?;
         }
-        gzip.write_all(block).map_err(|error| error.to_string())?;
-        done += 0.5;
-    }
-    gzip.finish().map_err(|error| error.to_string())?;
-    Ok(started.elapsed().mul_f64(mib / done))
+        gzip.finish().map(drop)
+    });
+    let storing = spawn_blocking(move || {
+        let mut hash = Context::new(&SHA256);
+        for block in in_memory.iter() {
+            hash.update(block);
+            file.write_all(block)?;
+        }
+        file.write_all(hash.finish().as_ref())?;
+        io::Result::Ok(file)
+    });
+    fetching_from(&ebs, disk, blocks).await?;
+    compressing.await??;
+    let _removed_after_the_time_is_taken = storing.await??;
+    Ok(started.elapsed())
 }

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use ring::digest::{SHA256, digest};
 use scenarios::disk::{BLOCK, LargeDisk};
 use serde_json::json;
+use stand_in::StandIn;
 
 use crate::measured::{Measured, answer, milliseconds, number, print_head, print_targets, start};
 use crate::verify::{LATENCY, SNAPSHOT, shallow, with_disk};
@@ -78,9 +79,17 @@ async fn run(binary: &str, disk: &LargeDisk) -> Result<Measured, String> {
     Measured::of(&function, &ebs.arrivals(), LATENCY)
 }
 
-/// The time to fetch this many blocks. It needs no library, because the benchmark is not optimised.
+/// The time to fetch this many blocks.
 pub(crate) async fn fetching(disk: &LargeDisk, blocks: usize) -> io::Result<Duration> {
-    let ebs = with_disk(disk).await;
+    fetching_from(&with_disk(disk).await, disk, blocks).await
+}
+
+/// It needs no library, because the benchmark is not optimised.
+pub(crate) async fn fetching_from(
+    ebs: &StandIn,
+    disk: &LargeDisk,
+    blocks: usize,
+) -> io::Result<Duration> {
     let indexes: Vec<u64> = disk.blocks.keys().copied().take(blocks).collect();
     let address = ebs.url().trim_start_matches("http://").to_owned();
     let timed = move || {
