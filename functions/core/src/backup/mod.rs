@@ -1,22 +1,22 @@
 //! Decides a backup run. It makes a plan from what was observed, the request and `now`, and a
 //! report from the outcome.
 
-// The event, as a request.
+// Checks an event, and makes a request of it.
 mod request;
 
-// The plan: which snapshots are taken, and which are deleted.
+// These decide which snapshots are taken, and which are deleted.
 mod members;
 mod plan;
 mod planner;
 mod warnings;
 
-// The recovery points of version 0.1.
+// Gives today's tags to the snapshots that version 0.1 took.
 pub mod migration;
 
-// EC2's limits.
+// Says when the next calls may start, within EC2's rate limits.
 mod token_bucket;
 
-// The response and the metrics, from the plan and its outcome.
+// These make the response and the metrics from the plan and its outcome.
 mod failure;
 mod metrics;
 mod outcomes;

@@ -3,7 +3,7 @@
 //! 1. Unless somebody has named it, a [`Search`] chooses what is taken back.
 //! 2. `planning`: a [`Planner`] compares the snapshot with the cluster. It asks [`Question`]s,
 //!    whose answers the caller puts into a [`ClusterState`], until it has a [`Plan`].
-//! 3. `execution`: a [`Scheduler`] says which objects of that plan are ready. Each gets a
+//! 3. `execution`: a [`WriteQueue`] says which objects of that plan are ready. Each gets a
 //!    [`Reconciler`], which gives out its [`Call`]s one by one.
 //! 4. A [`Report`] says what has become of each object.
 //!
@@ -34,7 +34,7 @@ pub use api::{
 };
 pub use cluster_state::ClusterState;
 pub use execution::reconciler::{ReconcileResult, Reconciler};
-pub use execution::scheduler::{Batch, ReadyObject, Scheduler};
+pub use execution::write_queue::{Batch, ReadyObject, WriteQueue};
 pub use last_change::{NamedObject, ObjectVersion, VersionChoice, versions_of};
 pub use plan::{ClusterMatch, Plan};
 pub use planning::options::Options;

@@ -4,6 +4,6 @@ mod body;
 mod managers;
 pub(super) mod reconciler;
 mod redact;
-pub(super) mod scheduler;
 mod status;
 mod steps;
+pub(super) mod write_queue;

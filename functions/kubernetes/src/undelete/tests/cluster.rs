@@ -243,21 +243,21 @@ impl Cluster {
     }
 
     pub(super) fn carry_out(&mut self, plan: Plan) -> Report {
-        let mut scheduler = Scheduler::new(plan, &unasked_state());
+        let mut queue = WriteQueue::new(plan, &unasked_state());
         loop {
-            let Some(batch) = scheduler.next_batch() else {
-                return scheduler.into_report(None);
+            let Some(batch) = queue.next_batch() else {
+                return queue.into_report(None);
             };
             let reconcilers: Vec<Reconciler> = batch
                 .objects
                 .into_iter()
-                .map(|ready| scheduler.reconciler(ready).unwrap())
+                .map(|ready| queue.reconciler(ready).unwrap())
                 .collect();
             for mut reconciler in reconcilers {
                 while let Some(call) = reconciler.next_call() {
                     reconciler.take_answer(self.take(call));
                 }
-                scheduler.record(reconciler.into_result());
+                queue.record(reconciler.into_result());
             }
         }
     }

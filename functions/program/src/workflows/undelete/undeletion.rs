@@ -14,7 +14,7 @@ use etcd_backup_kubernetes::Wanted;
 use etcd_backup_kubernetes::timeline::{Damage, Revisions, TakenBack};
 use etcd_backup_kubernetes::undelete::{
     ClusterMatch, ClusterState, ErrorResponse, Options, Permission, Plan, Planner, ReadyObject,
-    ReconcileResult, Report, Scheduler,
+    ReconcileResult, Report, WriteQueue,
 };
 use futures::{StreamExt, stream};
 use tokio::time::sleep;
@@ -212,37 +212,37 @@ impl<'a> Undeletion<'a> {
             begun: Cell::new(0),
             total: plan.write_count(),
         };
-        let mut scheduler = Scheduler::new(plan, &self.state);
-        while let Some(batch) = scheduler.next_batch() {
+        let mut queue = WriteQueue::new(plan, &self.state);
+        while let Some(batch) = queue.next_batch() {
             if batch.begins_retry {
                 self.sink
                     .progress(Progress::Doing("Trying again what was refused"));
                 sleep(BEFORE_RETRY).await;
             }
             let BatchResult { results, stopped } =
-                self.run_batch(&scheduler, batch.objects, &counter).await;
+                self.run_batch(&queue, batch.objects, &counter).await;
             for result in results {
-                scheduler.record(result);
+                queue.record(result);
             }
             if let Some(why) = stopped {
-                return scheduler.into_report(Some(&why));
+                return queue.into_report(Some(&why));
             }
         }
-        scheduler.into_report(None)
+        queue.into_report(None)
     }
 
     /// Reconciles these objects, several at once. If the API server stays away, those that are
     /// under way end, and no others begin.
     async fn run_batch(
         &self,
-        scheduler: &Scheduler,
+        queue: &WriteQueue,
         batch: Vec<ReadyObject>,
         counter: &WriteCounter,
     ) -> BatchResult {
         let is_stopped = Cell::new(false);
         let objects = batch.into_iter().take_while(|_| !is_stopped.get());
         let mut under_way = stream::iter(objects)
-            .map(|object| self.reconcile(scheduler, object, counter))
+            .map(|object| self.reconcile(queue, object, counter))
             .buffer_unordered(AT_ONCE);
         let mut batch_result = BatchResult::default();
         while let Some(ended) = under_way.next().await {
@@ -260,12 +260,12 @@ impl<'a> Undeletion<'a> {
     /// Makes the calls for one object.
     async fn reconcile(
         &self,
-        scheduler: &Scheduler,
+        queue: &WriteQueue,
         object: ReadyObject,
         counter: &WriteCounter,
     ) -> Result<ReconcileResult, Halt> {
-        let mut reconciler = scheduler.reconciler(object)?;
-        if scheduler.is_new(object) {
+        let mut reconciler = queue.reconciler(object)?;
+        if queue.is_new(object) {
             counter.begun.set(counter.begun.get() + 1);
         }
         let doing = format!(

@@ -24,7 +24,7 @@ use crate::undelete::report::Report;
 use crate::undelete::waves::Waves;
 
 /// A plan that is being carried out.
-pub struct Scheduler {
+pub struct WriteQueue {
     plan: Plan,
     /// The minor version of Kubernetes.
     minor_version: u32,
@@ -76,7 +76,7 @@ pub struct ReadyObject {
     may_finish: bool,
 }
 
-impl Scheduler {
+impl WriteQueue {
     /// Begins in the cluster for which the plan was made.
     #[must_use]
     pub fn new(plan: Plan, cluster: &ClusterState) -> Self {
