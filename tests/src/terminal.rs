@@ -108,14 +108,7 @@ impl Terminal {
         }
     }
 
-    /// Runs the program in this executable's own folder, as it is. Otherwise it is built.
-    #[must_use]
-    pub fn beside_this(mut self) -> Self {
-        self.program = Some(Function::program_beside_this());
-        self
-    }
-
-    /// Runs this program, as it is.
+    /// Runs this program.
     #[must_use]
     pub fn at(mut self, program: PathBuf) -> Self {
         self.program = Some(program);

@@ -1,12 +1,9 @@
 //! `make demo` must work, and print the screens that the README and the pages show.
 
-use scenarios::Function;
 use tokio::process::Command;
 
 /// Runs a program of the harness, and returns what it prints.
 async fn printed(program: &str) -> String {
-    // It runs the product from its own folder.
-    drop(Function::program());
     let output = Command::new(program)
         .kill_on_drop(true)
         .output()

@@ -14,9 +14,9 @@ endef
 
 # backup runs against an EC2 with 40 ms latency and limits on calls. verify and export read a volume of 20 GiB, 20 ms a
 # block. `recover` compares the two programs itself, and so does `many` for one namespace. `history` needs
-# version 0.5 or later. export comes last, because it misses its target, which ends the run.
+# version 0.5 or later.
 bench: check-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=program measures that one too
-	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
+	@cargo build --package etcd-backup --release --locked
 	$(call measure,backup)
 	$(call measure,fleet,$(FLEET))
 	$(call measure,console)
@@ -30,13 +30,13 @@ bench: check-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=
 	$(call measure,export)
 
 bench-undelete: check-tools build-bench $(KUBERNETES)/kube-apiserver ## undelete beside kubectl apply, on a real API server
-	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
+	@cargo build --package etcd-backup --release --locked
 	@$(WITH_KUBERNETES) $(TARGET)/debug/bench undelete $(abspath $(TARGET))/release/etcd-backup
 
 # SIZES are those of the databases, in MB. Needs root, and Debian's etcd, which it fetches.
 SIZES := 450 2000
 compare-objects: check-tools ## objects get beside etcd's own tools (needs root)
-	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
+	@cargo build --package etcd-backup --release --locked
 	@tools/objects/compare $(INSTALLED)/fixtures $(abspath $(TARGET))/release/etcd-backup $(SIZES)
 
 # It restores in stages and all at once, takes 20 minutes, and needs root, loop mounts and Debian packages.

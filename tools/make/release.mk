@@ -9,7 +9,7 @@ RELEASE = PATH="$(INSTALLED)/release/bin:$(INSTALLED)/bin:$$PATH" python tools/s
 
 # While the whole program is optimised, on one processor, the other one compiles the tool that lists its components.
 executables:
-	@$(EC2_FIRST) MAKEFLAGS= $(RELEASE) --only-compile
+	@MAKEFLAGS= $(RELEASE) --only-compile
 
 start-release: ## Starts the program in dist/ that is built for this processor
 	@tools/stack/start-release
@@ -25,7 +25,7 @@ SOURCE := .
 # Earlier versions have this script in infra/.
 PLAIN_OF_SOURCE = $(or $(wildcard $(SOURCE)/tools/stack/plain.py),$(SOURCE)/infra/stack/plain.py)
 
-record: check-tools local-aws stack-tools build-demo $(KUBERNETES)/kube-apiserver ## Records VERSION=0.5, for the tests of later versions
+record: check-tools local-aws stack-tools build-demo $(KUBERNETES)/kube-apiserver ## Records VERSION=0.6, for the tests of later versions
 	RECORD=$(CURDIR)/tests/released/$(VERSION) BINARIES=$(BINARIES) $(WITH_KUBERNETES) $(LINTED) cargo test --workspace --locked --test scenarios -- --ignored released::record
 	$(STACK_PYTHON) tools/stack/accepted.py $(SOURCE) > tests/released/$(VERSION)/accepted.json
 	$(STACK_PYTHON) $(PLAIN_OF_SOURCE) | $(STACK_PYTHON) tools/stack/lasting.py > tests/released/$(VERSION)/lasting.json

@@ -15,19 +15,19 @@ LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_m
 # The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
 test test-long: export PROPTEST_RNG_SEED = 1
 
-MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= nice -n $(1) cargo test --workspace --locked $(2) -- $(LONG:%=--skip %)
+MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= nice -n $(1) cargo test --workspace --locked $(2) -- $(LONG:%=--skip %) $(TESTS)
 
-scenarios:
+scenarios: local-aws build-program ## The scenarios of make test; TESTS=backup::prune runs only these
 	@RUST_TEST_THREADS=$(TEST_THREADS) $(call MOST_TESTS,0,--test scenarios)
 
-# They run while the scenarios wait, and print their results at the end. Of the tests' executables, only `scenarios` begins
-# with an s.
+# They run while the scenarios wait, and print their results at the end.
 unit-tests:
-	@$(call MOST_TESTS,19,--lib --test '[!s]*') > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
+	@$(call MOST_TESTS,19,--lib --test volumes --test memory --test etcds) > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
 
 build-tests:
 	cargo fmt --all --check
-	@$(EC2_FIRST) $(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
+	@$(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
+	@$(MAKE) --no-print-directory build-program
 
 # conda-forge has no etcd 3.5, so this is Debian's. ETCD_3_5=/path/to/etcd takes another one.
 ETCD_3_5 ?= $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd
@@ -37,12 +37,12 @@ $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd:
 	@bash -ec 'tools=$(INSTALLED)/fixtures; source tools/fixtures/tools.sh; etcd trixie 3.5'
 
 # Needs Linux, e2fsprogs, etcd or micromamba, and etcd 3.5 or apt-get.
-test-etcd: check-tools local-aws $(ETCD) $(ETCD_3_5) ## Recoveries with real etcds, and replays of their logs
+test-etcd: check-tools local-aws build-program $(ETCD) $(ETCD_3_5) ## Recoveries with real etcds, and replays of their logs
 	$(LINTED) ETCD=$(ETCD) ETCD_3_5=$(ETCD_3_5) cargo test --workspace --locked --test etcds -- --ignored
 	$(LINTED) ETCD=$(ETCD) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds recover::real_survivors
 
 # Needs Linux, e2fsprogs, openssl and micromamba.
-test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm
+test-kubernetes: check-tools local-aws build-program $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm
 	$(LINTED) $(WITH_KUBERNETES) RUST_TEST_THREADS=6 cargo test --workspace --locked --test scenarios -- --ignored undelete:: --skip released::record
 
 # Its pictures are in target/console.
@@ -56,5 +56,5 @@ dashboard: check-tools local-aws browser build-dashboard
 MINUTES := 10
 SEED = $(shell date +%s)
 
-soak: check-tools local-aws ## Random sequences with failures of AWS, for MINUTES=10
+soak: check-tools local-aws build-program ## Random sequences with failures of AWS, for MINUTES=10
 	MODEL_MINUTES=$(MINUTES) MODEL_SEED=$(SEED) nice cargo test --workspace --locked --test scenarios -- --nocapture model::the_promises

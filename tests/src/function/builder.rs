@@ -45,23 +45,12 @@ impl Function {
         names.filter(|name| name != "plan").collect()
     }
 
-    /// Builds the program without starting it, and says where it is.
+    /// Where the program is, unless a test names another one.
     pub fn program() -> PathBuf {
-        binary::built()
+        binary::path()
     }
 
-    /// The program in this executable's folder. The same build made both.
-    pub fn program_beside_this() -> PathBuf {
-        let path = binary::profile_folder().join(binary::PROGRAM);
-        assert!(
-            path.exists(),
-            "there is no {}; run: cargo build --workspace --bins",
-            path.display()
-        );
-        path
-    }
-
-    /// The function of this name. `start` builds the program with the profile of this executable.
+    /// The function of this name.
     pub fn named(name: &str) -> Self {
         let lambda = [
             ("AWS_LAMBDA_FUNCTION_NAME", name),
@@ -119,14 +108,6 @@ impl Function {
         }
     }
 
-    /// Uses the [program beside this executable](Self::program_beside_this).
-    pub fn beside_this(self) -> Self {
-        Self {
-            path: Some(Self::program_beside_this()),
-            ..self
-        }
-    }
-
     /// Runs the function in this account.
     pub fn account(self, account: &Account) -> Self {
         self.endpoint(account.url(), account.id())
@@ -161,7 +142,7 @@ impl Function {
 
     /// Starts the function, and waits until it polls for its first invocation.
     pub async fn start(self) -> RunningFunction {
-        let binary = self.path.clone().unwrap_or_else(binary::built);
+        let binary = self.path.clone().unwrap_or_else(binary::path);
         let api = RuntimeApi::serve(&self.env["AWS_LAMBDA_FUNCTION_NAME"]).await;
         let session_token = session_token();
         let speed = self.speed;

@@ -43,7 +43,7 @@ async fn demo() {
     cluster
         .change_groups("master-", json!({"shutdown_seconds": 2, "boot_seconds": 2}))
         .await;
-    let shell = cluster.terminal().beside_this();
+    let shell = cluster.terminal();
 
     println!("# A kops cluster on a local AWS. Its etcd has three members, each on a volume.");
     run(&shell, "etcd-backup backup", 0).await;

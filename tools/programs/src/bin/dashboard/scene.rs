@@ -128,10 +128,5 @@ async fn start(account: &Account, name: &str) -> RunningFunction {
     } else {
         Function::named(name)
     };
-    function
-        .beside_this()
-        .in_stack(name)
-        .account(account)
-        .start()
-        .await
+    function.in_stack(name).account(account).start().await
 }

@@ -34,11 +34,7 @@ impl Point {
         set: &ClonedSet,
         damage: impl Fn(&str, &mut Written),
     ) -> Prove<Self> {
-        let backup = Function::named("backup")
-            .beside_this()
-            .account(account)
-            .start()
-            .await;
+        let backup = Function::named("backup").account(account).start().await;
         let taken: BackupResult = read(backup.invoke(about(json!({}))).await?)?;
         let mut images = BTreeMap::new();
         for report in taken
@@ -66,11 +62,7 @@ impl Point {
         if images.len() != cluster.volumes().count() {
             return Err(format!("backup took {} snapshots", images.len()).into());
         }
-        let verify = Function::named("verify")
-            .beside_this()
-            .account(account)
-            .start()
-            .await;
+        let verify = Function::named("verify").account(account).start().await;
         let verified = read(
             verify
                 .invoke(about(json!({"recovery_point": taken.slot})))

@@ -19,11 +19,7 @@ pub(crate) struct Restore<'a> {
 
 impl<'a> Restore<'a> {
     pub(crate) async fn of(account: &'a Account, point: &'a Point) -> Self {
-        let function = Function::named("restore")
-            .beside_this()
-            .account(account)
-            .start()
-            .await;
+        let function = Function::named("restore").account(account).start().await;
         Self {
             account,
             point,
