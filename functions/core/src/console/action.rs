@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::confirmation;
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::view::Viewer;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::status::PointDetails;
@@ -36,7 +36,7 @@ impl Viewer {
     /// A button that calls a function and shows its response. In a file there are no buttons.
     pub(crate) fn call(
         &self,
-        function: Function,
+        function: ViewFunction,
         event: &Value,
         style: ButtonStyle,
         label: &str,
@@ -47,7 +47,7 @@ impl Viewer {
     /// A button like that of [`Self::call`], but the viewer first has to confirm what will happen.
     pub(crate) fn call_once_confirmed(
         &self,
-        function: Function,
+        function: ViewFunction,
         event: &Value,
         style: ButtonStyle,
         label: &str,
@@ -60,13 +60,13 @@ impl Viewer {
     /// browser then clicks the form's first submit button. The form must have `method="dialog"`:
     /// outside a dialog, submitting it does nothing. Any other form would load the whole page
     /// again.
-    pub(crate) fn call_on_enter(&self, function: Function, event: &Value) -> Markup {
+    pub(crate) fn call_on_enter(&self, function: ViewFunction, event: &Value) -> Markup {
         html! { button type="submit" hidden {} (self.action(function, event, None)) }
     }
 
     fn button(
         &self,
-        function: Function,
+        function: ViewFunction,
         event: &Value,
         style: ButtonStyle,
         label: &str,
@@ -83,7 +83,7 @@ impl Viewer {
     /// The call that CloudWatch makes when somebody clicks the element before it.
     pub(crate) fn action(
         &self,
-        function: Function,
+        function: ViewFunction,
         event: &Value,
         confirm: Option<&str>,
     ) -> Markup {
@@ -100,7 +100,7 @@ impl Viewer {
     pub(crate) fn open(&self, event: &Value, style: ButtonStyle, label: &str) -> Markup {
         html! {
             @if self.functions.is_some() {
-                (self.call(Function::Console, event, style, label))
+                (self.call(ViewFunction::Console, event, style, label))
             } @else {
                 a class=(style.class()) href={ "#" (anchor(event)) } { (label) }
             }
@@ -109,7 +109,7 @@ impl Viewer {
 
     /// A button that shows the current state of the same view. A file has no such button.
     pub(crate) fn refresh(&self, event: &Value) -> Markup {
-        self.call(Function::Console, event, ButtonStyle::Normal, "Refresh")
+        self.call(ViewFunction::Console, event, ButtonStyle::Normal, "Refresh")
     }
 
     /// A button that sends the event of this view once more, to the function that answered.

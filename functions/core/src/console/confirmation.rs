@@ -3,7 +3,7 @@
 use etcd_backup_contract::restore::{Event, Mode};
 use serde_json::Value;
 
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::words::list;
 
 /// What `verify` will do with a recovery point.
@@ -12,8 +12,8 @@ pub(crate) const READ: &str = "Reads the snapshots of this point and stores the 
 
 /// Describes what happens if the viewer sends this event to the same function again. `None` if that
 /// changes nothing.
-pub(crate) fn again(called: Function, event: &Value) -> Option<String> {
-    if called == Function::Verify {
+pub(crate) fn again(called: ViewFunction, event: &Value) -> Option<String> {
+    if called == ViewFunction::Verify {
         return Some(READ.to_owned());
     }
     let event: Event = serde_json::from_value(event.clone()).ok()?;
@@ -124,16 +124,16 @@ mod tests {
                 "This retires vol-3, and gives kops' tags back to vol-1.",
             ),
         ] {
-            let told = again(Function::Restore, event).expect("a confirmation");
+            let told = again(ViewFunction::Restore, event).expect("a confirmation");
             assert!(
                 told.starts_with(what) && told.ends_with("is not repeated."),
                 "{told}"
             );
         }
         assert_eq!(
-            again(Function::Verify, &json!({"recovery_point": "latest"})).as_deref(),
+            again(ViewFunction::Verify, &json!({"recovery_point": "latest"})).as_deref(),
             Some(READ)
         );
-        assert_eq!(again(Function::Plan, &json!({"mode": "plan"})), None);
+        assert_eq!(again(ViewFunction::Plan, &json!({"mode": "plan"})), None);
     }
 }

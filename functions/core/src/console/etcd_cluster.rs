@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::action::{ButtonStyle, open_etcd_cluster, open_point, plan, plan_latest, sent};
 use super::badge::Badge;
 use super::confirmation::{joined, undone};
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::need::{advice, in_words};
 use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
@@ -75,7 +75,7 @@ fn state(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
         @if details.health.need.is_any() && details.health.restores.is_empty() { p { (advice(&details.health)) } }
         @if details.health.need == Need::Restore {
             div class="actions" {
-                (viewer.call(Function::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan a restore of the newest point"))
+                (viewer.call(ViewFunction::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan a restore of the newest point"))
                 span class="soft" { "Changes nothing. Or choose another point below." }
             }
         }
@@ -106,12 +106,12 @@ fn unfinished(
             p class="soft" { "Restore " (foreign(&restore.id)) }
             div class="actions" {
                 @if let Some(then) = then {
-                    (viewer.call_once_confirmed(Function::Restore, &sent(then), ButtonStyle::Primary, "Next stage",
+                    (viewer.call_once_confirmed(ViewFunction::Restore, &sent(then), ButtonStyle::Primary, "Next stage",
                         &joined(&list(restore.waiting.values()), then)))
                 } @else if let Some(again) = plan_again(details, restore) {
-                    (viewer.call(Function::Plan, &again, ButtonStyle::Primary, "Continue"))
+                    (viewer.call(ViewFunction::Plan, &again, ButtonStyle::Primary, "Continue"))
                 }
-                (viewer.call_once_confirmed(Function::Restore, &sent(undo), ButtonStyle::Normal, "Undo", &undone(undo)))
+                (viewer.call_once_confirmed(ViewFunction::Restore, &sent(undo), ButtonStyle::Normal, "Undo", &undone(undo)))
             }
         }
     }
@@ -135,7 +135,7 @@ fn finished(viewer: &Viewer, restore: &Finished) -> Markup {
                      control-plane nodes, then undo it." }
             }
             div class="actions" {
-                (viewer.call_once_confirmed(Function::Restore, &sent(&restore.undo), style, label, &undone(&restore.undo)))
+                (viewer.call_once_confirmed(ViewFunction::Restore, &sent(&restore.undo), style, label, &undone(&restore.undo)))
             }
         }
     }

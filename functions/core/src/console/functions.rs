@@ -2,14 +2,14 @@
 
 /// A function of the stack that can answer with a view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Function {
+pub(crate) enum ViewFunction {
     Console,
     Plan,
     Restore,
     Verify,
 }
 
-impl Function {
+impl ViewFunction {
     const ALL: [Self; 4] = [Self::Console, Self::Plan, Self::Restore, Self::Verify];
 
     /// The end of its name.
@@ -31,7 +31,7 @@ pub(crate) struct Functions {
     /// `arn:aws:lambda:<region>:<account>:function:<prefix>-`
     before_word: String,
     /// The function that was called.
-    pub(crate) called: Function,
+    pub(crate) called: ViewFunction,
 }
 
 impl Functions {
@@ -43,7 +43,7 @@ impl Functions {
             return None;
         };
         let own = parts.join(":");
-        Function::ALL.into_iter().find_map(|called| {
+        ViewFunction::ALL.into_iter().find_map(|called| {
             let prefix = own.strip_suffix(called.word())?.strip_suffix('-')?;
             Some(Self {
                 before_word: format!("{prefix}-"),
@@ -52,12 +52,12 @@ impl Functions {
         })
     }
 
-    pub(crate) fn arn(&self, function: Function) -> String {
+    pub(crate) fn arn(&self, function: ViewFunction) -> String {
         format!("{}{}", self.before_word, function.word())
     }
 
     /// The function's name, for people.
-    pub(crate) fn name(&self, function: Function) -> String {
+    pub(crate) fn name(&self, function: ViewFunction) -> String {
         let arn = self.arn(function);
         arn.rsplit(':').next().unwrap_or_default().to_owned()
     }
@@ -79,12 +79,12 @@ mod tests {
         ] {
             let functions = Functions::beside(&invoked).expect("one of ours");
             assert_eq!(
-                functions.arn(Function::Restore),
+                functions.arn(ViewFunction::Restore),
                 OF_PLAN.replace("-plan", "-restore"),
                 "{invoked}"
             );
             assert_eq!(
-                functions.name(Function::Verify),
+                functions.name(ViewFunction::Verify),
                 "etcd-volume-backup-verify"
             );
         }

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, open_etcd_cluster, plan_latest};
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::need::{advice, in_words};
 use super::notes::warnings;
 use super::page::page;
@@ -77,8 +77,8 @@ fn finder(viewer: &Viewer) -> Markup {
         form class="actions" method="dialog" {
             label for="evb-find" { "Cluster" }
             input type="text" id="evb-find" name="find" value=(foreign(&viewer.find));
-            (viewer.call(Function::Console, &viewer.home, ButtonStyle::Normal, "Find"))
-            (viewer.call_on_enter(Function::Console, &viewer.home))
+            (viewer.call(ViewFunction::Console, &viewer.home, ButtonStyle::Normal, "Find"))
+            (viewer.call_on_enter(ViewFunction::Console, &viewer.home))
         }
     }
 }
@@ -109,7 +109,7 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
             div { p class="soft" { "Last 24 hours" } (last_day(&details.points, viewer.now)) }
             div class="actions" {
                 @if details.health.need == Need::Restore {
-                    (viewer.call(Function::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan"))
+                    (viewer.call(ViewFunction::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan"))
                 }
             }
         }

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::action::{ButtonStyle, naming, open_etcd_cluster, open_point};
 use super::badge::Badge;
 use super::confirmation::READ;
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::view::Viewer;
@@ -101,8 +101,8 @@ fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &PointDetails) 
     plan[field!(restore.mode).as_str()] = json!(Mode::Plan);
     html! {
         div class="actions" {
-            (viewer.call_once_confirmed(Function::Verify, &event, ButtonStyle::Normal, "Read it now", READ))
-            (viewer.call(Function::Plan, &plan, ButtonStyle::Primary, "Plan a restore"))
+            (viewer.call_once_confirmed(ViewFunction::Verify, &event, ButtonStyle::Normal, "Read it now", READ))
+            (viewer.call(ViewFunction::Plan, &plan, ButtonStyle::Primary, "Plan a restore"))
             @if viewer.functions.is_some() { span class="soft" { "A plan changes nothing." } }
         }
     }

@@ -12,7 +12,7 @@ use serde_json::json;
 use super::action::{ButtonStyle, naming, sent};
 use super::badge::Badge;
 use super::confirmation::{READ, applied, joined, undone};
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::notes::warnings;
 use super::page::{page, table};
 use super::view::Viewer;
@@ -202,10 +202,10 @@ fn way_out(viewer: &Viewer, result: &RestoreResult) -> Markup {
     let point = naming(&result.cluster, &result.etcd_cluster, result.recovery_point);
     html! {
         @if is_there(RefusalKind::MemberClaimed) && viewer.asked[replace] != json!(true) {
-            (viewer.call(Function::Plan, &replacing, ButtonStyle::Normal, "Plan to replace the volumes that are there"))
+            (viewer.call(ViewFunction::Plan, &replacing, ButtonStyle::Normal, "Plan to replace the volumes that are there"))
         }
         @if is_there(RefusalKind::PositionUnknown) && result.recovery_point.is_some() {
-            (viewer.call_once_confirmed(Function::Verify, &point, ButtonStyle::Normal, "Read the point now", READ))
+            (viewer.call_once_confirmed(ViewFunction::Verify, &point, ButtonStyle::Normal, "Read the point now", READ))
         }
     }
 }
@@ -217,7 +217,7 @@ fn buttons(viewer: &Viewer, result: &RestoreResult) -> Buttons {
     }
     let send = |event: &Event, label: &str, what_happens: &str| {
         viewer.call_once_confirmed(
-            Function::Restore,
+            ViewFunction::Restore,
             &sent(event),
             ButtonStyle::Primary,
             label,
@@ -232,7 +232,7 @@ fn buttons(viewer: &Viewer, result: &RestoreResult) -> Buttons {
             .filter_map(|member| member.new_volume.as_ref()),
     );
     let ask = viewer.call(
-        Function::Restore,
+        ViewFunction::Restore,
         &viewer.asked,
         ButtonStyle::Normal,
         "Ask EC2 whether policies allow it",
@@ -255,7 +255,7 @@ fn rights(viewer: &Viewer) -> Markup {
     html! {
         @if let Some(functions) = &viewer.functions {
             p class="soft" {
-                "Apply, Next stage and Undo call the function " code { (functions.name(Function::Restore)) } " with your own permissions. "
+                "Apply, Next stage and Undo call the function " code { (functions.name(ViewFunction::Restore)) } " with your own permissions. "
                 "If CloudWatch says that you are not authorized, nothing was done: ask somebody \
                  who may call it."
             }
@@ -266,7 +266,7 @@ fn rights(viewer: &Viewer) -> Markup {
 fn undo(viewer: &Viewer, result: &RestoreResult, style: ButtonStyle) -> Markup {
     html! {
         @if let Some(undo) = &result.undo {
-            (viewer.call_once_confirmed(Function::Restore, &sent(undo), style, "Undo", &undone(undo)))
+            (viewer.call_once_confirmed(ViewFunction::Restore, &sent(undo), style, "Undo", &undone(undo)))
         }
     }
 }

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::action::open_point;
 use super::badge::Badge;
-use super::functions::Function;
+use super::functions::ViewFunction;
 use super::view::Viewer;
 use super::words::{at, count};
 use crate::status::{EtcdClusterDetails, PointDetails};
@@ -212,7 +212,7 @@ fn drawn(viewer: &Viewer, dot: &Dot, place: Offset) -> Markup {
         @match &dot.opens {
             Some(event) if viewer.functions.is_some() => {
                 button type="button" class="dot" tabindex="-1" title=(title) style={ "left:" (place) } { (shape) }
-                (viewer.action(Function::Console, event, None))
+                (viewer.action(ViewFunction::Console, event, None))
             },
             _ => span class="dot" title=(title) style={ "left:" (place) } { (shape) },
         }

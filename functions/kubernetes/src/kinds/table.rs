@@ -5,7 +5,7 @@ use super::identity::Kind;
 
 /// When the objects of a kind are created, in this order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Stage {
+pub(crate) enum WriteTier {
     Definitions,
     Namespaces,
     /// Kubernetes deletes a token whose account does not exist.
@@ -47,7 +47,7 @@ pub(crate) enum Rule {
     Unchanged,
     /// They are the versions of their owner, of which most are only its history. A quota may have
     /// no room for all, so those in use come first.
-    Revision,
+    RolloutRevision,
     /// They come after their owner, because its webhook takes one without an owner for a rival
     /// (keda#4457).
     AfterOwner,
@@ -58,7 +58,7 @@ pub(crate) enum Rule {
 }
 
 use Rule::{
-    AfterOwner, Irreplaceable, OfCluster, PartlyOfCluster, Revision, Sensitive, ShortLived,
+    AfterOwner, Irreplaceable, OfCluster, PartlyOfCluster, RolloutRevision, Sensitive, ShortLived,
     StaleStatus, Stamped, Transient, Unchanged,
 };
 
@@ -68,97 +68,109 @@ pub(crate) const VOLUME_SNAPSHOT: &str = "VolumeSnapshot.snapshot.storage.k8s.io
 pub(crate) const VOLUME_SNAPSHOT_CONTENT: &str = "VolumeSnapshotContent.snapshot.storage.k8s.io";
 const KNOWN_CUSTOM_KINDS: [&str; 3] = [ARGO_APPLICATION, VOLUME_SNAPSHOT, VOLUME_SNAPSHOT_CONTENT];
 
-/// Within a stage, a file has the kinds in this order. Kubernetes' other kinds are plain, and have
+/// Within a tier, a file has the kinds in this order. Kubernetes' other kinds are plain, and have
 /// no rules.
-const TABLE: &[(&str, Stage, &[Rule])] = &[
-    ("CustomResourceDefinition", Stage::Definitions, &[]),
-    ("Namespace", Stage::Namespaces, &[Irreplaceable]),
-    ("ServiceAccount", Stage::Accounts, &[PartlyOfCluster]),
+const TABLE: &[(&str, WriteTier, &[Rule])] = &[
+    ("CustomResourceDefinition", WriteTier::Definitions, &[]),
+    ("Namespace", WriteTier::Namespaces, &[Irreplaceable]),
+    ("ServiceAccount", WriteTier::Accounts, &[PartlyOfCluster]),
     (
         "Secret",
-        Stage::Plain,
+        WriteTier::Plain,
         &[PartlyOfCluster, Irreplaceable, Sensitive],
     ),
-    ("ConfigMap", Stage::Plain, &[]),
-    ("ClusterRole", Stage::Plain, &[Sensitive, Unchanged]),
-    ("Role", Stage::Plain, &[Sensitive, Unchanged]),
-    ("Service", Stage::Plain, &[]),
-    ("Endpoints", Stage::Plain, &[PartlyOfCluster]),
-    ("EndpointSlice", Stage::Plain, &[PartlyOfCluster, Unchanged]),
-    ("CSIDriver", Stage::Plain, &[Unchanged]),
-    ("IngressClass", Stage::Plain, &[Unchanged]),
-    ("PodDisruptionBudget", Stage::Plain, &[Unchanged]),
-    ("PriorityClass", Stage::Plain, &[Unchanged]),
-    ("RuntimeClass", Stage::Plain, &[Unchanged]),
-    ("StorageClass", Stage::Plain, &[Unchanged]),
-    ("CSINode", Stage::Plain, &[OfCluster]),
-    ("CSIStorageCapacity", Stage::Plain, &[OfCluster]),
-    ("Event", Stage::Plain, &[OfCluster]),
-    ("IPAddress", Stage::Plain, &[OfCluster]),
-    ("Lease", Stage::Plain, &[OfCluster]),
-    ("Node", Stage::Plain, &[OfCluster]),
-    ("RangeAllocation", Stage::Plain, &[OfCluster]),
-    ("VolumeAttachment", Stage::Plain, &[OfCluster]),
-    ("HorizontalPodAutoscaler", Stage::Plain, &[AfterOwner]),
-    ("CertificateSigningRequest", Stage::Plain, &[ShortLived]),
-    ("Eviction", Stage::Plain, &[ShortLived]),
-    ("LeaseCandidate", Stage::Plain, &[ShortLived]),
-    ("PodCertificateRequest", Stage::Plain, &[ShortLived]),
-    ("ResourcePoolStatusRequest", Stage::Plain, &[ShortLived]),
-    ("ResourceSlice", Stage::Plain, &[ShortLived]),
-    ("StorageVersion", Stage::Plain, &[ShortLived]),
+    ("ConfigMap", WriteTier::Plain, &[]),
+    ("ClusterRole", WriteTier::Plain, &[Sensitive, Unchanged]),
+    ("Role", WriteTier::Plain, &[Sensitive, Unchanged]),
+    ("Service", WriteTier::Plain, &[]),
+    ("Endpoints", WriteTier::Plain, &[PartlyOfCluster]),
+    (
+        "EndpointSlice",
+        WriteTier::Plain,
+        &[PartlyOfCluster, Unchanged],
+    ),
+    ("CSIDriver", WriteTier::Plain, &[Unchanged]),
+    ("IngressClass", WriteTier::Plain, &[Unchanged]),
+    ("PodDisruptionBudget", WriteTier::Plain, &[Unchanged]),
+    ("PriorityClass", WriteTier::Plain, &[Unchanged]),
+    ("RuntimeClass", WriteTier::Plain, &[Unchanged]),
+    ("StorageClass", WriteTier::Plain, &[Unchanged]),
+    ("CSINode", WriteTier::Plain, &[OfCluster]),
+    ("CSIStorageCapacity", WriteTier::Plain, &[OfCluster]),
+    ("Event", WriteTier::Plain, &[OfCluster]),
+    ("IPAddress", WriteTier::Plain, &[OfCluster]),
+    ("Lease", WriteTier::Plain, &[OfCluster]),
+    ("Node", WriteTier::Plain, &[OfCluster]),
+    ("RangeAllocation", WriteTier::Plain, &[OfCluster]),
+    ("VolumeAttachment", WriteTier::Plain, &[OfCluster]),
+    ("HorizontalPodAutoscaler", WriteTier::Plain, &[AfterOwner]),
+    ("CertificateSigningRequest", WriteTier::Plain, &[ShortLived]),
+    ("Eviction", WriteTier::Plain, &[ShortLived]),
+    ("LeaseCandidate", WriteTier::Plain, &[ShortLived]),
+    ("PodCertificateRequest", WriteTier::Plain, &[ShortLived]),
+    ("ResourcePoolStatusRequest", WriteTier::Plain, &[ShortLived]),
+    ("ResourceSlice", WriteTier::Plain, &[ShortLived]),
+    ("StorageVersion", WriteTier::Plain, &[ShortLived]),
     (
         "ClusterRoleBinding",
-        Stage::Bindings,
+        WriteTier::Bindings,
         &[Sensitive, Unchanged],
     ),
-    ("RoleBinding", Stage::Bindings, &[Sensitive, Unchanged]),
+    ("RoleBinding", WriteTier::Bindings, &[Sensitive, Unchanged]),
     (
         "PersistentVolume",
-        Stage::Volumes,
+        WriteTier::Volumes,
         &[Irreplaceable, Stamped],
     ),
-    (VOLUME_SNAPSHOT_CONTENT, Stage::Volumes, &[StaleStatus]),
+    (VOLUME_SNAPSHOT_CONTENT, WriteTier::Volumes, &[StaleStatus]),
     (
         "PersistentVolumeClaim",
-        Stage::Claims,
+        WriteTier::Claims,
         &[Irreplaceable, Stamped],
     ),
-    ("Pod", Stage::Pods, &[Transient, Stamped]),
-    ("LimitRange", Stage::Limits, &[]),
-    ("ResourceQuota", Stage::Limits, &[]),
-    (VOLUME_SNAPSHOT, Stage::Custom, &[StaleStatus]),
+    ("Pod", WriteTier::Pods, &[Transient, Stamped]),
+    ("LimitRange", WriteTier::Limits, &[]),
+    ("ResourceQuota", WriteTier::Limits, &[]),
+    (VOLUME_SNAPSHOT, WriteTier::Custom, &[StaleStatus]),
     (
         "ControllerRevision",
-        Stage::Workloads,
-        &[Transient, Revision],
+        WriteTier::Workloads,
+        &[Transient, RolloutRevision],
     ),
-    ("ReplicaSet", Stage::Workloads, &[Transient, Revision]),
-    ("Job", Stage::Workloads, &[Transient, Stamped]),
-    ("CronJob", Stage::Workloads, &[Unchanged]),
-    ("DaemonSet", Stage::Workloads, &[]),
-    ("Deployment", Stage::Workloads, &[]),
-    ("ReplicationController", Stage::Workloads, &[]),
-    ("StatefulSet", Stage::Workloads, &[]),
-    ("APIService", Stage::Webhooks, &[PartlyOfCluster, Sensitive]),
+    (
+        "ReplicaSet",
+        WriteTier::Workloads,
+        &[Transient, RolloutRevision],
+    ),
+    ("Job", WriteTier::Workloads, &[Transient, Stamped]),
+    ("CronJob", WriteTier::Workloads, &[Unchanged]),
+    ("DaemonSet", WriteTier::Workloads, &[]),
+    ("Deployment", WriteTier::Workloads, &[]),
+    ("ReplicationController", WriteTier::Workloads, &[]),
+    ("StatefulSet", WriteTier::Workloads, &[]),
+    (
+        "APIService",
+        WriteTier::Webhooks,
+        &[PartlyOfCluster, Sensitive],
+    ),
     (
         "MutatingAdmissionPolicyBinding",
-        Stage::Webhooks,
+        WriteTier::Webhooks,
         &[Sensitive],
     ),
     (
         "MutatingWebhookConfiguration",
-        Stage::Webhooks,
+        WriteTier::Webhooks,
         &[Sensitive],
     ),
     (
         "ValidatingAdmissionPolicyBinding",
-        Stage::Webhooks,
+        WriteTier::Webhooks,
         &[Sensitive, Unchanged],
     ),
     (
         "ValidatingWebhookConfiguration",
-        Stage::Webhooks,
+        WriteTier::Webhooks,
         &[Sensitive],
     ),
 ];
@@ -172,7 +184,7 @@ pub(crate) fn built_in_kinds() -> impl Iterator<Item = &'static str> {
 /// The place of a kind in a file for `kubectl apply`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ApplyOrder {
-    stage: Stage,
+    tier: WriteTier,
     row: usize,
 }
 
@@ -200,18 +212,18 @@ impl Kind {
         self.is_custom() && !self.is(StaleStatus)
     }
 
-    pub(crate) fn stage(&self) -> Stage {
+    pub(crate) fn tier(&self) -> WriteTier {
         match self.row().map(|row| TABLE[row]) {
-            Some((_, stage, _)) => stage,
-            None if self.is_custom() => Stage::Custom,
-            None => Stage::Plain,
+            Some((_, tier, _)) => tier,
+            None if self.is_custom() => WriteTier::Custom,
+            None => WriteTier::Plain,
         }
     }
 
-    /// Kinds that are not in the table come last in their stage.
+    /// Kinds that are not in the table come last in their tier.
     pub(crate) fn rank(&self) -> ApplyOrder {
         ApplyOrder {
-            stage: self.stage(),
+            tier: self.tier(),
             row: self.row().unwrap_or(TABLE.len()),
         }
     }

@@ -4,7 +4,7 @@ use etcd_backup_contract::warning::Warning;
 use etcd_backup_etcd::files::DataError;
 use serde_json::{Map, Value};
 
-use super::notes::{Note, Notes, nothing_found};
+use super::notes::{Notes, ObjectNote, nothing_found};
 use crate::decoding::head::Head;
 use crate::decoding::stored::Stored;
 use crate::decoding::{etcd_keys, names};
@@ -99,10 +99,10 @@ impl Index {
         entry: &Entry,
         form: Form,
         mut keep: Keep,
-        note: &mut dyn FnMut(Note),
+        note: &mut dyn FnMut(ObjectNote),
     ) -> Result<Option<Value>, DataError> {
         if head.is_leaving && !head.is_owned {
-            note(Note::Leaving);
+            note(ObjectNote::Leaving);
         }
         let Stored { object, unknown } = match self.read_unless_left_out(head, entry, form)? {
             Ok(stored) => stored,
@@ -112,7 +112,7 @@ impl Index {
             }
         };
         for field in unknown {
-            note(Note::UnknownField(field));
+            note(ObjectNote::UnknownField(field));
         }
         if form.as_stored {
             return Ok(Some(object));
@@ -125,17 +125,17 @@ impl Index {
             keep.volume = self.volume(name)?.is_none_or(|volume| is_retained(&volume));
         }
         if has_managers_or_owners(&object) {
-            note(Note::Managed);
+            note(ObjectNote::Managed);
         }
         let Manifest { object, loss } = manifest(kind, object, keep);
         if let Some(loss) = loss {
-            note(Note::Lost(loss));
+            note(ObjectNote::Lost(loss));
         }
         if has_early_version(kind, &object) {
-            note(Note::EarlyVersion(kind.api_version.clone()));
+            note(ObjectNote::EarlyVersion(kind.api_version.clone()));
         }
         if is_too_large_for_apply(&object, entry) {
-            note(Note::Large);
+            note(ObjectNote::Large);
         }
         Ok(Some(object))
     }
@@ -147,28 +147,28 @@ impl Index {
         head: &Head,
         entry: &Entry,
         form: Form,
-    ) -> Result<Result<Stored, Note>, DataError> {
+    ) -> Result<Result<Stored, ObjectNote>, DataError> {
         let kind = &head.identity.kind;
         let takes_all = form.as_stored || self.wanted.name.is_some();
         if kind.kind == "Secret" && !form.secrets {
-            return Ok(Err(Note::Secret));
+            return Ok(Err(ObjectNote::Secret));
         }
         if !takes_all && let Some(why) = left_out(&head.identity, head.is_owned) {
-            return Ok(Err(Note::LeftOut(why)));
+            return Ok(Err(ObjectNote::LeftOut(why)));
         }
         let stored = match self.stored(entry)? {
             Ok(stored) => stored,
-            Err(why) => return Ok(Err(Note::Unread(why))),
+            Err(why) => return Ok(Err(ObjectNote::Unread(why))),
         };
         // A Secret without metadata has no head that says what it is.
         if stored.object["kind"] == "Secret" && !form.secrets {
-            return Ok(Err(Note::Secret));
+            return Ok(Err(ObjectNote::Secret));
         }
         if !takes_all && self.is_automatic(kind, &stored.object)? {
-            return Ok(Err(Note::LeftOut(LeftOut::MadeByCluster)));
+            return Ok(Err(ObjectNote::LeftOut(LeftOut::MadeByCluster)));
         }
         if !takes_all && has_ended(kind, &stored.object) {
-            return Ok(Err(Note::LeftOut(LeftOut::Finished)));
+            return Ok(Err(ObjectNote::LeftOut(LeftOut::Finished)));
         }
         Ok(Ok(stored))
     }

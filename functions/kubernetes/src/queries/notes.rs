@@ -29,7 +29,7 @@ pub(crate) fn nothing_found() -> Warning {
 
 /// Something that an operator should know about several objects.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Note {
+pub(crate) enum ObjectNote {
     Leaving,
     Unread(NoObject),
     UnknownField(String),
@@ -44,7 +44,7 @@ pub(crate) enum Note {
 
 /// Each note with the objects that it is about.
 #[derive(Default)]
-pub(crate) struct Notes(BTreeMap<Note, NotedObjects>);
+pub(crate) struct Notes(BTreeMap<ObjectNote, NotedObjects>);
 
 #[derive(Default)]
 struct NotedObjects {
@@ -55,9 +55,9 @@ struct NotedObjects {
 }
 
 impl Notes {
-    pub(crate) fn add(&mut self, note: Note, kind: &Kind, object: String) {
+    pub(crate) fn add(&mut self, note: ObjectNote, kind: &Kind, object: String) {
         // Almost every object has this note, so it names none.
-        let names_objects = note != Note::Managed;
+        let names_objects = note != ObjectNote::Managed;
         let objects = self.0.entry(note).or_default();
         if !names_objects {
             return;
@@ -82,7 +82,7 @@ impl Notes {
     }
 }
 
-impl Note {
+impl ObjectNote {
     fn warning_type(&self) -> WarningType {
         match self {
             Self::Unread(_) | Self::Secret | Self::LeftOut(_) => WarningType::ObjectsLeftOut,

@@ -25,11 +25,11 @@ const BEFORE_START: FirstDeletion = FirstDeletion {
 #[derive(Default)]
 struct Earlier {
     by_uid: HashMap<Id, FirstDeletion>,
-    /// Only the latest of each. One that is made anew under the same name is another container.
-    by_container: HashMap<Id, Emptying>,
+    /// Only the latest of each. One that is made anew under the same name is another scope.
+    by_scope: HashMap<Id, Emptying>,
 }
 
-/// The deletion of a container.
+/// The deletion of a scope.
 struct Emptying {
     cause: FirstDeletion,
     ended: Option<i64>,
@@ -50,11 +50,9 @@ pub(super) fn of_all(
         if let Some(uid) = removal.uid {
             earlier.by_uid.insert(uid, cause);
         }
-        if let Some(container) = removal.empties {
+        if let Some(scope) = removal.empties {
             let ended = removal.ended;
-            earlier
-                .by_container
-                .insert(container, Emptying { cause, ended });
+            earlier.by_scope.insert(scope, Emptying { cause, ended });
         }
         causes.push(cause);
     }
@@ -73,8 +71,8 @@ impl Earlier {
             return BEFORE_START;
         };
         let mut causes = Vec::new();
-        for container in &removal.containers {
-            if let Some(Emptying { cause, ended }) = self.by_container.get(container)
+        for scope in &removal.scopes {
+            if let Some(Emptying { cause, ended }) = self.by_scope.get(scope)
                 && ended.is_none_or(|ended| began <= ended)
             {
                 causes.push(*cause);

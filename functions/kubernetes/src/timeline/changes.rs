@@ -78,8 +78,8 @@ pub(super) struct Watch<'w> {
     start: i64,
     /// The objects with the wanted name at the start, by their keys.
     at_start: BTreeMap<Id, Place>,
-    /// It ends with the first write that is over the limit.
-    writes: Vec<Write>,
+    /// `None` once there were too many.
+    writes: Option<Vec<Write>>,
 }
 
 /// A write of an object that may be wanted. A place is `None` where the object does not exist.
@@ -97,7 +97,7 @@ impl<'w> Watch<'w> {
             wanted,
             start,
             at_start: BTreeMap::new(),
-            writes: Vec::new(),
+            writes: Some(Vec::new()),
         }
     }
 
@@ -107,13 +107,13 @@ impl<'w> Watch<'w> {
         if is_at_start && self.wanted.name.is_none() {
             return;
         }
-        if self.has_too_many_writes() || !self.may_be_wanted(version) {
+        if self.writes.is_none() || !self.may_be_wanted(version) {
             return;
         }
         let key = Id::of(version.key);
         let after = version.value.map(|_| version.place);
         if !is_at_start {
-            self.writes.push(Write {
+            self.add(Write {
                 key,
                 revision: version.revision,
                 before,
@@ -126,8 +126,11 @@ impl<'w> Watch<'w> {
         }
     }
 
-    fn has_too_many_writes(&self) -> bool {
-        self.writes.len() > MOST_WRITES
+    fn add(&mut self, write: Write) {
+        match &mut self.writes {
+            Some(writes) if writes.len() < MOST_WRITES => writes.push(write),
+            _ => self.writes = None,
+        }
     }
 
     /// A namespace also has what its releases of Helm have elsewhere. A tombstone cannot show that.
@@ -148,9 +151,9 @@ impl<'w> Watch<'w> {
         rereader: &Rereader<'_>,
         choice: &mut ObjectChooser<'_>,
     ) -> Result<Option<Vec<KeptChange>>, DataError> {
-        if self.has_too_many_writes() {
+        let Some(writes) = self.writes else {
             return Ok(None);
-        }
+        };
         let mut changes = Vec::new();
         for place in self.at_start.into_values() {
             if let Some(object) = rereader.object(place)?
@@ -160,7 +163,7 @@ impl<'w> Watch<'w> {
             }
         }
         let mut fingerprints = HashMap::new();
-        for write in self.writes {
+        for write in writes {
             if !write.has_more_than_status(rereader, &mut fingerprints)? {
                 continue;
             }

@@ -31,6 +31,8 @@ mod unseen;
 use std::collections::{BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::text;
 use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::History;
 
@@ -50,7 +52,7 @@ pub use self::namesakes::Namesake;
 use self::removal::Removal;
 use self::reread::Rereader;
 pub(crate) use self::routine::is_disposable;
-pub(crate) use self::taken_back::{Affected, How};
+pub(crate) use self::taken_back::{AffectedObject, How};
 pub use self::taken_back::{Revisions, TakenBack};
 use self::unseen::Checklist;
 pub use self::unseen::Unseen;
@@ -203,6 +205,19 @@ impl Timeline {
             ..kept.change.clone()
         };
         self.changes.iter().rev().map(dated).collect()
+    }
+
+    /// Without the changes from this revision on, `--overwrite` would miss objects that were changed,
+    /// and could not tell whether it loses a later change.
+    pub fn check_has_changes_since(&self, first: i64) -> Result<(), Refusal> {
+        if self.changes_missing_until.is_none_or(|until| until < first) {
+            return Ok(());
+        }
+        Err(Refusal::invalid(text![
+            "the objects were written more than {MOST_WRITES} times between two points, so \
+             --overwrite cannot follow their changes. Select fewer objects by their namespace or \
+             their name, or name one moment for all of them with --as-of"
+        ]))
     }
 
     /// The wanted names that no object has had.

@@ -24,10 +24,10 @@ pub(super) struct Removal {
     pub(super) began: Option<i64>,
     /// `None` if it is going on at the end.
     pub(super) ended: Option<i64>,
-    /// The container that is deleted with this object.
+    /// The scope that is deleted with this object.
     pub(super) empties: Option<Id>,
-    /// The containers in which the object is.
-    pub(super) containers: Box<[Id]>,
+    /// The scopes in which the object is.
+    pub(super) scopes: Box<[Id]>,
     pub(super) owners: Box<[OwnerLink]>,
     pub(super) routine: Routine,
     /// `None` if it is never churn.
@@ -68,7 +68,7 @@ pub(super) struct OwnerLink {
 
 /// Something whose deletion takes along all that is in it.
 #[derive(Hash)]
-enum Container<'n> {
+enum DeletionScope<'n> {
     Namespace(&'n str),
     Definition(&'n str),
     Release {
@@ -105,7 +105,7 @@ pub(super) fn beginnings_of_namespaces(
 ) -> HashSet<i64> {
     let namespaces: HashSet<Id> = names
         .iter()
-        .map(|name| Id::of(&Container::Namespace(name)))
+        .map(|name| Id::of(&DeletionScope::Namespace(name)))
         .collect();
     removals
         .iter()
@@ -142,8 +142,8 @@ impl Removal {
                 .map(|metadata| Id::of(&metadata.uid)),
             began: sighting.began,
             ended: sighting.ended,
-            empties: as_container(object).filter(|_| is_gradual),
-            containers: containers_of(object).into(),
+            empties: as_scope(object).filter(|_| is_gradual),
+            scopes: scopes_of(object).into(),
             owners: owners_of(object).into_iter().map(link).collect(),
             routine: Routine::of(object, sighting),
             likeness: object.likeness(),
@@ -162,26 +162,26 @@ impl Removal {
     }
 }
 
-fn as_container(object: &Object) -> Option<Id> {
+fn as_scope(object: &Object) -> Option<Id> {
     let name = &object.identity.name;
     match object.kind_for_rules().built_in() {
-        "Namespace" => Some(Id::of(&Container::Namespace(name))),
-        "CustomResourceDefinition" => Some(Id::of(&Container::Definition(name))),
+        "Namespace" => Some(Id::of(&DeletionScope::Namespace(name))),
+        "CustomResourceDefinition" => Some(Id::of(&DeletionScope::Definition(name))),
         _ if object.helm_record().is_some() => release_of(object),
         _ => None,
     }
 }
 
-fn containers_of(object: &Object) -> Vec<Id> {
-    let mut containers = Vec::new();
+fn scopes_of(object: &Object) -> Vec<Id> {
+    let mut scopes = Vec::new();
     if let Some(namespace) = &object.identity.namespace {
-        containers.push(Id::of(&Container::Namespace(namespace)));
+        scopes.push(Id::of(&DeletionScope::Namespace(namespace)));
     }
     if let Some(definition) = object.group.folder.definition_name() {
-        containers.push(Id::of(&Container::Definition(&definition)));
+        scopes.push(Id::of(&DeletionScope::Definition(&definition)));
     }
-    containers.extend(release_of(object));
-    containers
+    scopes.extend(release_of(object));
+    scopes
 }
 
 fn release_of(object: &Object) -> Option<Id> {
@@ -189,7 +189,7 @@ fn release_of(object: &Object) -> Option<Id> {
         .metadata
         .as_ref()?
         .release(object.identity.namespace.as_deref())?;
-    Some(Id::of(&Container::Release {
+    Some(Id::of(&DeletionScope::Release {
         namespace: release.namespace.as_deref(),
         name: &release.name,
     }))

@@ -31,7 +31,7 @@ pub struct Revisions {
 pub struct TakenBack {
     /// By their keys. Deleted objects that are not wanted are among them, because a wanted one may
     /// need them.
-    pub(crate) objects: HashMap<Id, Affected>,
+    pub(crate) objects: HashMap<Id, AffectedObject>,
     /// The last revision of the period that the history has. All other objects are read at it.
     end: i64,
     /// When that was.
@@ -44,7 +44,7 @@ pub struct TakenBack {
 
 /// An object to which something has happened in the period.
 #[derive(Debug)]
-pub(crate) struct Affected {
+pub(crate) struct AffectedObject {
     /// The last moment before that.
     pub(crate) moment: Moment,
     pub(crate) how: How,
@@ -68,7 +68,7 @@ pub(crate) enum How {
     Lingering,
 }
 
-impl Affected {
+impl AffectedObject {
     pub(crate) fn was_changed_and_deleted(&self) -> bool {
         matches!(self.how, How::Deleted { was_changed, .. } if was_changed)
     }
@@ -84,10 +84,7 @@ impl Timeline {
         if damage != Damage::Deletions {
             self.add_changed(&mut objects, &judgement, period.first..=end, damage);
         }
-        // If changes after the period are missing, any contents may include one of them.
-        if self.changes_missing_until.is_none_or(|until| until <= end) {
-            add_expected(&mut objects, &judgement, end);
-        }
+        add_expected(&mut objects, &judgement, end);
         TakenBack {
             objects,
             end,
@@ -98,16 +95,21 @@ impl Timeline {
         }
     }
 
-    fn affected(&self, revision: i64, how: How) -> Affected {
-        Affected {
+    fn affected(&self, revision: i64, how: How) -> AffectedObject {
+        AffectedObject {
             moment: self.clock.moment(revision),
             how,
             expected: Vec::new(),
         }
     }
 
-    fn deleted(&self, judgement: &Judgement<'_>, first: i64, end: i64) -> HashMap<Id, Affected> {
-        let mut objects = HashMap::<Id, Affected>::new();
+    fn deleted(
+        &self,
+        judgement: &Judgement<'_>,
+        first: i64,
+        end: i64,
+    ) -> HashMap<Id, AffectedObject> {
+        let mut objects = HashMap::<Id, AffectedObject>::new();
         for judged in &judgement.removals {
             let removal = judged.removal;
             let is_named = self.wanted.name.is_some() && removal.wanted_object.is_some();
@@ -137,7 +139,7 @@ impl Timeline {
 
     fn add_changed(
         &self,
-        objects: &mut HashMap<Id, Affected>,
+        objects: &mut HashMap<Id, AffectedObject>,
         judgement: &Judgement<'_>,
         period: RangeInclusive<i64>,
         damage: Damage,
@@ -168,7 +170,7 @@ impl Timeline {
 
 /// An object may have what the period has left of it, and what has become of that up to its next
 /// change that is no routine. A deleted one may also have been created again, once.
-fn add_expected(objects: &mut HashMap<Id, Affected>, judgement: &Judgement<'_>, end: i64) {
+fn add_expected(objects: &mut HashMap<Id, AffectedObject>, judgement: &Judgement<'_>, end: i64) {
     let mut changed_again = HashSet::new();
     for judged in &judgement.changes {
         let (key, change) = (judged.kept.key, &judged.kept.change);
@@ -197,7 +199,10 @@ impl TakenBack {
     #[must_use]
     pub fn keeps_a_change(&self) -> bool {
         self.damage == Damage::DeletionsAndChangesOfOthers
-            && self.objects.values().any(Affected::was_changed_and_deleted)
+            && self
+                .objects
+                .values()
+                .any(AffectedObject::was_changed_and_deleted)
     }
 
     /// Reads each wanted object at its own moment. Together, the histories must reach all of the

@@ -40,4 +40,4 @@ pub use plan::{ClusterMatch, Plan};
 pub use planning::options::Options;
 pub use planning::planner::Planner;
 pub use report::{Explained, Report};
-pub use search::{Before, ClusterComparison, FoundAccident, Next, Search, Target};
+pub use search::{ClusterComparison, FoundAccident, Next, Search, Target, WhatPrecedes};

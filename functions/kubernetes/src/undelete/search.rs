@@ -44,12 +44,12 @@ struct Part {
     since: Option<Timestamp>,
     /// Its last revision.
     end: i64,
-    before: Before,
+    before: WhatPrecedes,
 }
 
 /// What lies before the history that was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Before {
+pub enum WhatPrecedes {
     /// More of the last day, which joins it.
     History,
     /// Something that cannot be seen.
@@ -131,7 +131,7 @@ impl Search {
     }
 
     /// `timeline` has the period that was asked for, and the newer ones that join it.
-    pub fn add_history(&mut self, timeline: &Timeline, before: Before) {
+    pub fn add_history(&mut self, timeline: &Timeline, before: WhatPrecedes) {
         self.findings.pop_if(|last| last.goes_on());
         let accidents = timeline.accidents(self.damage);
         let newest = accidents.iter().find(|one| !one.deleted.is_empty());
@@ -154,9 +154,9 @@ impl Search {
     /// Says that what was asked for does not exist, or cannot be read.
     pub fn add_end(&mut self) {
         if let Some(Finding::History(part)) = self.findings.last_mut()
-            && part.before == Before::History
+            && part.before == WhatPrecedes::History
         {
-            part.before = Before::End;
+            part.before = WhatPrecedes::End;
         }
         self.findings.push(Finding::End);
     }
@@ -199,7 +199,7 @@ impl Search {
                 Finding::History(part) => {
                     if let Some((found, is_final)) = self.accident_in(part, parts_passed) {
                         let is_unsure = found.is_near_start || part.has_undecided_churn;
-                        if is_unsure && part.before == Before::History {
+                        if is_unsure && part.before == WhatPrecedes::History {
                             return Next::ReadHistory;
                         }
                         if is_final {
@@ -208,7 +208,7 @@ impl Search {
                         second_best.get_or_insert(found);
                     }
                     parts_passed += 1;
-                    is_after_gap = part.before == Before::Gap;
+                    is_after_gap = part.before == WhatPrecedes::Gap;
                 }
                 Finding::Point(point) if is_after_gap => {
                     if self.has_later_deletion(point) {
@@ -251,7 +251,9 @@ impl Search {
         };
         match &self.findings[..] {
             [] if is_recent => Next::ReadHistory,
-            [Finding::History(part)] if part.before == Before::History && may_be_churn(part) => {
+            [Finding::History(part)]
+                if part.before == WhatPrecedes::History && may_be_churn(part) =>
+            {
                 Next::ReadHistory
             }
             _ => Next::Take(Target::NewestPoint),
@@ -329,7 +331,7 @@ impl Search {
 impl Finding {
     /// Whether it is a part of the history that the next period makes longer.
     fn goes_on(&self) -> bool {
-        matches!(self, Self::History(part) if part.before == Before::History)
+        matches!(self, Self::History(part) if part.before == WhatPrecedes::History)
     }
 }
 

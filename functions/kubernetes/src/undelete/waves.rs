@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use super::catalog::ObjectId;
 use super::plan::Plan;
-use crate::kinds::table::{Rule, Stage};
+use crate::kinds::table::{Rule, WriteTier};
 
 /// The longest chain of owners that is put in order. Objects can own each other in a circle.
 const LONGEST_CHAIN: usize = 16;
 
-/// When an object is written: by its stage, and within that after all that have a lower depth.
+/// When an object is written: by its tier, and within that after all that have a lower depth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Wave {
-    pub(crate) stage: Stage,
+    pub(crate) tier: WriteTier,
     depth: usize,
 }
 
@@ -32,8 +32,8 @@ impl Plan {
     pub(crate) fn waves(&self) -> Waves {
         let mut wave_of = BTreeMap::new();
         for (id, write) in &self.writes {
-            let stage = write.identity.kind.stage();
-            wave_of.insert(*id, Wave { stage, depth: 0 });
+            let tier = write.identity.kind.tier();
+            wave_of.insert(*id, Wave { tier, depth: 0 });
         }
         self.move_history_behind_active_revisions(&mut wave_of);
         // Each round puts at least one more link of each chain of owners in order.
@@ -72,14 +72,14 @@ impl Plan {
     fn move_owners_behind_dependents(&self, wave_of: &mut BTreeMap<ObjectId, Wave>) {
         for (id, write) in &self.writes {
             // Others cannot exist without a definition, a namespace or an account, so these stay.
-            if write.action.creates() && write.identity.kind.stage() <= Stage::Accounts {
+            if write.action.creates() && write.identity.kind.tier() <= WriteTier::Accounts {
                 continue;
             }
             // A webhook does not count, because it would then refuse its own owner.
             let last_dependent = write
                 .predecessors()
                 .filter_map(|dependent| wave_of.get(&dependent).copied())
-                .filter(|wave| wave.stage < Stage::Webhooks)
+                .filter(|wave| wave.tier < WriteTier::Webhooks)
                 .max();
             if let Some(last) = last_dependent
                 && let Some(own) = wave_of.get_mut(id)

@@ -71,7 +71,7 @@ pub(crate) struct PlannedWrite {
     /// What it names, and cannot work without.
     pub(crate) references: Vec<ObjectId>,
     /// Only of a `ReplicaSet` or a `ControllerRevision` with an owner.
-    pub(crate) revision: Option<Revision>,
+    pub(crate) revision: Option<RolloutRevision>,
     /// What must be there first, because this object would make it anew.
     pub(crate) dependents: Vec<ObjectId>,
     /// What must be finished first, because a later run finds it only through this object.
@@ -96,7 +96,7 @@ pub(crate) struct PlannedOwner {
 
 /// A version of a workload.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Revision {
+pub(crate) struct RolloutRevision {
     /// The workload.
     pub(crate) owner: ObjectId,
     /// The highest is the one that the owner wants.

@@ -16,13 +16,13 @@ use crate::model::restoration::source::Sources;
 
 /// The members whose volumes grow.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Growth {
+pub(crate) struct GrowingMembers {
     /// The size of the largest new volume.
     size_gib: u32,
     members: Vec<Member>,
 }
 
-impl Growth {
+impl GrowingMembers {
     /// `None` if no volume grows.
     pub(super) fn find(
         members: &[MemberPlan],

@@ -4,7 +4,7 @@ use etcd_backup_contract::advice::{Remedy, Step};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::text;
 
-use super::growth::Growth;
+use super::growth::GrowingMembers;
 use super::terraform::Terraform;
 use crate::model::restoration::member_plan::NewVolumes;
 
@@ -18,7 +18,7 @@ pub(crate) enum PlannedStep {
     /// Applies the plan, or makes one that can be applied.
     Apply,
     /// Grows the file systems. It names the new volumes.
-    Grow(Growth),
+    Grow(GrowingMembers),
     /// Updates Terraform's state. It names the new volumes.
     Terraform(Terraform),
 }

@@ -7,7 +7,7 @@ use etcd_backup_contract::{links, text};
 
 use super::clients::refresh_clients;
 use super::common::{check_store, resume_kops};
-use super::growth::Growth;
+use super::growth::GrowingMembers;
 use super::left_behind::LeftBehind;
 use super::masters::Masters;
 use super::planned::PlannedStep;
@@ -73,7 +73,7 @@ pub(crate) fn operator_steps(
         masters,
         left_behind: LeftBehind::find(volumes, request, plans),
         changed_members: ChangedMembers::find(volumes, &request.id, sources),
-        growth: Growth::find(&plans.restored, sources, volumes),
+        growth: GrowingMembers::find(&plans.restored, sources, volumes),
     };
     OperatorSteps {
         before: cut_over.before_the_apply(),
@@ -93,7 +93,7 @@ struct CutOver<'a> {
     masters: Masters<'a>,
     left_behind: LeftBehind<'a>,
     changed_members: Option<ChangedMembers<'a>>,
-    growth: Option<Growth>,
+    growth: Option<GrowingMembers>,
 }
 
 impl CutOver<'_> {

@@ -100,15 +100,15 @@ fn without_a_clock_an_accident_ends_after_a_hundred_revisions() {
 
 #[test]
 fn a_namespace_or_a_definition_takes_its_objects_along_until_it_is_gone() {
-    for container in [object("Namespace", "a"), definition()] {
+    for scope in [object("Namespace", "a"), definition()] {
         let order = object("Order", "a/order");
-        let mut etcd = Etcd::with(&[&container, &order]);
-        let began = etcd.put(&container.leaving());
+        let mut etcd = Etcd::with(&[&scope, &order]);
+        let began = etcd.put(&scope.leaving());
         etcd.wait(600);
         etcd.delete(&order);
-        etcd.delete(&container);
+        etcd.delete(&scope);
 
-        etcd.put(&container);
+        etcd.put(&scope);
         etcd.put(&order);
         etcd.wait(600);
         let again = etcd.delete(&order);

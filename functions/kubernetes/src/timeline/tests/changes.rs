@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::etcd::{Etcd, everything, named, object};
 use crate::Index;
-use crate::timeline::{Damage, Revisions, What};
+use crate::timeline::What;
 
 #[test]
 fn each_change_of_a_named_object_is_listed_but_none_of_its_status() {
@@ -41,23 +41,22 @@ fn each_change_of_a_named_object_is_listed_but_none_of_its_status() {
 }
 
 #[test]
-fn no_contents_count_as_safe_to_replace_if_later_changes_are_missing() {
-    let good = object("Order", "a/order").with("spec", json!(1));
-    let mut etcd = Etcd::with(&[&good]);
+fn overwriting_is_refused_if_changes_are_missing_in_the_period_or_after_it() {
+    let mut etcd = Etcd::with(&[&object("Order", "a/order")]);
     let start = etcd.revision();
-    let broken = etcd.put(&good.with("spec", json!(2)));
-    let later = etcd.put(&object("Order", "a/other"));
-    let period = Revisions {
-        first: broken,
-        last: Some(broken),
-    };
+    let first = etcd.put(&object("Order", "a/first"));
+    let later = etcd.put(&object("Order", "a/later"));
     let mut timeline = etcd.timeline_since(start, &everything());
 
-    for (missing_until, safe_contents) in [(None, 1), (Some(start), 1), (Some(later), 0)] {
+    for (missing_until, is_refused) in [
+        (None, false),
+        (Some(start), false),
+        (Some(first), true),
+        (Some(later), true),
+    ] {
         timeline.changes_missing_until = missing_until;
-        let taken_back = timeline.taken_back(period, Damage::DeletionsAndChanges);
-        let order = taken_back.objects.values().next().unwrap();
-        assert_eq!(order.expected.len(), safe_contents, "{missing_until:?}");
+        let checked = timeline.check_has_changes_since(first);
+        assert_eq!(checked.is_err(), is_refused, "{missing_until:?}");
     }
 }
 

@@ -25,7 +25,7 @@ use crate::kinds::identity::{Identity, Kind, is_built_in_group};
 use crate::kinds::references::Reference;
 use crate::manifest::definition;
 use crate::selection::kind_names::is_called;
-use crate::timeline::{Affected, TakenBack};
+use crate::timeline::{AffectedObject, TakenBack};
 
 /// So many levels of dependents below the first are searched for Secrets and claims.
 const MOST_LEVELS_BELOW: usize = 4;
@@ -137,7 +137,7 @@ impl Catalog {
     }
 
     /// What has happened to it in the period that is taken back.
-    pub(crate) fn affected(&self, id: ObjectId) -> Option<&Affected> {
+    pub(crate) fn affected(&self, id: ObjectId) -> Option<&AffectedObject> {
         self.taken_back.as_ref()?.objects.get(&self[id].key)
     }
 

@@ -14,7 +14,7 @@ use etcd_backup_etcd::files::DataError;
 
 use super::managers::OwnerLink;
 use super::reconciler::{Pass, ReconcileResult, Reconciler};
-use crate::kinds::table::Stage;
+use crate::kinds::table::WriteTier;
 use crate::undelete::catalog::ObjectId;
 use crate::undelete::cluster_state::ClusterState;
 use crate::undelete::holding::Absent;
@@ -83,7 +83,7 @@ impl WriteQueue {
         let (webhooks, waiting) = plan
             .waves()
             .into_iter()
-            .partition(|(wave, _)| wave.stage == Stage::Webhooks);
+            .partition(|(wave, _)| wave.tier == WriteTier::Webhooks);
         Self {
             plan,
             minor_version: cluster.minor_version,

@@ -22,7 +22,7 @@ use crate::undelete::cluster_state::{ClusterState, LiveObject};
 use crate::undelete::comparison::{as_written, name_if_made_anew};
 use crate::undelete::outcome::{Caution, Cautions, Obstacle, Outcome, SkipReason};
 use crate::undelete::versions;
-use crate::undelete::write::{Action, PlannedOwner, PlannedWrite, Revision};
+use crate::undelete::write::{Action, PlannedOwner, PlannedWrite, RolloutRevision};
 
 /// What is decided about an object.
 pub(super) enum Decision {
@@ -437,8 +437,8 @@ impl<'a> Decider<'a> {
     }
 
     /// Which version of its workload this object is, if it is one.
-    fn revision(&self, object: &Value) -> Result<Option<Revision>, Undecided> {
-        if !self.identity.kind.is(Rule::Revision) {
+    fn revision(&self, object: &Value) -> Result<Option<RolloutRevision>, Undecided> {
+        if !self.identity.kind.is(Rule::RolloutRevision) {
             return Ok(None);
         }
         let Some(owner) = self.catalog.controller(self.id) else {
@@ -447,14 +447,14 @@ impl<'a> Decider<'a> {
         if self.identity.kind.built_in() == "ReplicaSet" {
             let number = &object["metadata"]["annotations"]["deployment.kubernetes.io/revision"];
             let number = number.as_str().and_then(|text| text.parse().ok());
-            return Ok(Some(Revision {
+            return Ok(Some(RolloutRevision {
                 owner,
                 number: number.unwrap_or_default(),
                 has_pods: object["spec"]["replicas"].as_i64().unwrap_or_default() > 0,
             }));
         }
         let workload = self.catalog.read_or_null(owner)?;
-        Ok(Some(Revision {
+        Ok(Some(RolloutRevision {
             owner,
             number: object["revision"].as_i64().unwrap_or_default(),
             has_pods: workload["status"]["currentRevision"] == *self.identity.name,

@@ -8,7 +8,7 @@ use super::{since, skip};
 use crate::decoding::metadata::{Owner, Release};
 use crate::kinds::identity::Kind;
 use crate::manifest::edit::was_edited_since_creation;
-use crate::timeline::{Affected, Damage, How, contents_of};
+use crate::timeline::{AffectedObject, Damage, How, contents_of};
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::outcome::{Outcome, SkipReason};
 
@@ -140,5 +140,5 @@ pub(super) fn loses_change_before_deletion(catalog: &Catalog, id: ObjectId) -> b
     damage == Some(Damage::DeletionsAndChanges)
         && catalog
             .affected(id)
-            .is_some_and(Affected::was_changed_and_deleted)
+            .is_some_and(AffectedObject::was_changed_and_deleted)
 }

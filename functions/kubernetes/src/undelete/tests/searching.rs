@@ -6,7 +6,7 @@ use super::world::{World, between, with_value};
 use crate::Wanted;
 use crate::timeline::Damage;
 use crate::undelete::planning::since::LaterDeletion;
-use crate::undelete::{Before, ClusterComparison, Next, Search, Target};
+use crate::undelete::{ClusterComparison, Next, Search, Target, WhatPrecedes};
 
 fn world_with(names: &[&str]) -> World {
     let secret = |name| with_value(&format!("Secret {name}"), "good");
@@ -158,7 +158,7 @@ fn a_gap_leads_to_the_point_before_it_and_that_to_older_history() {
     let after_gap = |point| {
         let mut search = Search::new(ClusterComparison::default(), Damage::Deletions);
         assert_eq!(search.next(true), Next::ReadHistory);
-        search.add_history(&quiet.timeline(&in_a()), Before::Gap);
+        search.add_history(&quiet.timeline(&in_a()), WhatPrecedes::Gap);
         assert_eq!(search.next(true), Next::ComparePoint);
         search.add_point(point);
         search.next(true)
@@ -203,7 +203,7 @@ fn only_the_periods_up_to_the_newest_deletion_are_kept() {
     let deleted = world.delete("login");
     world.back_up();
     let mut search = Search::new(ClusterComparison::default(), Damage::Deletions);
-    search.add_history(&world.timeline(&in_a()), Before::End);
+    search.add_history(&world.timeline(&in_a()), WhatPrecedes::End);
     assert!(search.may_need(&(1..=deleted - 1)) && search.may_need(&(deleted..=deleted + 9)));
     assert!(!search.may_need(&(deleted + 1..=deleted + 9)));
 }

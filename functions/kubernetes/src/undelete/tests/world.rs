@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::cluster::{Cluster, key_of, object, plain};
 use crate::timeline::tests::etcd::{Etcd, time};
 use crate::timeline::{Damage, Revisions, Timeline};
-use crate::undelete::{Before, Next, Plan, Report, Search, Target};
+use crate::undelete::{Next, Plan, Report, Search, Target, WhatPrecedes};
 use crate::{Index, Wanted};
 
 /// When the objects were created that are no churn.
@@ -171,7 +171,9 @@ impl World {
                 Next::ComparePoint => search.add_end(),
                 Next::ReadHistory => {
                     timeline.add_earlier(&periods.next().unwrap()).unwrap();
-                    let before = periods.peek().map_or(Before::End, |_| Before::History);
+                    let before = periods
+                        .peek()
+                        .map_or(WhatPrecedes::End, |_| WhatPrecedes::History);
                     search.add_history(&timeline, before);
                 }
             }

@@ -86,6 +86,9 @@ async fn read_past(
         && let Some(period) = histories.next().await?
     {
         timeline = period.add_to(timeline).await?;
+        if past.chosen.is_none() {
+            timeline.check_has_changes_since(*timeline.reach().start())?;
+        }
         let changes = [after_gaps.clone(), timeline.changes()].concat();
         past.versions = versions_of(&changes);
         past.doubts.extend(period.doubts());

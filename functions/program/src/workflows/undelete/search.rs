@@ -7,7 +7,7 @@ use etcd_backup_contract::objects::{Gap, Log};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_kubernetes::timeline::{Damage, LogScope, Revisions};
-use etcd_backup_kubernetes::undelete::{Before, FoundAccident, Next, Search, Target};
+use etcd_backup_kubernetes::undelete::{FoundAccident, Next, Search, Target, WhatPrecedes};
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
@@ -174,7 +174,7 @@ impl Reading<'_, '_> {
     }
 
     /// Adds a period to the last part, or begins another part with it.
-    async fn add(&mut self, period: HistoryPeriod) -> Result<Before, ObjectsError> {
+    async fn add(&mut self, period: HistoryPeriod) -> Result<WhatPrecedes, ObjectsError> {
         let wanted = self.histories.wanted();
         let mut part = match self.parts.pop_if(|last| last.goes_on) {
             Some(last) => last.part,
@@ -184,9 +184,9 @@ impl Reading<'_, '_> {
         let goes_on = period.start == Start::Joined && self.histories.has_recent_period(self.now);
         let gap_before = period.gap(part.timeline.clock());
         let before = match &gap_before {
-            Some(_) => Before::Gap,
-            None if goes_on => Before::History,
-            None => Before::End,
+            Some(_) => WhatPrecedes::Gap,
+            None if goes_on => WhatPrecedes::History,
+            None => WhatPrecedes::End,
         };
         self.has_read_up_to_point = true;
         self.parts.push(ReadPart {

@@ -94,6 +94,9 @@ impl<'a> Undeletion<'a> {
         damage: Damage,
         wanted: &Wanted,
     ) -> Result<Proposal, ObjectsError> {
+        if self.overwrites() {
+            part.timeline.check_has_changes_since(revisions.first)?;
+        }
         let (read, taken_back) = part.read(revisions, damage, wanted).await?;
         let has_flags = !taken_back.keeps_a_change();
         let mut proposal = self.ask_for_plan(read, Some(taken_back)).await?;

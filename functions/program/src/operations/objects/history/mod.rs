@@ -1,4 +1,5 @@
-//! Finds etcd's history: in the caller's files, or between the recovery points.
+//! Finds etcd's history: in the caller's files, or between the recovery points. Locates moments and
+//! periods in it, and answers `objects log`.
 
 mod bounds;
 mod files;
