@@ -99,7 +99,6 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
                 (viewer.open(&open_etcd_cluster(&details.health.etcd_cluster), ButtonStyle::Name, details.health.etcd_cluster.name.as_str()))
                 " " span class="soft" { (details.health.etcd_cluster.cluster) }
                 div { (in_words(details.health.need)) }
-                @if details.health.need.is_any() { p class="soft" { (advice(&details.health)) } }
             }
             dl {
                 div { dt { "Newest point" } dd { (age(details.health.newest, viewer.now)) } }
@@ -112,6 +111,7 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
                     (viewer.call(ViewFunction::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan"))
                 }
             }
+            @if details.health.need.is_any() { p class="soft advice" { (advice(&details.health)) } }
         }
     }
 }
