@@ -57,6 +57,30 @@ async fn two_operators_at_once_recover_once() {
 }
 
 #[tokio::test]
+async fn an_operator_who_yields_does_not_bring_her_own_volumes_into_the_other_recovery() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    plane.lose("main", &ALL).await;
+    let seconds = std::time::Duration::from_secs;
+    // The first record appears when the second operator has made her volumes.
+    let intent = account.on_next("CreateTags").with_text("/intent/");
+    intent.done_after(seconds(6)).await;
+    let volumes = account.on_next("CreateTags").with_text("/volumes");
+    volumes.answered_after(seconds(7)).await;
+    // She adopts that record before its own volumes are made.
+    let of_first = account.on_next("CreateVolume").after(3).times(3);
+    of_first.done_after(seconds(10)).await;
+
+    let second = async {
+        account.until_called("CreateTags", 1).await;
+        succeeds(&shell, "", "recovered").await
+    };
+    let (first, second) = tokio::join!(succeeds(&shell, "", "recovered"), second);
+    assert_eq!(first["id"], second["id"]);
+    assert_eq!(has_ended_well(&account, &plane).await, 1);
+}
+
+#[tokio::test]
 async fn a_recovery_stops_when_somebody_undoes_it() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;

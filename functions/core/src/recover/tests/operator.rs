@@ -200,7 +200,10 @@ impl Run {
                 world.pass_seconds(1);
             }
             Action::Wait { .. } => world.pass_seconds(15),
-            Action::Adopt(other) => self.job.id = other.clone(),
+            Action::Adopt(other) => {
+                self.job.id = other.clone();
+                world.aws.created.clear();
+            }
             Action::Stop { probes, .. } | Action::Refuse { probes, .. } => {
                 for probe in probes {
                     world.make(&AwsCall::Delete(probe.clone()));

@@ -337,7 +337,11 @@ impl Recovery<'_> {
                 self.sink.progress(Progress::Waiting(&why));
                 sleep(pause_in(phase)).await;
             }
-            Action::Adopt(other) => job.id = other,
+            Action::Adopt(other) => {
+                job.id = other;
+                // These were made for the record that was given up, and are retired.
+                self.observed.created.clear();
+            }
             Action::Stop { .. } | Action::Refuse { .. } | Action::Done => {}
         }
         Ok(())
