@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use std::{env, iter};
@@ -78,9 +79,7 @@ pub struct Kubernetes {
 impl Kubernetes {
     /// Starts one, and waits until it works.
     pub async fn start(setup: Setup) -> Self {
-        let listeners = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-        let [client, peer, secure, plain] =
-            listeners.map(|it| it.local_addr().expect("a bound address").port());
+        let [client, peer, secure, plain] = [(); 4].map(|()| free_port());
         let folder = env::temp_dir().join(format!("kubernetes-{}-{secure}", std::process::id()));
         fs::create_dir_all(&folder).expect("a folder can be made");
         let names = iter::repeat_n("OLD_KUBERNETES", usize::from(setup.is_old))
@@ -153,7 +152,9 @@ impl Kubernetes {
                 .is_some_and(|it| it.status() == 200)
         };
         until("the API server is ready", async || {
-            is_there(&it, "/readyz").await && is_there(&it, "/api/v1/namespaces/kube-system").await
+            is_there(&it, "/readyz").await
+                && is_there(&it, "/api/v1/namespaces/kube-system").await
+                && is_there(&it, "/api/v1/namespaces/default").await
         })
         .await;
         if !setup.is_bare {
@@ -333,6 +334,21 @@ impl Kubernetes {
         })
         .await;
     }
+}
+
+/// A port that stays free until a program listens on it. Linux gives those from 32768 on to
+/// outgoing connections, so one of them could be taken meanwhile.
+fn free_port() -> u16 {
+    const FIRST: u32 = 12_000;
+    const COUNT: u32 = 16_000;
+    static TRIED: AtomicU32 = AtomicU32::new(0);
+    // Two processes of tests begin far from each other.
+    let start = std::process::id() % 32 * 500;
+    let next = |_| FIRST + (start + TRIED.fetch_add(1, Ordering::Relaxed)) % COUNT;
+    (0..COUNT)
+        .filter_map(|attempt| u16::try_from(next(attempt)).ok())
+        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .expect("a free port")
 }
 
 /// Waits until something is so. A controller on a busy machine may take a minute.
