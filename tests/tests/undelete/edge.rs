@@ -34,6 +34,7 @@ async fn nothing_is_written_in_a_dry_run_without_a_yes_or_from_a_damaged_file() 
             1,
             "does not have such an object",
         ),
+        ("--db db -n carefull --yes", 1, "objects log --db db"),
         ("--db damaged -n careful --yes", 2, "its SHA-256 is wrong"),
     ] {
         let reads = async |call: between::Call| {

@@ -111,11 +111,16 @@ fn restore(health: &Health) -> Step {
 
 fn replace_lost_members(health: &Health) -> Vec<Step> {
     let first = if health.lost.as_ref().is_some_and(Lost::may_have_joined) {
-        "Restore nothing, and replace no member again: each lost member runs on a blank volume, \
-         and may have joined already. Check that, and verify a new recovery point"
+        text![
+            "Restore nothing, and replace no member again: each lost member runs on a blank \
+             volume, and may have joined already. Check that, and verify a new recovery point"
+        ]
     } else {
-        "Restore nothing: the other members are a quorum, with newer data than any snapshot. \
-         Replace each lost member instead"
+        let lost = join(health.lost.iter().flat_map(|lost| &lost.members));
+        text![
+            "Restore nothing: the other members are a quorum, with newer data than any snapshot. \
+             Replace each lost member instead ({lost})"
+        ]
     };
     let mut steps = vec![Step::new(first)];
     if !health.nodes_left_behind.is_empty() {

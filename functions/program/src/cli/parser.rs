@@ -18,6 +18,7 @@ Examples:
   etcd-backup backup --keep      # A recovery point before a risky change
   etcd-backup recover            # Brings a lost etcd back. It asks first
   etcd-backup undelete -n shop   # Brings a deleted namespace back
+  etcd-backup objects log        # What was deleted or changed, and when?
 
 -h shows the usual flags of a command, and --help all of them.")]
 pub(super) struct Arguments {

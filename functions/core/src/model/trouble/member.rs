@@ -5,7 +5,7 @@ use etcd_backup_contract::status::{MemberTrouble, TroubleKind};
 use crate::model::ec2::ids::{Cluster, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
 use crate::model::ec2::volume::Volume;
-use crate::model::groups::Group;
+use crate::model::groups::{Group, GroupMember, Lifecycle};
 use crate::model::point::symptom::Symptom;
 
 /// One member in trouble.
@@ -21,7 +21,7 @@ pub struct Trouble {
 pub(super) enum Cause {
     /// EC2's status checks show it.
     Impaired(Impairment),
-    /// No node has its volume, and these groups of its zone have no instance.
+    /// No node stays with its volume, and these groups of its zone start none.
     Stopped(Vec<Group>),
     /// The member's snapshots show it.
     Ailing(Symptom),
@@ -67,7 +67,7 @@ impl Signs<'_> {
     /// that its group already lists.
     fn empty_groups_for(self, volume: &Volume) -> Vec<Group> {
         if volume.is_attached() {
-            return Vec::new();
+            return self.groups_that_give_up_its_node(volume);
         }
         let (empty, running): (Vec<&Group>, Vec<&Group>) = self
             .groups
@@ -81,6 +81,18 @@ impl Signs<'_> {
             return Vec::new();
         }
         empty.into_iter().cloned().collect()
+    }
+
+    /// kops' lifecycle hook keeps a node for minutes after its group was set to 0.
+    fn groups_that_give_up_its_node(self, volume: &Volume) -> Vec<Group> {
+        let is_leaving_node = |node: &GroupMember| {
+            node.lifecycle == Lifecycle::Leaving && volume.attached_to.contains(&node.id)
+        };
+        self.groups
+            .iter()
+            .filter(|group| group.size.desired == 0 && group.members.iter().any(is_leaving_node))
+            .cloned()
+            .collect()
     }
 
     fn has_volume(self, node: &InstanceId) -> bool {

@@ -237,10 +237,7 @@ fn against_impairment(trouble: &Trouble) -> Option<Text> {
         ],
         Impairment::Volume(VolumeFault::IoDisabled) => text![
             "{id} is not lost. Enable its I/O, and then reboot its node: ",
-            Shell::new(
-                Tool::Aws,
-                ["ec2", "enable-volume-io", "--volume-id", id.as_str()]
-            ),
+            Text::join(enable_io_and_reboot(&trouble.volume), ", "),
         ],
         Impairment::Node(node) => text![
             "If {node} stays impaired, terminate it. Its group starts another node on the same \
@@ -248,6 +245,16 @@ fn against_impairment(trouble: &Trouble) -> Option<Text> {
             commands::terminate([node]),
         ],
     })
+}
+
+fn enable_io_and_reboot(volume: &Volume) -> Vec<Shell> {
+    let enable = ["ec2", "enable-volume-io", "--volume-id", volume.id.as_str()];
+    let mut commands = vec![Shell::new(Tool::Aws, enable)];
+    for node in &volume.attached_to {
+        let reboot = ["ec2", "reboot-instances", "--instance-ids", node.as_str()];
+        commands.push(Shell::new(Tool::Aws, reboot));
+    }
+    commands
 }
 
 /// etcd-manager grows the file system at each start (`pkg/volumes/mounter.go`), in kops since 1.21.

@@ -176,8 +176,9 @@ fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusa
     if proposer.request.lacks_store {
         let message = "the location of etcd-manager's store is not known, so the store cannot be \
                        checked, and a wrong file there destroys the restored data. Set \
-                       KOPS_STATE_STORE, or add --store. If you have checked the store yourself, \
-                       or etcd-manager does not run, add --skip-store-check";
+                       KOPS_STATE_STORE as for kops, such as s3://my-kops-state, or add --store. \
+                       If you have checked the store yourself, or etcd-manager does not run, add \
+                       --skip-store-check";
         refusals.push(Refusal::new(RefusalKind::StoreNotEtcdManagers, message));
     }
     Ok(refusals)

@@ -101,7 +101,7 @@ fn an_impaired_member_does_not_count_and_is_never_lost() {
         (
             with_checks(&MEMBERS, &[("a", IoDisabled)], &[]),
             Need::Impaired,
-            "enable-volume-io --volume-id vol-a",
+            "enable-volume-io --volume-id vol-a`, `aws ec2 reboot-instances --instance-ids i-a`",
         ),
         (
             with_checks(&MEMBERS, &[], &["a"]),
@@ -257,6 +257,23 @@ fn each_group_that_is_at_0_is_started_and_nothing_is_restored() {
         }
         assert!(!said.contains("--replace"), "{said}");
     }
+}
+
+#[test]
+fn a_group_at_0_is_started_although_its_leaving_node_still_has_the_volume() {
+    let mut observed = running(&MEMBERS);
+    observed.groups.push(Group {
+        members: vec![GroupMember {
+            id: node("b"),
+            lifecycle: Lifecycle::Leaving,
+            template_version: None,
+        }],
+        ..Group::stopped("b")
+    });
+    assert_eq!(advice(&observed).0, Need::Start);
+
+    observed.groups[0].size.desired = 1;
+    assert_eq!(advice(&observed).0, Need::Nothing, "a rolling update");
 }
 
 /// `UpdateAutoScalingGroup` refuses a desired capacity above the maximum (its API reference).

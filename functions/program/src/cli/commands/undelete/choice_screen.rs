@@ -116,14 +116,35 @@ impl Explanation {
     }
 
     fn say_period(&self, screen: &mut Screen) {
+        if self.asked.has(flag::OVERWRITE) {
+            self.say_end_of_history(
+                screen,
+                "All that has happened since is taken back too, even a repair",
+            );
+            return;
+        }
+        self.say_end_of_history(screen, "Objects that were deleted since come back too");
+        if bursts_of(&self.log)
+            .iter()
+            .any(|burst| burst.what == What::Changed)
+        {
+            screen.command(
+                "Objects that were only changed stay as they are. To take the changes back too",
+                self.asked.clone().switch(flag::OVERWRITE),
+            );
+        }
+    }
+
+    /// Only for a period that reaches beyond that end.
+    fn say_end_of_history(&self, screen: &mut Screen, what_follows: &str) {
         let (true, Some(until)) = (self.reaches_now, self.log.until) else {
             return;
         };
         let words = text![
             "The history ends at ",
             moment_text(until, time::now()),
-            ". All that has happened since is taken back too, even a repair. An object that was \
-             first touched after the history's end gets the version that it had at that end"
+            ". {what_follows}. An object that was first touched after the history's end gets the \
+             version that it had at that end"
         ];
         if self.can_take_point() {
             self.offer_fresh(

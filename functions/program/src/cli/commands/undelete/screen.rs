@@ -142,6 +142,7 @@ impl Screens<'_> {
         }
         self.say_rest(&mut screen, report, "Failed");
         self.explanation.say(&mut screen);
+        self.offer_log_of_file(&mut screen);
         self.offer_to_go_on(&mut screen, report);
         let could_overwrite = !report.existing.is_empty() && !self.asked.has(flag::OVERWRITE);
         if report.failed.is_empty() && could_overwrite {
@@ -201,8 +202,21 @@ impl Screens<'_> {
         );
         warn(&mut screen, &report.warnings);
         self.explanation.say(&mut screen);
+        self.offer_log_of_file(&mut screen);
         screen.command("To see what there is", self.list_of_all());
         screen
+    }
+
+    /// A file that was made after the accident still has it in its history.
+    fn offer_log_of_file(&self, screen: &mut Screen) {
+        let is_file_as_such =
+            self.asked.has(flag::DB) && !self.asked.has(flag::EARLIER_DB) && self.moment.is_none();
+        if is_file_as_such {
+            screen.command(
+                "Only the snapshot's last state was read. To see what was deleted or changed before",
+                as_objects("objects log", self.asked),
+            );
+        }
     }
 
     /// `objects list` for the same snapshot, without the choice of objects.
