@@ -127,7 +127,7 @@ fn measured() {
         doubts.contains("only their deletions are known"),
         "{doubts}"
     );
-    assert!(timeline.check_has_changes_since(1).is_err());
+    assert!(timeline.check_has_all_changes().is_err());
     let taken = most_held() - before;
     println!("their timeline: {} MiB", taken >> 20);
     assert!(taken <= MOST / 2, "{} MiB", taken >> 20);

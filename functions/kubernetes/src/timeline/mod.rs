@@ -216,8 +216,13 @@ impl Timeline {
         Err(Refusal::invalid(text![
             "the objects were written more than {MOST_WRITES} times between two points, so \
              --overwrite cannot follow their changes. Select fewer objects by their namespace or \
-             their name, or name one moment for all of them with --as-of"
+             their name. Without --overwrite, deleted objects still come back"
         ]))
+    }
+
+    /// The same for all of the timeline.
+    pub fn check_has_all_changes(&self) -> Result<(), Refusal> {
+        self.check_has_changes_since(*self.reach().start())
     }
 
     /// The wanted names that no object has had.

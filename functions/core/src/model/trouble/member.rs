@@ -66,33 +66,26 @@ impl Signs<'_> {
     /// and a member. A detached volume alone says nothing: in a rolling update, it waits for a node
     /// that its group already lists.
     fn empty_groups_for(self, volume: &Volume) -> Vec<Group> {
-        if volume.is_attached() {
-            return self.groups_that_give_up_its_node(volume);
-        }
         let (empty, running): (Vec<&Group>, Vec<&Group>) = self
             .groups
             .iter()
             .filter(|group| group.is_control_plane(self.cluster) && group.runs_etcd())
             .filter(|group| group.zones.contains(&volume.zone))
             .partition(|group| group.size.desired == 0 || group.members.is_empty());
+        // kops' lifecycle hook keeps a node for minutes after its group was set to 0.
+        let is_its_leaving_node = |node: &GroupMember| {
+            node.lifecycle == Lifecycle::Leaving && volume.attached_to.contains(&node.id)
+        };
+        let mut of_empty_groups = empty.iter().flat_map(|group| &group.members);
+        if volume.is_attached() && !of_empty_groups.any(is_its_leaving_node) {
+            return Vec::new();
+        }
         // An empty group may be a spare one, and the volume's node may be in another group.
         let mut nodes = running.iter().flat_map(|group| &group.members);
         if nodes.any(|node| !self.has_volume(&node.id)) {
             return Vec::new();
         }
         empty.into_iter().cloned().collect()
-    }
-
-    /// kops' lifecycle hook keeps a node for minutes after its group was set to 0.
-    fn groups_that_give_up_its_node(self, volume: &Volume) -> Vec<Group> {
-        let is_leaving_node = |node: &GroupMember| {
-            node.lifecycle == Lifecycle::Leaving && volume.attached_to.contains(&node.id)
-        };
-        self.groups
-            .iter()
-            .filter(|group| group.size.desired == 0 && group.members.iter().any(is_leaving_node))
-            .cloned()
-            .collect()
     }
 
     fn has_volume(self, node: &InstanceId) -> bool {

@@ -87,7 +87,7 @@ async fn read_past(
     {
         timeline = period.add_to(timeline).await?;
         if past.chosen.is_none() {
-            timeline.check_has_changes_since(*timeline.reach().start())?;
+            timeline.check_has_all_changes()?;
         }
         let changes = [after_gaps.clone(), timeline.changes()].concat();
         past.versions = versions_of(&changes);

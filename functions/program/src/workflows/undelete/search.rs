@@ -231,6 +231,12 @@ impl Reading<'_, '_> {
         };
         let wanted = self.histories.wanted();
         let part = &self.parts[found.part].part;
+        if self.undeletion.overwrites() {
+            part.timeline.check_has_changes_since(revisions.first)?;
+            for newer in &self.parts[..found.part] {
+                newer.part.timeline.check_has_all_changes()?;
+            }
+        }
         let mut proposal = if found.spans_gap {
             let moment = part.timeline.clock().moment(revisions.first - 1);
             let period = part

@@ -119,11 +119,15 @@ impl Explanation {
         if self.asked.has(flag::OVERWRITE) {
             self.say_end_of_history(
                 screen,
-                "All that has happened since is taken back too, even a repair",
+                "All that has happened since is taken back too, even a repair. An object that was \
+                 first touched after the history's end gets the version that it had at that end",
             );
             return;
         }
-        self.say_end_of_history(screen, "Objects that were deleted since come back too");
+        self.say_end_of_history(
+            screen,
+            "Objects that were deleted since come back too, as they were at that end",
+        );
         if bursts_of(&self.log)
             .iter()
             .any(|burst| burst.what == What::Changed)
@@ -143,8 +147,7 @@ impl Explanation {
         let words = text![
             "The history ends at ",
             moment_text(until, time::now()),
-            ". {what_follows}. An object that was first touched after the history's end gets the \
-             version that it had at that end"
+            ". {what_follows}"
         ];
         if self.can_take_point() {
             self.offer_fresh(
