@@ -11,8 +11,8 @@ const CAREFUL: f64 = 10.0;
 /// Refusals within this time count as one, because their calls were sent together.
 const SAME_REFUSAL: Duration = Duration::from_secs(1);
 /// The share of the measured refill that is used, so that EC2's bucket does not run empty again at
-/// once.
-const USED: f64 = 0.95;
+/// once. Each time that it does, an etcd cluster is snapshotted in pieces.
+const USED: f64 = 0.85;
 /// The estimated refill never falls below this share of the limit: only further calls can show that
 /// others have stopped.
 const LEAST: f64 = 0.05;
