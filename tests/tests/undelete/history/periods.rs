@@ -52,6 +52,13 @@ async fn all_since_a_time_is_taken_back_by_the_last_command_of_the_log() {
     let in_berlin = team.shell.clone().env("TZ", "CET-1").run(&log).await;
     assert!(in_berlin.out.contains(" CET for you"), "{in_berlin:?}");
 
+    let only_deletions = format!("undelete -n broken --since {all_was_well} {files} --dry-run");
+    let screen = team.shell.run(&only_deletions).await.words();
+    assert!(
+        screen.contains("only changed stay as they are") && screen.contains("--overwrite"),
+        "{screen}"
+    );
+
     let take_back = format!("{} --yes", team.shell.run(&log).await.next_command());
     team.sh(&take_back).await;
     assert_eq!(live_modes(&team).await, ["page good", "route good"]);
