@@ -135,7 +135,11 @@ async fn the_screen_has_the_time_of_the_last_write_and_the_history_goes_on_witho
     let (plane, shell) = real(&account, 3, &["main"]).await;
     let renew_lease = async || {
         let now = Timestamp::now().strftime("%FT%TZ").to_string();
-        let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "spec": {"renewTime": now}});
+        let lease = json!({
+            "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+            "metadata": {"name": "kube-scheduler", "namespace": "kube-system"},
+            "spec": {"renewTime": now},
+        });
         plane
             .put(
                 "main",
