@@ -24,8 +24,8 @@ use crate::selection::wanted::Wanted;
 /// The most fields that are kept of one change. A new schema of a CRD has thousands.
 const MOST_FIELDS: usize = 100;
 /// The most writes of one history whose changes are kept. Each change takes about 650 bytes. The
-/// writes of Pods, Nodes, Leases and Events do not count, and a cluster of 100 nodes has about
-/// 10,000 others in an hour.
+/// writes of Pods, Nodes, Leases and Events do not count. The benchmark's hour of 100 nodes has
+/// about 10,000 other writes.
 pub(super) const MOST_WRITES: usize = 500_000;
 
 /// What happened to an object.

@@ -207,8 +207,8 @@ impl Timeline {
         self.changes.iter().rev().map(dated).collect()
     }
 
-    /// Without the changes from this revision on, `--overwrite` would miss objects that were changed,
-    /// and could not tell whether it loses a later change.
+    /// Refuses if changes from this revision on are missing. `--overwrite` would then overlook
+    /// changed objects, and could not tell whether it loses a later change.
     pub fn check_has_changes_since(&self, first: i64) -> Result<(), Refusal> {
         if self.changes_missing_until.is_none_or(|until| until < first) {
             return Ok(());
@@ -220,7 +220,7 @@ impl Timeline {
         ]))
     }
 
-    /// The same for all of the timeline.
+    /// Refuses if changes are missing anywhere in the timeline.
     pub fn check_has_all_changes(&self) -> Result<(), Refusal> {
         self.check_has_changes_since(*self.reach().start())
     }

@@ -21,7 +21,7 @@ pub struct Trouble {
 pub(super) enum Cause {
     /// EC2's status checks show it.
     Impaired(Impairment),
-    /// No node stays with its volume, and these groups of its zone start none.
+    /// Its node is gone or is being terminated, and these groups of its zone start no other.
     Stopped(Vec<Group>),
     /// The member's snapshots show it.
     Ailing(Symptom),

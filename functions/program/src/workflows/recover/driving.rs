@@ -339,7 +339,7 @@ impl Recovery<'_> {
             }
             Action::Adopt(other) => {
                 job.id = other;
-                // These were made for the record that was given up, and are retired.
+                // This run made these volumes for its own record, and has since retired them.
                 self.observed.created.clear();
             }
             Action::Stop { .. } | Action::Refuse { .. } | Action::Done => {}

@@ -139,7 +139,7 @@ impl Explanation {
         }
     }
 
-    /// Only for a period that reaches beyond that end.
+    /// Says where the history ends, if the period reaches beyond it.
     fn say_end_of_history(&self, screen: &mut Screen, what_follows: &str) {
         let (true, Some(until)) = (self.reaches_now, self.log.until) else {
             return;

@@ -207,7 +207,7 @@ impl Screens<'_> {
         screen
     }
 
-    /// A file that was made after the accident still has it in its history.
+    /// If the file was made after the accident, its history may still show the accident.
     fn offer_log_of_file(&self, screen: &mut Screen) {
         let is_file_as_such =
             self.asked.has(flag::DB) && !self.asked.has(flag::EARLIER_DB) && self.moment.is_none();
