@@ -6,6 +6,7 @@
 # The order matters: each file uses variables of those before it.
 include tools/make/cargo.mk
 include tools/make/install.mk
+include tools/make/old-etcds.mk
 include tools/make/tests.mk
 include tools/make/checks.mk
 include tools/make/release.mk

@@ -15,6 +15,7 @@ import signal
 import subprocess
 import tempfile
 import time
+import zlib
 from base64 import b64encode
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
@@ -38,6 +39,9 @@ class Etcds(Members):
     def __init__(self, program: str, flags: list[str]):
         super().__init__()
         self.program, self.flags, self.is_new = program, flags, True
+        # It prints "etcd Version: 3.3.10".
+        self.minor = int(run(program, "--version").split(".")[1])
+        self.api = "v3" if self.minor >= 4 else "v3alpha"
         self.writer: Future[int] | None = None
         self.folder = Path(tempfile.mkdtemp(prefix="local-aws-etcds-"))
         self.processes: dict[str, tuple[Running, subprocess.Popen[bytes]]] = {}
@@ -101,12 +105,15 @@ class Etcds(Members):
             return written(image.fileno())
 
     def call(self, one: Running, path: str, body: dict[str, Any], seconds: float = 60) -> dict[str, Any]:
+        return self.request(one, "POST", f"/{self.api}/{path}", json.dumps(body), seconds)
+
+    def request(self, one: Running, method: str, path: str, body: str | None, seconds: float) -> dict[str, Any]:
         """etcd's answer. A member without a leader gives none, so this tries again until the time is up."""
         end = time.monotonic() + seconds
         while True:
             connection = http.client.HTTPConnection(self.url(one, one.member, 0).removeprefix("http://"), timeout=3)
             with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
-                connection.request("POST", path, json.dumps(body))
+                connection.request(method, path, body)
                 answer = connection.getresponse()
                 if answer.status == 200:
                     return json.loads(answer.read())
@@ -118,7 +125,7 @@ class Etcds(Members):
         return sorted((one for one, _ in self.processes.values() if one.name == name), key=lambda one: one.member)
 
     def put(self, name: str, key: str, value: str) -> None:
-        self.call(self.of(name)[0], "/v3/kv/put", {"key": text(key), "value": text(value)})
+        self.call(self.of(name)[0], "kv/put", {"key": text(key), "value": text(value)})
 
     def write(self, name: str, prefix: str, count: int) -> None:
         for nth in range(count):
@@ -132,7 +139,7 @@ class Etcds(Members):
 
         def write(nth: int) -> None:
             # An election takes up to two seconds, and loses the write that waits for it.
-            self.call(one, "/v3/kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")}, seconds=4)
+            self.call(one, "kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")}, seconds=4)
 
         def write_until_it_fails() -> int:
             acknowledged = 1
@@ -149,18 +156,19 @@ class Etcds(Members):
         return self.writer.result() if self.writer else 0
 
     def leader(self, name: str) -> str:
-        statuses = {one.member: self.call(one, "/v3/maintenance/status", {}) for one in self.of(name)}
+        statuses = {one.member: self.call(one, "maintenance/status", {}) for one in self.of(name)}
         return next(member for member, status in statuses.items() if status["leader"] == status["header"]["member_id"])
 
     def state(self, name: str, prefixes: list[str]) -> dict[str, Any]:
         """Writes through each member. Then: how many keys with each prefix it has, and its `hashkv`."""
         members, revision = self.of(name), None
         for one in members:
-            revision = self.call(one, "/v3/kv/put", {"key": text("health"), "value": text(one.member)})["header"]["revision"]
+            self.wait_for_version(one)
+            revision = self.call(one, "kv/put", {"key": text("health"), "value": text(one.member)})["header"]["revision"]
 
         def count(one: Running, prefix: str) -> int:
             asked = {"key": text(f"{prefix}/"), "range_end": text(f"{prefix}0"), "count_only": True}
-            return int(self.call(one, "/v3/kv/range", asked).get("count", 0))
+            return int(self.call(one, "kv/range", asked).get("count", 0))
 
         keys = {one.member: [count(one, prefix) for prefix in prefixes] for one in members}
         # A hash covers only what has reached the database, which etcd commits ten times a second.
@@ -173,7 +181,19 @@ class Etcds(Members):
         got_a_database = [member for member, log in logs.items() if "applying snapshot" in log]
         return {"keys": keys, "hashes": hashes, "got_a_database": got_a_database}
 
+    def wait_for_version(self, one: Running) -> None:
+        """A new cluster has the version 3.0 until its leader has asked all members, which it does every four seconds."""
+        for _ in range(600):
+            if self.request(one, "GET", "/version", None, seconds=60)["etcdcluster"] == f"3.{self.minor}.0":
+                return
+            time.sleep(0.1)
+        raise ValueError(f"{one.name}/{one.member} does not reach its own version")
+
     def hash(self, one: Running, revision: Any) -> int:
+        # `hashkv` came with etcd 3.3.
+        if self.minor < 3:
+            everything = self.call(one, "kv/range", {"key": text("\0"), "range_end": text("\0"), "revision": revision})
+            return zlib.crc32(json.dumps(everything["kvs"]).encode())
         etcdctl = str(Path(self.program).with_name("etcdctl"))
         said = run(etcdctl, "--endpoints", self.url(one, one.member, 0), "-w", "json", "endpoint", "hashkv", f"--rev={revision}")
         return json.loads(said)[0]["HashKV"]["hash"]
@@ -189,7 +209,7 @@ def text(value: str) -> str:
 
 
 def run(*command: str) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, env={"PATH": PATH}, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, env={"PATH": PATH, "ETCDCTL_API": "3"}, check=False)
     if done.returncode:
         raise ValueError(f"{command}: {done.stderr}")
     return done.stdout

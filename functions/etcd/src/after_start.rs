@@ -4,7 +4,7 @@
 use crate::examined::EtcdMember;
 use crate::problems::Problems;
 use crate::store::{Alarm, ConfState, DatabaseFacts};
-use crate::version::V3_6;
+use crate::version::{V3_4, V3_6};
 
 /// Judges the alarms and the members in the database as etcd would.
 pub(crate) fn judge(store: &DatabaseFacts, own: u64, problems: &mut Problems) {
@@ -13,6 +13,10 @@ pub(crate) fn judge(store: &DatabaseFacts, own: u64, problems: &mut Problems) {
     }
     // In the first seconds of a cluster's life, its members may only be in the log.
     let Some(version) = store.version else { return };
+    // These versions read their members from the v2 store, and are several upgrades away from 3.6.
+    if version < V3_4 {
+        return;
+    }
     if store.members.is_empty() {
         let what = "the db has no members: etcd 3.6 would panic, and since 3.7 there would never \
                     be a leader";

@@ -7,7 +7,7 @@ use crate::bbolt::Db;
 use crate::blocks::Blocks;
 use crate::error::{DataError, index};
 use crate::files::{File, Files, mount};
-use crate::{data_dir, store};
+use crate::{data_dir, etcd_2, store};
 
 /// How many bytes are read at once.
 const CHUNK: u64 = 1 << 20;
@@ -27,7 +27,16 @@ impl Database {
     /// Opens the database of a data directory. The path is relative to the volume's root:
     /// [`ExaminedVolume::data_dir`](crate::ExaminedVolume::data_dir).
     pub fn open(files: &dyn Files, data_dir: &str) -> Result<Self, DataError> {
-        let file = files.open(&format!("{data_dir}/member/snap/db"))?;
+        let file = match files.open(&format!("{data_dir}/member/snap/db")) {
+            Err(missing @ DataError::Missing(_)) => {
+                return Err(match etcd_2::is_likely(files, data_dir) {
+                    Ok(true) => DataError::Etcd2,
+                    Err(failure @ DataError::Unreadable(_)) => failure,
+                    Ok(false) | Err(_) => missing,
+                });
+            }
+            opened => opened?,
+        };
         let bytes = Db::open(file.as_ref())?.bytes();
         Ok(Self { file, bytes })
     }

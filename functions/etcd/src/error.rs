@@ -17,6 +17,12 @@ pub enum DataError {
     /// A file or directory does not exist. The path is relative to the volume's root.
     #[error("{0} is missing")]
     Missing(String),
+    /// A database was asked for, but etcd 2 has none.
+    #[error(
+        "it has the data of etcd 2, whose keys this tool cannot read. It can verify and restore \
+         such a volume"
+    )]
+    Etcd2,
 }
 
 /// Makes a fault from a broken rule.

@@ -20,6 +20,7 @@ mod data_dir;
 mod database;
 mod db_position;
 mod error;
+mod etcd_2;
 pub mod etcd_manager;
 mod examine;
 mod examined;
@@ -29,6 +30,7 @@ pub mod history;
 #[cfg(test)]
 mod hostile;
 mod log;
+mod old_start;
 mod pki;
 mod problems;
 pub mod protobuf;

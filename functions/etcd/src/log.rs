@@ -1,23 +1,23 @@
 //! Finds where etcd would start, and reads the WAL from there.
 //!
-//! Up to 3.6, etcd starts from the newest `.snap` that the log records. Since 3.7 it starts from
+//! From 3.4 to 3.6, etcd starts from the newest `.snap` that the log records. Since 3.7 it takes
 //! the newest snapshot record in the log; it still writes `.snap` files, but does not read them
-//! (etcd-io/etcd#21107). 3.8 writes none.
+//! (etcd-io/etcd#21107). 3.8 writes none. For older versions, see [`crate::old_start`].
 
 use crate::bbolt::Db;
 use crate::error::{DataError, broken};
 use crate::examined::Depth;
-use crate::files::{DirectoryEntry, FileKind, Files};
+use crate::files::{DirectoryEntry, File, FileKind, Files};
 use crate::problems::Problems;
 use crate::snap;
 use crate::store::{self, DatabaseFacts};
-use crate::wal::{self, Segment, WalPosition, WalReplay};
+use crate::wal::{self, KeptContents, Logged, Segment, WalPosition, WalReplay};
 
 /// The most `.snap` files that are tried, and the most databases from a leader. etcd keeps five.
 const MOST_SNAPS: usize = 16;
 
 /// The directory of the database and the `.snap` files.
-fn snap_directory(data_dir: &str) -> String {
+pub(crate) fn snap_directory(data_dir: &str) -> String {
     format!("{data_dir}/member/snap")
 }
 
@@ -49,7 +49,14 @@ pub(crate) fn hint(files: &dyn Files, path: &str, depth: Depth) {
     wal::hint(&segments, start, depth, open);
 }
 
+/// A `.snap` file whose checksum is right.
+pub(crate) struct SoundSnap {
+    pub(crate) file: Box<dyn File>,
+    pub(crate) position: WalPosition,
+}
+
 /// A member's WAL, and the other files beside its database.
+#[derive(Clone)]
 pub(crate) struct WalAndSnaps<'f> {
     files: &'f dyn Files,
     snap: String,
@@ -99,7 +106,76 @@ impl<'f> WalAndSnaps<'f> {
         !snap::names(&self.entries).is_empty()
     }
 
-    fn replay(&self, start: WalPosition) -> Result<WalReplay, DataError> {
+    /// The same without the segments that end before this position.
+    pub(crate) fn without_segments_before(&self, start: WalPosition) -> Self {
+        Self {
+            segments: self.segments_from(start.index).to_vec(),
+            ..self.clone()
+        }
+    }
+
+    /// All segments, if none covers this index.
+    fn segments_from(&self, index: u64) -> &[Segment] {
+        wal::from_entry(&self.segments, index).unwrap_or(&self.segments)
+    }
+
+    /// Passes on what was logged, from the segment on that covers this index.
+    pub(crate) fn each_request(
+        &self,
+        index: u64,
+        mut take: impl FnMut(Logged<'_>),
+    ) -> Result<(), DataError> {
+        let open = |name: &str| self.files.open(&format!("{}/{name}", self.wal));
+        let kept = KeptContents::RequestsToBothStores;
+        let mut total = 0_u64;
+        wal::each_logged(self.segments_from(index), kept, open, |logged, bytes| {
+            total = total.saturating_add(bytes);
+            if total > self.volume {
+                return Err(broken("the WAL has more bytes than the volume"));
+            }
+            take(logged);
+            Ok(())
+        })
+    }
+
+    /// The newest `.snap` file that is not damaged.
+    pub(crate) fn newest_snap(
+        &self,
+        problems: &mut Problems,
+    ) -> Result<Option<SoundSnap>, DataError> {
+        for name in snap::names(&self.entries).into_iter().take(MOST_SNAPS) {
+            if let Some(snap) = self.sound_snap(name, problems)? {
+                return Ok(Some(snap));
+            }
+        }
+        Ok(None)
+    }
+
+    /// `None` if the file is damaged.
+    fn sound_snap(
+        &self,
+        name: &str,
+        problems: &mut Problems,
+    ) -> Result<Option<SoundSnap>, DataError> {
+        let path = format!("{}/{name}", self.snap);
+        let read = self.files.open(&path).and_then(|file| {
+            let position = snap::read(file.as_ref())?;
+            Ok(SoundSnap { file, position })
+        });
+        match read {
+            Ok(snap) => Ok(Some(snap)),
+            Err(unknown @ (DataError::Unreadable(_) | DataError::Unsupported(_))) => {
+                Err(unknown.within(&format!("/{path}")))
+            }
+            Err(fault) => {
+                problems.degraded(format!("/{path}: {fault}; etcd would set it aside"));
+                Ok(None)
+            }
+        }
+    }
+
+    /// Reads the log from this position on.
+    pub(crate) fn replay(&self, start: WalPosition) -> Result<WalReplay, DataError> {
         let open = |name: &str| self.files.open(&format!("{}/{name}", self.wal));
         let replay = wal::replay(&self.segments, start, self.depth, self.volume, open);
         replay.map_err(|fault| fault.within(&format!("/{}", self.wal)))
@@ -112,21 +188,10 @@ impl<'f> WalAndSnaps<'f> {
     /// and is skipped. Damaged ones are renamed.
     pub(crate) fn read_from_snap(&self, problems: &mut Problems) -> Result<WalReplay, DataError> {
         for name in snap::names(&self.entries).into_iter().take(MOST_SNAPS) {
-            let path = format!("{}/{name}", self.snap);
-            let read = self
-                .files
-                .open(&path)
-                .and_then(|file| snap::read(file.as_ref()));
-            let start = match read {
-                Ok(start) => start,
-                Err(unknown @ (DataError::Unreadable(_) | DataError::Unsupported(_))) => {
-                    return Err(unknown.within(&format!("/{path}")));
-                }
-                Err(fault) => {
-                    problems.degraded(format!("/{path}: {fault}; etcd would set it aside"));
-                    continue;
-                }
+            let Some(snap) = self.sound_snap(name, problems)? else {
+                continue;
             };
+            let start = snap.position;
             let replay = self.replay(start)?;
             if replay.has_start && start.index <= replay.state.commit {
                 return Ok(replay);

@@ -65,6 +65,7 @@ impl Problems {
             Ok(read) => return Ok(Some(read)),
             Err(DataError::Unreadable(failure)) => return Err(failure),
             Err(DataError::Unsupported(what)) => self.unsupported.push(what),
+            Err(fault @ DataError::Etcd2) => self.unsupported.push(fault.to_string()),
             Err(fault @ (DataError::Broken(_) | DataError::Missing(_))) => {
                 self.corrupt.push(fault.to_string());
             }

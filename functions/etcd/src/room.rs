@@ -6,7 +6,7 @@ use crate::blocks::Unreadable;
 use crate::error::DataError;
 use crate::files::{Files, Free};
 
-/// The size of a segment of the WAL (`SegmentSizeBytes` in etcd's `wal.go`, from 3.4 to 3.8).
+/// The size of a segment of the WAL (`SegmentSizeBytes` in etcd's `wal.go`, from 2.2 to 3.8).
 const SEGMENT: u64 = 64_000_000;
 /// The file in which a started etcd prepares the next segment (`filePipeline.alloc`). It takes over
 /// what an earlier run has allocated. While this fails, the last segment can lose its room too, and

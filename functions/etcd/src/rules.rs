@@ -3,6 +3,7 @@
 
 use crate::problems::Problems;
 use crate::store::DatabaseFacts;
+use crate::version::V3_1;
 use crate::wal::{Gap, WalReplay};
 
 /// Whether etcd would find a database that the leader sent with the snapshot.
@@ -31,7 +32,9 @@ pub(crate) fn needs_sent_db(store: Option<&DatabaseFacts>, replay: &WalReplay) -
 ///    3.4 restored can still have the term of the original cluster. A log without a HardState has
 ///    no term.
 /// 2. The database must have reached the snapshot. etcd only replays what follows the snapshot, and
-///    refuses to start without the leader's database (`RecoverSnapshotBackend`).
+///    refuses to start without the leader's database (`RecoverSnapshotBackend`). kops' etcd 3.1.12
+///    does not look for that one. But it accepts a database that has applied nothing, as after an
+///    upgrade from etcd 2 (`NewServer`).
 /// 3. The log must begin where the snapshot ends, or at 1 if there is no snapshot
 ///    (`selectWALFiles`, `ReadAll`).
 /// 4. The log must have no gap (`ReadAll`: `ErrSliceOutOfRange`), and must reach the committed
@@ -53,7 +56,16 @@ pub(crate) fn judge(
     if index >= start {
         return;
     }
+    let is_3_1 = store.version == Some(V3_1);
     match sent_db {
+        SentDb::Present if is_3_1 => problems.corrupt(format!(
+            "the db is at index {index}, and etcd 3.1 would not switch to the database that the \
+             leader sent, at index {start}"
+        )),
+        SentDb::Absent if is_3_1 && index == 0 => problems.degraded(format!(
+            "the db has applied no entry, but the newest snapshot is at index {start}: etcd 3.1 \
+             starts, with only the v2 keys from before that"
+        )),
         SentDb::Present => problems.degraded(format!(
             "the db is at index {index}; etcd would start from the database that the leader sent, \
              at index {start}"

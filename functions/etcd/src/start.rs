@@ -7,10 +7,11 @@
 use crate::blocks::Unreadable;
 use crate::error::{DataError, broken};
 use crate::log::WalAndSnaps;
+use crate::old_start;
 use crate::problems::Problems;
 use crate::rules::{self, SentDb};
 use crate::store::DatabaseFacts;
-use crate::version::{V3_5, V3_6, V3_7, V3_8};
+use crate::version::{EtcdVersion, V3_4, V3_5, V3_6, V3_7, V3_8};
 use crate::wal::WalReplay;
 
 /// Reads the log from each position at which an etcd of the database's version would start, and
@@ -24,6 +25,9 @@ pub(crate) fn judge(
     // etcd starts.
     let db_version = store.and_then(|store| store.version);
     let version = db_version.unwrap_or(if log.has_snaps() { V3_5 } else { V3_8 });
+    if version < V3_4 {
+        return judge_old(log, version, store, problems);
+    }
 
     // Up to 3.6, etcd starts from a `.snap` file. A 3.7 cluster can still be downgraded.
     let mut from_snap = Attempt::default();
@@ -63,6 +67,17 @@ pub(crate) fn judge(
     }
     problems.join(from_record.problems);
     Ok(from_snap.replay.or(from_record.replay))
+}
+
+/// The same for etcd 2.2 to 3.3. etcd 2 has no database.
+pub(crate) fn judge_old(
+    log: &WalAndSnaps<'_>,
+    version: EtcdVersion,
+    store: Option<&DatabaseFacts>,
+    problems: &mut Problems,
+) -> Result<Option<WalReplay>, Unreadable> {
+    let read = old_start::read(log, version, problems);
+    check_rules(log, store, read, problems)
 }
 
 /// What etcd would find if it started from one position.

@@ -5,10 +5,12 @@ use std::ops::RangeInclusive;
 
 use crate::error::DataError;
 
-/// The versions with which the rules were tested: etcd 3.4 to 3.7, and the main branch for 3.8 as
-/// of August 2026.
-const KNOWN: RangeInclusive<EtcdVersion> = EtcdVersion { major: 3, minor: 4 }..=V3_8;
+/// The versions of a database with which the rules were tested: etcd 3.1 to 3.7, and the main
+/// branch for 3.8 as of August 2026. etcd 2 has no database: see [`crate::etcd_2`].
+const KNOWN: RangeInclusive<EtcdVersion> = V3_1..=V3_8;
 
+pub(crate) const V3_1: EtcdVersion = EtcdVersion { major: 3, minor: 1 };
+pub(crate) const V3_4: EtcdVersion = EtcdVersion { major: 3, minor: 4 };
 pub(crate) const V3_5: EtcdVersion = EtcdVersion { major: 3, minor: 5 };
 pub(crate) const V3_6: EtcdVersion = EtcdVersion { major: 3, minor: 6 };
 pub(crate) const V3_7: EtcdVersion = EtcdVersion { major: 3, minor: 7 };
@@ -27,7 +29,7 @@ impl EtcdVersion {
         match Self::parse(text) {
             Some(version) if KNOWN.contains(&version) => Ok(version),
             _ => Err(DataError::Unsupported(format!(
-                "{}: only versions {} to {} are supported",
+                "{}: only versions 2.2 and {} to {} are supported",
                 shown(text),
                 KNOWN.start(),
                 KNOWN.end()
@@ -35,8 +37,12 @@ impl EtcdVersion {
         }
     }
 
+    pub(crate) fn is_etcd_2(self) -> bool {
+        self.major == 2
+    }
+
     /// Reads the first two numbers of `3.5.0`.
-    fn parse(text: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut parts = text.split('.');
         let major = parts.next()?.parse().ok()?;
         let minor = parts.next()?.parse().ok()?;
@@ -71,7 +77,7 @@ mod tests {
     #[test]
     fn versions_are_compared_as_numbers() {
         let known = [
-            "3.3.0", "3.4.0", "3.5", "3.8.0", "3.9.0", "3.10.0", "4.0.0", "3", "x", "",
+            "3.0.0", "3.1.0", "3.5", "3.8.0", "3.9.0", "3.10.0", "4.0.0", "3", "x", "",
         ];
         let known = known.map(|text| {
             EtcdVersion::known(text)
@@ -80,7 +86,7 @@ mod tests {
         });
         let expected = [
             None,
-            Some("3.4"),
+            Some("3.1"),
             Some("3.5"),
             Some("3.8"),
             None,
@@ -94,12 +100,13 @@ mod tests {
         assert!(V3_5 < V3_6 && V3_6 < V3_7 && V3_7 < V3_8);
         assert_eq!(
             EtcdVersion::known("3.10.0").map_err(|why| why.to_string()),
-            Err("the version `3.10.0`: only versions 3.4 to 3.8 are supported".to_owned())
+            Err("the version `3.10.0`: only versions 2.2 and 3.1 to 3.8 are supported".to_owned())
         );
         let other = EtcdVersion::known("password: hunter2").expect_err("no version");
         assert_eq!(
             other.to_string(),
-            "a version that is not in etcd's format: only versions 3.4 to 3.8 are supported"
+            "a version that is not in etcd's format: only versions 2.2 and 3.1 to 3.8 are \
+             supported"
         );
     }
 }

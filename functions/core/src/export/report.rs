@@ -98,12 +98,20 @@ pub(super) fn next_steps(
         Remedy::send(restore_event(&request))
     ];
     let by_hand = text![
-        "Or run on a control-plane node (",
+        "on a control-plane node (",
         links::WITHOUT_THIS_STACK,
         "): etcd-manager-ctl --backup-store={store} restore-backup {backup}. That command checks \
          nothing: if the backup has been damaged since, it destroys a healthy etcd cluster"
     ];
-    steps.push(Step::new(plan).with(by_hand));
+    if versions::is_older_than_restorers(etcd_version) {
+        steps.push(Step::new(text![
+            "This tool does not make etcd-manager restore a backup of etcd {etcd_version}, because \
+             that has never been tested. To do it yourself, run ",
+            by_hand
+        ]));
+    } else {
+        steps.push(Step::new(plan).with(text!["Or run ", by_hand]));
+    }
     steps.push(restart_step(etcd_cluster));
     steps.push(Step::new(WHAT_IS_LOST));
     steps.into_iter().collect()

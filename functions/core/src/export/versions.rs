@@ -30,8 +30,8 @@ struct Restorer {
     shows: &'static str,
 }
 
-/// The first row is the oldest version that an etcd-manager of a supported kops restores. The last
-/// one is also for newer versions.
+/// The first row is the oldest version whose restore by etcd-manager was tested. The last one is
+/// also for newer versions.
 const RESTORERS: [Restorer; 4] = [
     // kops 1.36 removed etcd 3.4 (its release notes; kubernetes/kops#18290).
     Restorer {
@@ -104,6 +104,13 @@ pub fn label(db: &str, spec: Option<&str>) -> Option<String> {
         return Some(spec.to_owned());
     }
     restorer(minor_of_db)?.uses.map(str::to_owned)
+}
+
+/// Whether no current etcd-manager runs this version any more. protokube, or the etcd-manager of an
+/// old kops, may run it.
+#[must_use]
+pub fn is_older_than_restorers(version: &str) -> bool {
+    Version::parse(version).is_some_and(|version| version.minor() < RESTORERS[0].etcd)
 }
 
 /// Why no etcd-manager can restore a backup with this label and a database of this version; `None`

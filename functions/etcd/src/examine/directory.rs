@@ -6,13 +6,13 @@ use crate::bbolt::Db;
 use crate::blocks::Unreadable;
 use crate::error::DataError;
 use crate::examined::{Depth, ExaminedVolume};
-use crate::files::Files;
+use crate::files::{File, Files};
 use crate::log::{self, WalAndSnaps};
 use crate::problems::Problems;
 use crate::store::{self, DatabaseFacts};
-use crate::version::V3_7;
+use crate::version::{EtcdVersion, V3_7};
 use crate::wal::WalReplay;
-use crate::{after_start, start};
+use crate::{after_start, etcd_2, start};
 
 /// The problems in one data directory, and as much of it as could be read.
 #[derive(Default)]
@@ -22,6 +22,8 @@ pub(super) struct ExaminedDirectory {
     /// The size of the database's file.
     db_bytes: Option<u64>,
     store: Option<DatabaseFacts>,
+    /// The version of an etcd 2, which has no database.
+    etcd_2: Option<EtcdVersion>,
     replay: Option<WalReplay>,
 }
 
@@ -47,7 +49,19 @@ impl ExaminedDirectory {
         };
         // The log is fetched while the database is read page by page.
         log::hint(files, path, depth);
-        directory.read_db(files, &format!("{path}/member/snap/db"), depth)?;
+        let db_path = format!("{path}/member/snap/db");
+        let db = files.open(&db_path);
+        let log = WalAndSnaps::of(files, path, depth, volume_bytes);
+        if let (Err(DataError::Missing(_)), Ok(log)) = (&db, &log)
+            && let Some(version) = etcd_2::version(log)?
+        {
+            directory.etcd_2 = Some(version);
+            directory.replay = start::judge_old(log, version, None, &mut directory.problems)?;
+            return Ok(directory);
+        }
+        if let Some(db) = directory.problems.note(db)? {
+            directory.read_db(db.as_ref(), &db_path, depth)?;
+        }
         if let Some(store) = &directory.store
             && let Some(unknown) = &store.unknown_version
         {
@@ -55,27 +69,20 @@ impl ExaminedDirectory {
             directory.problems.unsupported(unknown);
             return Ok(directory);
         }
-        if let Some(log) =
-            directory
-                .problems
-                .note(WalAndSnaps::of(files, path, depth, volume_bytes))?
-        {
+        if let Some(log) = directory.problems.note(log)? {
             directory.judge(&log)?;
         }
         Ok(directory)
     }
 
     /// Reads the size of the database at this path, and the facts in it.
-    fn read_db(&mut self, files: &dyn Files, path: &str, depth: Depth) -> Result<(), Unreadable> {
+    fn read_db(&mut self, file: &dyn File, path: &str, depth: Depth) -> Result<(), Unreadable> {
         let problems = &mut self.problems;
         let within_db = |fault: DataError| fault.within(&format!("/{path}"));
 
-        let Some(file) = problems.note(files.open(path))? else {
-            return Ok(());
-        };
         self.db_bytes = Some(file.size());
 
-        let Some(db) = problems.note(Db::open(file.as_ref()).map_err(within_db))? else {
+        let Some(db) = problems.note(Db::open(file).map_err(within_db))? else {
             return Ok(());
         };
         if let Some(weakness) = &db.weakness {
@@ -130,10 +137,10 @@ impl ExaminedDirectory {
         let (verdict, reason) = self.problems.verdict();
         let replay = self.replay.as_ref();
         let identity = replay.and_then(|replay| replay.identity);
-        let etcd_version = self
-            .store
-            .as_ref()
-            .and_then(|store| store.etcd_version.clone());
+        let etcd_version = match &self.store {
+            Some(store) => store.etcd_version.clone(),
+            None => self.etcd_2.map(|version| version.to_string()),
+        };
         // Of a database of an unknown version, nothing else was read.
         let store = self
             .store

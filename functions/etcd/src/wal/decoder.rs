@@ -50,6 +50,8 @@ pub(super) struct Decoder<'a> {
     chunk_at: u64,
     /// The last frame is at its beginning.
     buffer: Vec<u8>,
+    /// Whether it has met a frame with padding, or zeros in the place of a record.
+    pub(super) has_filler: bool,
 }
 
 impl<'a> Decoder<'a> {
@@ -64,6 +66,7 @@ impl<'a> Decoder<'a> {
             chunk: Vec::new(),
             chunk_at: 0,
             buffer: Vec::new(),
+            has_filler: false,
         }
     }
 
@@ -119,10 +122,12 @@ impl<'a> Decoder<'a> {
         self.read(start, &mut length)?;
         let length = u64::from_le_bytes(length);
         if length == 0 {
+            self.has_filler = true;
             return Ok(Next::End);
         }
         // The field's highest byte is for the padding.
         let record = length & !(0xff << 56);
+        self.has_filler |= record != length;
         let frame = record + padding(length);
         if frame > left - LENGTH {
             return self.past_the_end(record);
@@ -165,6 +170,7 @@ impl<'a> Decoder<'a> {
             }
         };
         if self.next.is_none() && has_zero_sector(start + LENGTH, frame) {
+            self.has_filler = true;
             return Ok(Next::Torn);
         }
         Err(broken(format!("at byte {start}: {why}")))

@@ -26,7 +26,9 @@ pub(crate) enum Logged<'a> {
 pub(crate) enum KeptContents {
     /// Those of requests to the v3 store.
     Requests,
-    /// Also those of changes of the members, and of requests to the v2 store.
+    /// Also those of requests to the v2 store.
+    RequestsToBothStores,
+    /// Also those of changes of the members.
     All,
 }
 
@@ -91,7 +93,7 @@ fn entry(data: &[u8], contents: KeptContents) -> Result<Logged<'_>, Malformed> {
     let contents = match contents {
         KeptContents::All => record::contents(data)?,
         KeptContents::Requests if record::is_v2_request(data) => &[],
-        KeptContents::Requests => record::request(data)?,
+        KeptContents::Requests | KeptContents::RequestsToBothStores => record::request(data)?,
     };
     Ok(Logged::Entry { position, contents })
 }

@@ -30,6 +30,8 @@ pub(crate) struct WalReplay {
     pub(crate) v2_request: Option<u64>,
     /// Whether etcd was writing to the last segment: it has records, and room for more.
     pub(crate) is_open: bool,
+    /// Whether a segment has padding, or zeros in the place of a record. Only etcd 3 writes these.
+    pub(crate) has_filler: bool,
     /// The bytes of the metadata record. All metadata records must be the same.
     metadata: Option<Vec<u8>>,
     /// The snapshots that the log records: the newest committed one, and those that are not
@@ -135,6 +137,7 @@ pub(crate) fn replay(
             .segment(&mut decoder)
             .map_err(|fault| fault.within(&segment.name))?;
         crc = decoder.crc();
+        replay.has_filler |= decoder.has_filler;
         replay.is_open = (1..file.size()).contains(&decoder.at());
     }
     Ok(replay)

@@ -8,12 +8,26 @@ use crate::protobuf::testing::{bytes, number};
 pub(crate) struct Log {
     crc: u32,
     segment: Vec<u8>,
+    /// Each frame is padded to a multiple of this.
+    alignment: usize,
 }
 
 impl Log {
     /// A new log as etcd writes it, for member a and cluster c.
     pub(crate) fn new() -> Self {
         let mut log = Self::without_a_snapshot();
+        log.snapshot(0, 0);
+        log
+    }
+
+    /// The same as etcd 2 writes it, without padding.
+    pub(crate) fn of_etcd_2() -> Self {
+        let mut log = Self {
+            crc: 0,
+            segment: Vec::new(),
+            alignment: 1,
+        };
+        log.head();
         log.snapshot(0, 0);
         log
     }
@@ -28,6 +42,7 @@ impl Log {
         let mut log = Self {
             crc: 0,
             segment: Vec::new(),
+            alignment: 8,
         };
         log.frame(&[number(1, 4), number(2, 0)].concat());
         log.metadata(member, cluster);
@@ -109,7 +124,7 @@ impl Log {
     }
 
     fn frame(&mut self, record: &[u8]) {
-        let padding = (8 - record.len() % 8) % 8;
+        let padding = record.len().next_multiple_of(self.alignment) - record.len();
         let flag = if padding == 0 {
             0
         } else {

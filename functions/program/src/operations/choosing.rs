@@ -1,6 +1,6 @@
 //! Looks at the snapshots that the core must compare to choose the one with the newest data.
 
-use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::position::DbPosition;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::reading::{Candidate, ChosenSnapshots, Look, Looks, NoChoice};
@@ -51,6 +51,10 @@ impl<'a> Chooser<'a> {
             for (snapshot, position) in unseen.into_iter().zip(positions) {
                 let look = match position {
                     Ok(position) => Look::At(position),
+                    Err(fault @ DataError::Etcd2) => Look::Refused(Refusal::new(
+                        RefusalKind::UnsupportedSnapshot,
+                        format!("{snapshot}: {fault}"),
+                    )),
                     Err(fault) => Look::Unclear(fault.to_string()),
                 };
                 self.looks.insert(snapshot, look);

@@ -113,6 +113,8 @@ pub enum Unfit {
     Quarantined,
     #[error("has data of etcd {own}, and the store's spec names {spec}")]
     OtherVersionThanSpec { own: String, spec: String },
+    #[error("has data of etcd 2, with which continuing from a survivor has never been tested")]
+    Etcd2,
     #[error("has data of another version of etcd than the survivor")]
     OtherVersion,
     #[error("has an etcd with {voters} voting members, and kops' tags list {members}")]
@@ -266,10 +268,17 @@ fn check_restored(found: &Findings, spec_version: Option<&str>) -> Result<(), Un
 /// etcd-manager starts each member with the version in its `state`, and changes it to that of the
 /// spec as soon as there is a quorum.
 fn check_version(found: &Findings, spec_version: Option<&str>) -> Result<(), Unfit> {
+    let own = found.etcd_version.as_deref();
+    // A mistake would show only as members that differ, so it takes a test with real etcds.
+    if own
+        .and_then(Version::parse)
+        .is_some_and(|own| own.major == 2)
+    {
+        return Err(Unfit::Etcd2);
+    }
     let Some(spec) = spec_version else {
         return Ok(());
     };
-    let own = found.etcd_version.as_deref();
     if is_same_minor(own, Some(spec)) {
         return Ok(());
     }

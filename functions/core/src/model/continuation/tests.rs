@@ -121,7 +121,8 @@ fn the_first_stage_is_a_bare_quorum_with_all_survivors() {
 #[test]
 fn each_fault_of_the_survivor_forbids() {
     let member = |name| Member::parse(name).unwrap();
-    let faults: [(Change, Unfit); 9] = [
+    let faults: [(Change, Unfit); 10] = [
+        (|it| it.etcd_version = Some("2.2".to_owned()), Unfit::Etcd2),
         (
             |it| it.verdict = Verdict::Corrupt,
             Unfit::Damaged(Verdict::Corrupt),

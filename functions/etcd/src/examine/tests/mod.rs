@@ -1,6 +1,7 @@
 //! Data directories in memory, sound or with one change.
 
 mod damage;
+mod old_versions;
 mod raft;
 mod rules;
 mod told;

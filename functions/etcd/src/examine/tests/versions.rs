@@ -185,7 +185,7 @@ fn what_is_not_known_is_never_corrupt() {
     expect(
         newer,
         Unsupported,
-        "the cluster has the version `3.9.0`: only versions 3.4 to 3.8 are supported",
+        "the cluster has the version `3.9.0`: only versions 2.2 and 3.1 to 3.8 are supported",
     );
     let gone = |tree: &mut Tree| {
         newer(tree);

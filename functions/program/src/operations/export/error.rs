@@ -1,7 +1,7 @@
 //! Why an export stopped, and what to do then.
 
 use etcd_backup_contract::advice::Remedy;
-use etcd_backup_contract::error::{FailureKind, Refusal};
+use etcd_backup_contract::error::{FailureKind, Refusal, RefusalKind};
 use etcd_backup_contract::export::{IncompleteResult, Outcome};
 use etcd_backup_contract::text;
 use etcd_backup_etcd::Unreadable;
@@ -58,6 +58,11 @@ impl From<DataError> for ExportError {
     fn from(fault: DataError) -> Self {
         match fault {
             DataError::Unreadable(unreadable) => unreadable.into(),
+            DataError::Etcd2 => Refusal::new(
+                RefusalKind::UnsupportedSnapshot,
+                format!("the snapshot cannot be exported: {fault}"),
+            )
+            .into(),
             fault => Self::Failed(format!("the db could not be read: {fault}")),
         }
     }

@@ -9,7 +9,8 @@ use etcd_backup_contract::metric::Metric;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::export::{
-    ExportRequest, ExportResult, Exported, judge, label, report, time_to_export,
+    ExportRequest, ExportResult, Exported, is_older_than_restorers, judge, label, report,
+    time_to_export,
 };
 use etcd_backup_core::model::reading::Candidate;
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Malformed, Meta, Name, StoreLocation};
@@ -204,9 +205,15 @@ fn version_label(
         Ok(_) => format!("the store has no `control/etcd-cluster-spec` of {db_version}"),
         Err(why) => format!("the store's `control/etcd-cluster-spec` cannot be read: {why}"),
     };
-    let message = format!(
+    let mut message = format!(
         "it is not known which version of etcd {db_version} etcd-manager uses: {why}. `kops \
          update cluster --yes` and a start of etcd-manager write that file"
     );
+    if is_older_than_restorers(db_version) {
+        message.push_str(
+            ". If protokube runs this etcd, nothing would read an export: \
+             restore its volumes instead",
+        );
+    }
     Err(Refusal::new(RefusalKind::StoreNotEtcdManagers, message))
 }

@@ -85,6 +85,9 @@ impl From<DataError> for ObjectsError {
             DataError::Unsupported(why) => {
                 Refusal::new(RefusalKind::UnsupportedSnapshot, why).into()
             }
+            DataError::Etcd2 => {
+                Refusal::new(RefusalKind::UnsupportedSnapshot, fault.to_string()).into()
+            }
             fault => Refusal::new(
                 RefusalKind::CorruptSnapshot,
                 format!("the database is damaged: {fault}"),

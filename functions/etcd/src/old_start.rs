@@ -1,0 +1,64 @@
+//! Reads the log as etcd 2.2 to 3.3 do when they start (`NewServer` and `readWAL`).
+//!
+//! They take the newest sound `.snap` file without asking the log (`Snapshotter.Load`), and open
+//! only the segments from there on. A volume does not show etcd's patch release. So these are the
+//! rules of the releases that kops installs, although 3.3.21 and later start as 3.4 does.
+
+use crate::error::{DataError, broken};
+use crate::log::WalAndSnaps;
+use crate::problems::Problems;
+use crate::version::EtcdVersion;
+use crate::wal::{WalPosition, WalReplay};
+
+/// Reads the log from the position at which an etcd of this version would start.
+pub(crate) fn read(
+    log: &WalAndSnaps<'_>,
+    version: EtcdVersion,
+    problems: &mut Problems,
+) -> Result<WalReplay, DataError> {
+    let snap = log.newest_snap(problems)?;
+    let start = snap.map(|snap| snap.position).unwrap_or_default();
+    let mut replay = match decode(log, start, version) {
+        Err(DataError::Broken(damage)) => {
+            let replay = decode(&log.without_segments_before(start), start, version)?;
+            problems.degraded(format!(
+                "{damage}; etcd before 3.3.21 does not read that part of the WAL"
+            ));
+            replay
+        }
+        read => read?,
+    };
+
+    // Otherwise raft's `loadState` panics: "out of range".
+    if replay.state.commit < start.index {
+        return Err(broken(format!(
+            "the newest snapshot is at index {}, but the WAL has committed entries only up to {}",
+            start.index, replay.state.commit
+        )));
+    }
+    // etcd 3 needs no record of the snapshot, because `ReadAll` overwrites its own
+    // `ErrSnapshotNotFound`. It still refuses a record with another term (`ErrSnapshotMismatch`).
+    let has_record = replay
+        .newest_snapshot()
+        .is_some_and(|recorded| recorded.index == start.index);
+    if !version.is_etcd_2() && !has_record {
+        replay.has_start = true;
+    }
+    Ok(replay)
+}
+
+/// The segments of etcd 2 grow with each record. So it repairs only a file that ends within a
+/// record, and takes zeros for damage (`decode` and `Repair` in 2.2).
+fn decode(
+    log: &WalAndSnaps<'_>,
+    start: WalPosition,
+    version: EtcdVersion,
+) -> Result<WalReplay, DataError> {
+    let replay = log.replay(start)?;
+    if version.is_etcd_2() && replay.has_filler {
+        return Err(broken(
+            "the WAL has zeros or padding in the place of a record, which etcd 2 cannot read",
+        ));
+    }
+    Ok(replay)
+}
