@@ -18,10 +18,7 @@ pub enum DataError {
     #[error("{0} is missing")]
     Missing(String),
     /// A database was asked for, but etcd 2 has none.
-    #[error(
-        "it has the data of etcd 2, whose keys this tool cannot read. It can verify and restore \
-         such a volume"
-    )]
+    #[error("it is of etcd 2, whose keys this tool cannot read")]
     Etcd2,
 }
 

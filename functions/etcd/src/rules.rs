@@ -33,8 +33,8 @@ pub(crate) fn needs_sent_db(store: Option<&DatabaseFacts>, replay: &WalReplay) -
 ///    no term.
 /// 2. The database must have reached the snapshot. etcd only replays what follows the snapshot, and
 ///    refuses to start without the leader's database (`RecoverSnapshotBackend`). kops' etcd 3.1.12
-///    does not look for that one. But it accepts a database that has applied nothing, as after an
-///    upgrade from etcd 2 (`NewServer`).
+///    does not look for that one. It starts with a database that has applied nothing, but then
+///    lacks the keys from before the snapshot (`NewServer`).
 /// 3. The log must begin where the snapshot ends, or at 1 if there is no snapshot
 ///    (`selectWALFiles`, `ReadAll`).
 /// 4. The log must have no gap (`ReadAll`: `ErrSliceOutOfRange`), and must reach the committed
@@ -61,10 +61,6 @@ pub(crate) fn judge(
         SentDb::Present if is_3_1 => problems.corrupt(format!(
             "the db is at index {index}, and etcd 3.1 would not switch to the database that the \
              leader sent, at index {start}"
-        )),
-        SentDb::Absent if is_3_1 && index == 0 => problems.degraded(format!(
-            "the db has applied no entry, but the newest snapshot is at index {start}: etcd 3.1 \
-             starts, with only the v2 keys from before that"
         )),
         SentDb::Present => problems.degraded(format!(
             "the db is at index {index}; etcd would start from the database that the leader sent, \

@@ -74,10 +74,10 @@ fn only_etcd_2_needs_a_record_of_its_snapshot_and_none_takes_another_term() {
     }
 }
 
-fn verdicts_of_3_0_to_3_4(index: u64, mut tree: Tree) -> [crate::Verdict; 5] {
+fn verdicts_of_3_0_to_3_4(mut tree: Tree) -> [crate::Verdict; 5] {
     ["3.0.0", "3.1.0", "3.2.0", "3.3.0", "3.4.0"].map(|version| {
         tree.0
-            .insert(DB.to_owned(), DbFile::etcd_of(version, 7, index).bytes());
+            .insert(DB.to_owned(), DbFile::etcd_of(version, 7, 9).bytes());
         verdict(&tree)
     })
 }
@@ -88,16 +88,7 @@ fn before_3_4_a_snap_that_is_not_committed_is_not_skipped() {
     let mut tree = directory(9);
     tree.0.insert(SNAP.replace("4.snap", "9.snap"), snap(9, 1));
     assert_eq!(
-        verdicts_of_3_0_to_3_4(9, tree),
+        verdicts_of_3_0_to_3_4(tree),
         [Unsupported, Corrupt, Corrupt, Corrupt, Sound]
-    );
-}
-
-/// `NewServer` of 3.1.12: "consistent index never saved".
-#[test]
-fn only_3_1_starts_with_a_database_that_has_applied_nothing() {
-    assert_eq!(
-        verdicts_of_3_0_to_3_4(0, directory(0)),
-        [Unsupported, Degraded, Corrupt, Corrupt, Corrupt]
     );
 }
