@@ -88,6 +88,11 @@ pub fn of_history(copy: &str) -> Written {
     image(&format!("history/{copy}"))
 }
 
+/// The blocks of an etcd 2.2.1 or 3.3. See "protokube" in the README beside the fixtures.
+pub fn of_protokube(member: &str) -> Written {
+    image(&format!("protokube/{member}"))
+}
+
 /// The writes of `ConfigMap`s to such an etcd: the revision, the name, and the value unless it is a
 /// deletion.
 pub fn watch_of_history(name: &str) -> Vec<(i64, String, Option<String>)> {

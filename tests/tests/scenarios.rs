@@ -19,6 +19,7 @@ mod model;
 mod networks;
 mod newest;
 mod objects;
+mod protokube;
 mod readme;
 mod recover;
 mod released;

@@ -36,10 +36,12 @@ $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd:
 	@command -v apt-get >/dev/null || { echo "Name an etcd 3.5: make test-etcd ETCD_3_5=/path/to/etcd"; exit 1; }
 	@bash -ec 'tools=$(INSTALLED)/fixtures; source tools/fixtures/tools.sh; etcd trixie 3.5'
 
-# Needs Linux, e2fsprogs, etcd or micromamba, and etcd 3.5 or apt-get.
-test-etcd: check-tools local-aws build-program $(ETCD) $(ETCD_3_5) ## Recoveries with real etcds, and replays of their logs
-	$(LINTED) ETCD=$(ETCD) ETCD_3_5=$(ETCD_3_5) cargo test --workspace --locked --test etcds -- --ignored
-	$(LINTED) ETCD=$(ETCD) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds recover::real_survivors
+WITH_ETCDS = ETCD=$(ETCD) ETCD_3_1=$(ETCD_3_1) ETCD_3_2=$(ETCD_3_2) ETCD_3_3=$(ETCD_3_3) ETCD_3_5=$(ETCD_3_5)
+
+# Needs Linux, e2fsprogs, micromamba or etcd 3.1 to 3.4, and apt-get or etcd 3.5.
+test-etcd: check-tools local-aws build-program $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) ## Verdicts, recoveries and replays with real etcds
+	$(LINTED) $(WITH_ETCDS) RUST_TEST_THREADS=3 cargo test --workspace --locked --test etcds -- --ignored
+	$(LINTED) $(WITH_ETCDS) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_survivors
 
 # Needs Linux, e2fsprogs, openssl and micromamba.
 test-kubernetes: check-tools local-aws build-program $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm

@@ -23,8 +23,19 @@ pub(super) async fn real_with<'a>(
     etcd: &[&str],
     flags: &[&str],
 ) -> (ControlPlane<'a>, Terminal) {
+    real_of("ETCD", account, members, etcd, flags).await
+}
+
+/// The same with the etcd that this variable names.
+pub(super) async fn real_of<'a>(
+    variable: &str,
+    account: &'a Account,
+    members: usize,
+    etcd: &[&str],
+    flags: &[&str],
+) -> (ControlPlane<'a>, Terminal) {
     let program =
-        PathBuf::from(std::env::var_os("ETCD").expect("`make test-etcd` names the program"));
+        PathBuf::from(std::env::var_os(variable).expect("`make test-etcd` names the program"));
     let version = std::process::Command::new(&program)
         .arg("--version")
         .output()

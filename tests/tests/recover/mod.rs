@@ -7,6 +7,7 @@ mod flows;
 pub(crate) mod interference;
 mod interruptions;
 mod members;
+mod old_etcds;
 mod others;
 mod outages;
 mod real_survivors;

@@ -5,7 +5,7 @@ use super::*;
 
 /// Loses all members of an etcd cluster but these, while writes go through the first of them.
 /// Returns how many of the writes that member has acknowledged.
-async fn lose_under_writes(
+pub(super) async fn lose_under_writes(
     plane: &ControlPlane<'_>,
     etcd: &str,
     members: usize,
@@ -19,7 +19,12 @@ async fn lose_under_writes(
 }
 
 /// The last write may have reached the survivor without being acknowledged.
-async fn has_every_write(plane: &ControlPlane<'_>, etcd: &str, members: usize, acknowledged: u64) {
+pub(super) async fn has_every_write(
+    plane: &ControlPlane<'_>,
+    etcd: &str,
+    members: usize,
+    acknowledged: u64,
+) {
     all_have(plane, etcd, members, [30, 5, 0]).await;
     let state = plane.state_of(etcd, &["during"]).await;
     for member in &NAMES[..members] {

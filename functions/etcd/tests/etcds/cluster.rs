@@ -1,40 +1,35 @@
 //! Three real etcds on this machine, which a test can pause, kill and copy.
 
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
 use crate::copy::MemberCopy;
 use crate::gateway::{Gateway, encoded};
+use crate::program::{Ports, Program, signal, url};
 
 pub(crate) const MEMBERS: usize = 3;
 
 pub(crate) struct Cluster {
-    program: PathBuf,
+    program: Program,
     folder: PathBuf,
     members: [Member; MEMBERS],
 }
 
 struct Member {
-    client_port: u16,
-    peer_port: u16,
+    ports: Ports,
     process: Option<Child>,
 }
 
 impl Cluster {
-    pub(crate) fn start(program: PathBuf) -> Self {
-        let listen = || TcpListener::bind("127.0.0.1:0").expect("a free port");
-        let port = |listener: &TcpListener| listener.local_addr().expect("an address").port();
-        let listeners = [(); MEMBERS].map(|()| [listen(), listen()]);
-        let members = listeners.map(|[client, peer]| Member {
-            client_port: port(&client),
-            peer_port: port(&peer),
+    pub(crate) fn start(program: Program) -> Self {
+        let members = [(); MEMBERS].map(|()| Member {
+            ports: Ports::unused(),
             process: None,
         });
-        let name = format!("etcds-{}-{}", std::process::id(), members[0].client_port);
+        let name = format!("etcds-{}-{}", std::process::id(), members[0].ports.client);
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         let mut cluster = Self {
             program,
@@ -51,23 +46,14 @@ impl Cluster {
     }
 
     pub(crate) fn start_member(&mut self, member: usize) {
-        let url = |port| format!("http://127.0.0.1:{port}");
         let mut peers = Vec::new();
         for (name, peer) in self.members.iter().enumerate() {
-            peers.push(format!("{name}={}", url(peer.peer_port)));
+            peers.push(format!("{name}={}", url(peer.ports.peer)));
         }
-        let client = url(self.members[member].client_port);
-        let peer = url(self.members[member].peer_port);
-        let process = Command::new(&self.program)
-            // etcd takes each variable that begins with `ETCD_` for an option.
-            .env_clear()
+        let process = self
+            .program
+            .command(&self.data_dir(member), self.members[member].ports)
             .args(["--name", &member.to_string()])
-            .arg("--data-dir")
-            .arg(self.data_dir(member))
-            .args(["--listen-client-urls", &client])
-            .args(["--advertise-client-urls", &client])
-            .args(["--listen-peer-urls", &peer])
-            .args(["--initial-advertise-peer-urls", &peer])
             .args(["--initial-cluster", &peers.join(",")])
             // So that the logs have records of the members' own snapshots.
             .args(["--snapshot-count", "200"])
@@ -82,9 +68,7 @@ impl Cluster {
     }
 
     pub(crate) fn gateway(&self, member: usize) -> Gateway {
-        Gateway {
-            port: self.members[member].client_port,
-        }
+        self.program.gateway(self.members[member].ports)
     }
 
     /// Waits until a member has a leader, and has applied all that is committed.
@@ -126,24 +110,24 @@ impl Cluster {
         self.signal(member, "CONT");
     }
 
-    fn signal(&self, member: usize, signal: &str) {
+    fn signal(&self, member: usize, name: &str) {
         let process = self.members[member].process.as_ref().expect("it runs");
-        let command = format!("kill -{signal} {}", process.id());
-        let status = Command::new("sh").args(["-c", &command]).status();
-        assert!(status.expect("a shell").success());
+        signal(process, name);
     }
 
     /// The files of a member at one instant, as a snapshot of its volume has them.
     pub(crate) fn copy(&self, member: usize) -> MemberCopy {
-        loop {
+        for _ in 0..300 {
             self.pause(member);
             let copy = MemberCopy::of(&self.data_dir(member));
             self.resume(member);
             // A leader applies an entry that the others have logged, and may log it only later.
-            if copy.has_logged_what_it_applied() {
+            if copy.has_a_known_version() && copy.has_logged_what_it_applied() {
                 return copy;
             }
+            std::thread::sleep(Duration::from_millis(100));
         }
+        panic!("no copy of member {member} can be replayed");
     }
 }
 
@@ -156,7 +140,7 @@ impl Drop for Cluster {
     }
 }
 
-pub(crate) fn wait_until(what: &str, is_done: impl Fn() -> bool) {
+pub(crate) fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
     for _ in 0..300 {
         if is_done() {
             return;

@@ -53,6 +53,14 @@ impl MemberCopy {
         LogEntries::read(self, "", index, spool).expect("a log without holes")
     }
 
+    /// A new cluster has the version 3.0 until its leader has asked all members.
+    pub(crate) fn has_a_known_version(&self) -> bool {
+        !matches!(
+            consistent_index(self.db.as_ref()),
+            Err(DataError::Unsupported(_))
+        )
+    }
+
     pub(crate) fn has_logged_what_it_applied(&self) -> bool {
         let history = History::replayed(self.db(), self.db(), &self.log_after_index(0));
         !matches!(history, Err(NoReplay::EndsEarly { .. }))

@@ -1,7 +1,7 @@
 //! A client of etcd's JSON gateway. It speaks HTTP/1.0, whose answers have no chunks.
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::TcpStream;
+use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -10,10 +10,18 @@ use serde_json::Value;
 /// How long a response may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// An address of the loopback network that no other process of the tests uses.
+pub(crate) fn host() -> Ipv4Addr {
+    let [_, high, middle, low] = std::process::id().to_be_bytes();
+    Ipv4Addr::new(127, high + 1, middle, low)
+}
+
 /// The gateway of a member on this machine.
 #[derive(Clone, Copy)]
 pub(crate) struct Gateway {
     pub(crate) port: u16,
+    /// The first part of each path.
+    pub(crate) api: &'static str,
 }
 
 impl Gateway {
@@ -43,22 +51,26 @@ impl Gateway {
         path: &str,
         request: &Value,
     ) -> Option<impl Iterator<Item = Value> + use<>> {
-        let mut socket = TcpStream::connect(("127.0.0.1", self.port)).ok()?;
+        let mut socket = TcpStream::connect((host(), self.port)).ok()?;
         socket.set_read_timeout(Some(patience)).ok()?;
         let body = request.to_string();
         let head = format!(
-            "POST /v3/{path} HTTP/1.0\r\nHost: 127.0.0.1\r\nContent-Length: {}",
+            "POST /{}/{path} HTTP/1.0\r\nHost: 127.0.0.1\r\nContent-Length: {}",
+            self.api,
             body.len()
         );
         socket
             .write_all(format!("{head}\r\n\r\n{body}").as_bytes())
             .ok()?;
-        let mut lines = BufReader::new(socket).lines().map_while(Result::ok);
+        let mut response = BufReader::new(socket);
+        let mut lines = (&mut response).lines().map_while(Result::ok);
         if !lines.next()?.contains(" 200 ") {
             return None;
         }
         lines.find(String::is_empty)?;
-        Some(lines.map(|line| serde_json::from_str(&line).expect("JSON")))
+        // etcd 3.2 and 3.3 do not end each answer with a newline.
+        let answers = serde_json::Deserializer::from_reader(response).into_iter();
+        Some(answers.map_while(Result::ok))
     }
 }
 

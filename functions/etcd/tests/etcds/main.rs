@@ -1,13 +1,19 @@
 //! Replays the logs of real etcds, and compares each history with a recording of a watch.
+//! [`starts`] compares verdicts with what etcd does.
 //! `make test-etcd` installs the etcds, and runs this. `ETCD_SEED` chooses other requests.
 #![cfg(target_os = "linux")]
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
 mod cluster;
 mod copy;
+mod damage;
 mod gateway;
+mod program;
 mod recording;
 mod requests;
+mod single;
+mod starts;
+mod volume;
 
 use std::time::Duration;
 
@@ -17,6 +23,7 @@ use serde_json::json;
 use crate::cluster::{Cluster, MEMBERS};
 use crate::copy::MemberCopy;
 use crate::gateway::encoded;
+use crate::program::Program;
 use crate::recording::Recording;
 use crate::requests::Requests;
 
@@ -113,13 +120,13 @@ impl Trial {
     }
 }
 
-fn replays_equal_a_watch(variable: &str) {
-    let program = std::env::var_os(variable).expect("`make test-etcd` names the program");
+fn replays_equal_a_watch(program: Program) {
+    let minor = program.minor;
     let seed = std::env::var_os("ETCD_SEED")
         .map_or(1, |seed| seed.to_string_lossy().parse().expect("a number"));
     let mut trial = Trial {
-        cluster: Cluster::start(program.into()),
-        requests: Requests::new(seed),
+        cluster: Cluster::start(program),
+        requests: Requests::new(seed, minor),
         recording: Recording::default(),
         copies: Vec::new(),
     };
@@ -131,7 +138,12 @@ fn replays_equal_a_watch(variable: &str) {
     trial.round();
     trial.compact();
     trial.cut_off_leader();
-    trial.round_under_alarm("CORRUPT");
+    // That alarm came with etcd 3.3.
+    if minor >= 3 {
+        trial.round_under_alarm("CORRUPT");
+    } else {
+        trial.round();
+    }
     trial.round();
     trial.compact();
     trial.round();
@@ -165,13 +177,31 @@ fn replays_equal_a_watch(variable: &str) {
 }
 
 #[test]
+#[ignore = "needs etcd 3.1: make test-etcd"]
+fn replays_of_etcd_3_1_equal_a_watch() {
+    replays_equal_a_watch(Program::of_version_3(1));
+}
+
+#[test]
+#[ignore = "needs etcd 3.2: make test-etcd"]
+fn replays_of_etcd_3_2_equal_a_watch() {
+    replays_equal_a_watch(Program::of_version_3(2));
+}
+
+#[test]
+#[ignore = "needs etcd 3.3: make test-etcd"]
+fn replays_of_etcd_3_3_equal_a_watch() {
+    replays_equal_a_watch(Program::of_version_3(3));
+}
+
+#[test]
 #[ignore = "needs etcd: make test-etcd"]
 fn replays_of_etcd_3_4_equal_a_watch() {
-    replays_equal_a_watch("ETCD");
+    replays_equal_a_watch(Program::of_version_3(4));
 }
 
 #[test]
 #[ignore = "needs etcd 3.5: make test-etcd"]
 fn replays_of_etcd_3_5_equal_a_watch() {
-    replays_equal_a_watch("ETCD_3_5");
+    replays_equal_a_watch(Program::of_version_3(5));
 }

@@ -14,6 +14,8 @@ const NESTING: u8 = 2;
 
 pub(crate) struct Requests {
     random: Rng,
+    /// Of etcd 3. An older etcd knows fewer fields.
+    minor: u8,
     /// Leases count from 1.
     last_lease: i64,
     /// The last revision that etcd has told.
@@ -21,9 +23,10 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64, minor: u8) -> Self {
         Self {
             random: Rng::with_seed(seed),
+            minor,
             last_lease: 1,
             revision: 1,
         }
@@ -41,7 +44,7 @@ impl Requests {
                 self.last_lease += self.random.i64(0..=1);
                 ("lease/grant", json!({"ID": self.last_lease, "TTL": 600}))
             }
-            10 => ("lease/revoke", json!({"ID": self.lease()})),
+            10 => ("kv/lease/revoke", json!({"ID": self.lease()})),
             _ => ("kv/txn", self.transaction(NESTING)),
         };
         let gateway = cluster.gateway(self.random.usize(..MEMBERS));
@@ -78,8 +81,10 @@ impl Requests {
 
     fn put(&mut self) -> Value {
         match self.random.u8(..10) {
-            0 => json!({"key": self.key(), "ignore_value": true}),
-            1 => json!({"key": self.key(), "value": self.value(), "ignore_lease": true}),
+            0 if self.minor >= 2 => json!({"key": self.key(), "ignore_value": true}),
+            1 if self.minor >= 2 => {
+                json!({"key": self.key(), "value": self.value(), "ignore_lease": true})
+            }
             2..5 => json!({"key": self.key(), "value": self.value(), "lease": self.lease()}),
             _ => json!({"key": self.key(), "value": self.value()}),
         }
@@ -92,11 +97,17 @@ impl Requests {
             1 => ("CREATE", "create_revision", json!(recent)),
             2 => ("MOD", "mod_revision", json!(recent)),
             3 => ("MOD", "mod_revision", json!(0)),
-            4 => ("LEASE", "lease", json!(self.lease())),
-            5 => ("VERSION", "mod_revision", json!(recent)),
+            4 if self.minor >= 3 => ("LEASE", "lease", json!(self.lease())),
+            // Older versions take such an operand for equal, which the replay does not. Kubernetes
+            // never sends one.
+            5 if self.minor >= 3 => ("VERSION", "mod_revision", json!(recent)),
             _ => ("VALUE", "value", json!(self.value())),
         };
-        let mut compare = self.keys();
+        let mut compare = if self.minor >= 3 {
+            self.keys()
+        } else {
+            json!({"key": self.key()})
+        };
         compare["target"] = target.into();
         compare[field] = operand;
         compare["result"] =
@@ -116,7 +127,9 @@ impl Requests {
             operations.push(match self.random.u8(..8) {
                 0 => json!({"request_range": self.keys()}),
                 1 | 2 => json!({"request_delete_range": self.keys()}),
-                3 | 4 if nesting > 0 => json!({"request_txn": self.transaction(nesting - 1)}),
+                3 | 4 if nesting > 0 && self.minor >= 3 => {
+                    json!({"request_txn": self.transaction(nesting - 1)})
+                }
                 _ => json!({"request_put": self.put()}),
             });
         }

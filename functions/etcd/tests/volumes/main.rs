@@ -12,6 +12,7 @@ mod image;
 mod journal;
 mod new_versions;
 mod objects;
+mod protokube;
 mod rounds;
 mod sets;
 mod versions;

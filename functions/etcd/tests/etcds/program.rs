@@ -1,0 +1,79 @@
+//! The program of a real etcd.
+
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::atomic::{AtomicU16, Ordering};
+
+use crate::gateway::{Gateway, host};
+
+#[derive(Clone)]
+pub(crate) struct Program {
+    path: PathBuf,
+    /// Of version 3.
+    pub(crate) minor: u8,
+}
+
+impl Program {
+    /// The etcd that `make test-etcd` names for this minor version.
+    pub(crate) fn of_version_3(minor: u8) -> Self {
+        let variable = match minor {
+            4 => "ETCD".to_owned(),
+            _ => format!("ETCD_3_{minor}"),
+        };
+        let path = std::env::var_os(variable).expect("`make test-etcd` names the program");
+        Self {
+            path: path.into(),
+            minor,
+        }
+    }
+
+    pub(crate) fn command(&self, data_dir: &Path, ports: Ports) -> Command {
+        let (client, peer) = (url(ports.client), url(ports.peer));
+        let mut command = Command::new(&self.path);
+        command
+            // etcd takes each variable that begins with `ETCD_` for an option.
+            .env_clear()
+            .arg("--data-dir")
+            .arg(data_dir)
+            .args(["--listen-client-urls", &client])
+            .args(["--advertise-client-urls", &client])
+            .args(["--listen-peer-urls", &peer])
+            .args(["--initial-advertise-peer-urls", &peer]);
+        command
+    }
+
+    pub(crate) fn gateway(&self, ports: Ports) -> Gateway {
+        Gateway {
+            port: ports.client,
+            api: if self.minor < 4 { "v3alpha" } else { "v3" },
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Ports {
+    pub(crate) client: u16,
+    pub(crate) peer: u16,
+}
+
+impl Ports {
+    /// No other test gets these, so an etcd can stop and start again.
+    pub(crate) fn unused() -> Self {
+        static NEXT: AtomicU16 = AtomicU16::new(20_000);
+        let client = NEXT.fetch_add(2, Ordering::Relaxed);
+        Self {
+            client,
+            peer: client + 1,
+        }
+    }
+}
+
+pub(crate) fn url(port: u16) -> String {
+    format!("http://{}:{port}", host())
+}
+
+pub(crate) fn signal(process: &Child, signal: &str) {
+    let command = format!("kill -{signal} {}", process.id());
+    let status = Command::new("sh").args(["-c", &command]).status();
+    assert!(status.expect("a shell").success());
+}
