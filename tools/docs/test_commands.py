@@ -171,3 +171,12 @@ class Commands(unittest.TestCase):
         templates = {template: stack for stack, template in deployed}
         self.assertGreater(len(templates), 2, "are these all?")
         self.assertEqual(len(set(templates.values())), len(templates), templates)
+
+    def test_deploy_with_sam_only_what_they_have_built_and_name_the_region(self) -> None:
+        # `make test-stack` runs today's commands. This check notices a shorter one that somebody adds to a page.
+        mentions = {"sam deploy", "sam deploy --guided"}
+        deploys = {each for document in DOCUMENTS for each in snippets(document) if "sam deploy" in each} - mentions
+        self.assertGreater(len(deploys), 3, "are these all?")
+        for snippet in deploys:
+            self.assertRegex(snippet, r"sam build.*&&\ssam deploy --region ")
+            self.assertIn("Architecture=", snippet)

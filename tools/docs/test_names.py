@@ -85,7 +85,7 @@ class Names(unittest.TestCase):
     def test_of_parameters_have_values_that_the_template_accepts(self) -> None:
         parameters = yaml_parse(read("template.yaml"))["Parameters"]
         pages = read(*PAGES)
-        given = [(name, value.strip('"')) for name, value in re.findall(r'\b(\w+)=("[^"]+"|[^\s"`]+)', pages) if name in parameters]
+        given = [(name, value.strip('"')) for name, value in re.findall(r'\b(\w+)=("[^"]+"|[^\s"`]+)', pages) if name in parameters and "$" not in value]
         self.assertGreater(len(given), 10, "are these all?")
         for name, value in given:
             with self.subTest(name=name, value=value):

@@ -114,7 +114,7 @@ def write(folder: Path, version: str, text: str, builds: Builds) -> None:
     (folder / f"stack-{version}-{hashlib.sha256(stack).hexdigest()[:8]}.json").write_bytes(stack)
     (folder / "notes.md").write_text(text)
     (folder / "SHA256SUMS").write_text(sums(folder))
-    print(f"Next: docs/deploy.md#deploy-a-stack, with the files in {folder}")
+    print(f"Next: docs/deploy.md#from-a-release, with the files in {folder}")
 
 
 def digest(builds: Builds) -> str:

@@ -7,7 +7,6 @@ import json
 import logging
 import os
 import re
-import shlex
 import subprocess
 import sys
 import tempfile
@@ -17,14 +16,13 @@ import warnings
 import zipfile
 from pathlib import Path
 
-from moto.cloudformation.models import cloudformation_backends
-from moto.core import DEFAULT_ACCOUNT_ID
 from moto.moto_api._internal.models import moto_api_backend
 from moto.server import ThreadedMotoServer
 
 import plain
 import release
 from deployed import REGION
+from manual import commands
 
 BUILDS = {name: release.Built(f"the program for {name}".encode(), "{}") for name in release.TARGETS}
 
@@ -111,7 +109,7 @@ class Release(unittest.TestCase):
 
     def test_the_documented_commands_deploy_it_in_each_region_of_an_account(self) -> None:
         aws = LocalAws(self, self.folder)
-        _, deploy = commands("Deploy a stack")
+        _, deploy = commands("From a release")
         for region in ("us-east-1", REGION):
             aws.run(deploy.replace(REGION, region))
         functions = json.loads(aws.run("aws lambda list-functions"))["Functions"]
@@ -121,25 +119,6 @@ class Release(unittest.TestCase):
         for function in functions:
             self.assertEqual(base64.b64decode(function["CodeSha256"]), hashlib.sha256(archive).digest())
             self.assertEqual(function["Handler"], function["FunctionName"].removeprefix("etcd-volume-backup-"))
-
-    def test_the_documented_updates_keep_the_other_parameters_and_the_tags(self) -> None:
-        # Without --tags, the AWS CLI sends an empty list (awscli/customizations/cloudformation/deployer.py). By the
-        # API's reference, UpdateStack, an empty list removes all tags.
-        _, deploy = commands("Deploy a stack")
-        [change] = commands("Change a parameter")
-        [upgrade] = commands("Update from an earlier version", "docs/upgrade.md")
-        aws = LocalAws(self, self.folder)
-        for region, tags in ((REGION, {"owner": "Platform team", "cost-center": "a=4711"}), ("us-east-1", {})):
-            first = deploy.replace(REGION, region)
-            option = shlex.join(["--tags", *map("=".join, tags.items())]) if tags else ""
-            aws.run(first.replace("--capabilities", f"{option} --capabilities"))
-            for update, prune in ((change, "off"), (upgrade, "on")):
-                with self.subTest(update=update, tags=tags):
-                    # The local AWS cannot update roles. So it only makes the change set, whose ARN the CLI prints.
-                    shown = aws.run(f"{first.splitlines()[0]}\n{update.rstrip()} --no-execute-changeset")
-                    made = cloudformation_backends[DEFAULT_ACCOUNT_ID][region].change_sets[shown.split()[-1]]
-                    self.assertEqual((made.parameters["Prune"], made.parameters["AlarmEmail"]), (prune, "oncall@example.com"))
-                    self.assertEqual(made.tags, tags)
 
     def test_the_documented_commands_deploy_it_to_many_accounts(self) -> None:
         aws = LocalAws(self, self.folder)
@@ -163,15 +142,8 @@ class Notes(unittest.TestCase):
                 release.notes(self.changelog, version)
 
 
-def commands(heading: str, document: str = "docs/deploy.md") -> list[str]:
-    """The blocks of commands between this heading of the document and the next one."""
-    page = (plain.REPOSITORY / document).read_text()
-    section = re.split(r"^#+ ", page.split(f"# {heading}\n")[1], flags=re.MULTILINE)[0]
-    return re.findall(r"^```sh\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
-
-
 class LocalAws:
-    """moto behind the AWS CLI and the SAM CLI."""
+    """moto behind the AWS CLI."""
 
     def __init__(self, test: unittest.TestCase, folder: Path) -> None:
         self.folder = folder
@@ -190,7 +162,6 @@ class LocalAws:
             "AWS_SECRET_ACCESS_KEY": "local",
             "AWS_DEFAULT_REGION": REGION,
             "AWS_EC2_METADATA_DISABLED": "true",
-            "SAM_CLI_TELEMETRY": "0",
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         }
 

@@ -1,0 +1,35 @@
+"""Takes commands and events out of the manual, so that tests run what a reader would copy."""
+
+import json
+import re
+from typing import Any
+
+from plain import REPOSITORY
+
+
+def section(heading: str, document: str = "docs/deploy.md") -> str:
+    """The text between this heading of the document and the next one."""
+    page = (REPOSITORY / document).read_text()
+    _, found, rest = page.partition(f"# {heading}\n")
+    assert found, f"{document} has no heading {heading!r}"
+    return re.split(r"^#+ ", rest, flags=re.MULTILINE)[0]
+
+
+def blocks(text: str, language: str) -> list[str]:
+    return re.findall(rf"^ *```{language}\n(.*?)^ *```", text, re.MULTILINE | re.DOTALL)
+
+
+def commands(heading: str, document: str = "docs/deploy.md") -> list[str]:
+    return blocks(section(heading, document), "sh")
+
+
+def first_deploy() -> str:
+    """The README's line that deploys the stack."""
+    readme = (REPOSITORY / "README.md").read_text()
+    [line] = [line for block in blocks(readme, "sh") for line in block.splitlines() if "sam deploy" in line]
+    return line
+
+
+def console_event(heading: str) -> dict[str, Any]:
+    """The event with which this task begins in the Lambda console."""
+    return json.loads(blocks(section(heading, "docs/console.md"), "json")[0])
