@@ -9,6 +9,7 @@ include tools/make/install.mk
 include tools/make/old-etcds.mk
 include tools/make/tests.mk
 include tools/make/checks.mk
+include tools/make/stack.mk
 include tools/make/release.mk
 include tools/make/benchmarks.mk
 include tools/make/fixtures.mk

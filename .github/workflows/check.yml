@@ -31,6 +31,7 @@ jobs:
           - {target: test, minutes: 90}
           - {target: test-long, minutes: 90}
           - {target: test-etcd, minutes: 60}
+          - {target: test-stack, minutes: 60}
           - {target: test-kubernetes, minutes: 60}
           - {target: test-console, minutes: 60}
           - {target: audit, minutes: 20}
@@ -51,7 +52,7 @@ jobs:
           key: ${{ matrix.target }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tools/audit', 'tools/**/requirements*.txt') }}
       - if: matrix.target == 'test-etcd'
         run: sudo apt-get update && sudo apt-get install --yes etcd-server etcd-client
-      - if: matrix.target == 'test-kubernetes'
+      - if: matrix.target == 'test-etcd' || matrix.target == 'test-stack' || matrix.target == 'test-kubernetes'
         run: |
           "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo install "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin

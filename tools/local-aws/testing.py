@@ -3,6 +3,7 @@
 import functools
 import itertools
 import json
+import os
 import socket
 import subprocess
 import sys
@@ -28,7 +29,7 @@ NIGHT = "2026-11-23T02:00:00.041Z"
 @functools.cache
 def server_url() -> str:
     """Starts the server. It ends with the module's tests, or with this process, which closes its standard input."""
-    command = [sys.executable, SERVER, "--until-stdin-closes"]
+    command = [os.environ.get("LOCAL_AWS_PYTHON", sys.executable), SERVER, "--until-stdin-closes"]
     server = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     unittest.addModuleCleanup(stop, server)
     return server.stdout.readline().split()[-1]

@@ -6,7 +6,7 @@ check-without-cargo: local-aws check-docs check-recording check-python target/te
 
 # The check of the template reads neither what is installed or compiled, nor the tools in Rust, nor these files.
 NOT_READ := -name node_modules -o -name __pycache__ -o -path tools/programs -o -path tools/stand-in -o -path tools/make \
-	-o -path tools/recording -o -path tools/costs
+	-o -path tools/recording -o -path tools/costs -o -path tools/emulator
 
 # `make test` repeats these checks only after a change of a file that they read.
 target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
@@ -33,5 +33,5 @@ check-python: stack-tools ## Lints the Python sources, and checks their types
 check-links: check-tools stack-tools ## Checks the links to other sites (needs the internet)
 	@cd tools/docs && $(STACK_PYTHON) -m unittest elsewhere
 
-check-template: check-tools stack-tools $(INSTALLED)/checkov/.ready ## SAM, cfn-lint, checkov, parliament, and a local deploy
+check-template: check-tools stack-tools $(INSTALLED)/checkov/.ready ## SAM, cfn-lint, checkov, parliament, and the release's template
 	@tools/stack/check $(STACK) $(INSTALLED)/checkov

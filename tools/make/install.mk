@@ -29,8 +29,9 @@ browser: tools/browser/node_modules/.package-lock.json
 $(STACK)/.ready: tools/stack/requirements.txt
 $(INSTALLED)/checkov/.ready: tools/stack/requirements-checkov.txt
 $(INSTALLED)/release/.ready: tools/stack/requirements-release.txt
+$(INSTALLED)/emulator/.ready: tools/emulator/requirements.txt
 
-$(STACK)/.ready $(INSTALLED)/checkov/.ready $(INSTALLED)/release/.ready: | $(UV)/.ready
+$(STACK)/.ready $(INSTALLED)/checkov/.ready $(INSTALLED)/release/.ready $(INSTALLED)/emulator/.ready: | $(UV)/.ready
 	@echo "Setting up $(notdir $(@D)) tools in $(@D) ..."
 	@$(environment)
 	@touch $@

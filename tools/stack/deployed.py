@@ -60,7 +60,7 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
     template = template or of_stack()
     credentials = {"AWS_ACCESS_KEY_ID": "local", "AWS_SECRET_ACCESS_KEY": "local", "AWS_DEFAULT_REGION": REGION}
     os.environ.update(credentials)
-    # moto warns about each resource that it does not make. The answer also says this.
+    # moto warns about each resource that it does not make.
     warnings.simplefilter("ignore")
     logging.disable()
     # moto answers within this process, but only calls to AWS's own addresses. A developer may have configured another.
@@ -77,7 +77,6 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
         )
         [stack] = cloudformation.describe_stacks(StackName=NAME)["Stacks"]
         [backend] = cloudformation_backends[DEFAULT_ACCOUNT_ID][REGION].stacks.values()
-        made = backend.resource_map._parsed_resources
         is_there = lambda resource: backend.resource_map.lazy_condition_map.get(resource.get("Condition"), True)
         return {
             "status": stack["StackStatus"],
@@ -86,7 +85,6 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
             "resources": {
                 name: {
                     "type": resource["Type"],
-                    "made": made.get(name) is not None,
                     "properties": parsing.clean_json(resource["Properties"], backend.resource_map),
                 }
                 for name, resource in template["Resources"].items()

@@ -1,4 +1,4 @@
-"""The stack: its plain CloudFormation, its creation in the local AWS, and the grammar of its policies."""
+"""The stack: its plain CloudFormation, and the grammar of its policies."""
 
 import copy
 import json
@@ -13,15 +13,6 @@ from deployed import deployed
 
 STORE = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"
 KEY = "arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab"
-# Resources that moto does not support. The scenarios check their properties.
-NOT_MADE = {
-    "AWS::CloudWatch::Alarm",
-    "AWS::Lambda::EventInvokeConfig",
-    "AWS::Rbin::Rule",
-    "AWS::SNS::Subscription",
-    "AWS::SNS::TopicPolicy",
-    "AWS::SQS::QueuePolicy",
-}
 
 
 class Plain(unittest.TestCase):
@@ -162,30 +153,7 @@ class Plain(unittest.TestCase):
         )
 
 
-class Deployed(unittest.TestCase):
-    def test_the_local_aws_makes_all_that_it_knows_how_to_make(self) -> None:
-        for parameters in (
-            {},
-            {
-                "AlarmEmail": "oncall@example.com",
-                "Clusters": "a.example.com,b.example.com",
-                "KmsKeyArns": KEY,
-                "PermissionsBoundaryArn": "arn:aws:iam::123456789012:policy/bound",
-                "RecycleBinDays": "7",
-                "ReserveConcurrency": "on",
-                "Schedule": "off",
-                "Slot": "6h",
-            },
-            {"AlarmTopicArn": "arn:aws:sns:eu-central-1:123456789012:oncall", "EventBus": "", "Store": STORE},
-            {"Store": STORE, "Export": "all", "EventBus": "ops", "StoreRegion": "eu-west-1", "StoreKmsKeyArn": KEY},
-        ):
-            stack = deployed(parameters)
-            self.assertEqual(stack["status"], "CREATE_COMPLETE")
-            not_made = {resource["type"] for resource in stack["resources"].values() if not resource["made"]}
-            self.assertLessEqual(not_made, NOT_MADE, parameters)
-            made = {resource["type"] for resource in stack["resources"].values() if resource["made"]}
-            self.assertFalse(made & NOT_MADE, "moto has learnt something")
-
+class Policies(unittest.TestCase):
     def test_no_policy_has_unknown_words(self) -> None:
         store = {"Store": STORE, "StoreKmsKeyArn": KEY, "StoreRegion": "eu-west-1"}
         resources = deployed(store | {"KmsKeyArns": KEY, "Clusters": "a.example.com"})["resources"]

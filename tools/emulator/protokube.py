@@ -1,0 +1,86 @@
+"""The etcd cluster `main` of a kops cluster with protokube: three volumes, three nodes, and three real etcds 3.3.
+
+No test gives a node its volume. `Groups.attach` in tools/local-aws/groups.py selects it by the filters of protokube's
+`FindVolumes`: the tag KubernetesCluster, the key k8s.io/role/master, and the node's zone.
+"""
+
+import json
+import os
+from typing import Any
+
+from emulator import REGION, Emulated
+from plain import REPOSITORY
+from testing import specified
+
+CLUSTER = "k8s.example.com"
+MEMBERS = ("a", "b", "c")
+
+
+def volumes_of_kops() -> dict[str, dict[str, Any]]:
+    """Each member's volume as kops 1.8 made it. It lacks a tag that etcd-manager needs, so only protokube finds it."""
+    recorded = (REPOSITORY / "tests/kops/volumes.json").read_text().replace("ha.example.com", CLUSTER)
+    [cluster] = [one for one in json.loads(recorded) if (one["configuration"], one["kops"]) == ("ha", "1.8.0")]
+    return {volume["az"][-1]: volume for volume in cluster["volumes"] if "k8s.io/etcd/main" in volume["tags"]}
+
+
+def tags_of(resource: dict[str, Any]) -> dict[str, str]:
+    return {tag["Key"]: tag["Value"] for tag in resource["Tags"]}
+
+
+class Cluster:
+    def __init__(self, account: Emulated) -> None:
+        """Creates the volumes. Nothing runs yet."""
+        self.control = account.control
+        self.ec2 = account.aws("ec2")
+        for member, volume in volumes_of_kops().items():
+            settings = {"AvailabilityZone": REGION + member, "Size": volume["size"], "VolumeType": volume["type"]}
+            self.ec2.create_volume(**settings, **specified("volume", volume["tags"]))
+
+    def launch(self) -> None:
+        self.control("PUT", "members", {"region": REGION, "etcd": os.environ["ETCD_3_3"], "flags": []})
+        tags = {"KubernetesCluster": CLUSTER, "k8s.io/role/master": "1"}
+        for member in MEMBERS:
+            self.control("POST", "groups", {"name": f"master-{member}", "tags": tags, "zones": [REGION + member]})
+
+    def stop_nodes(self) -> None:
+        self.control("PATCH", "groups", {"name": "master-", "set": {"min": 0, "desired": 0}})
+
+    def start_nodes(self) -> None:
+        self.control("PATCH", "groups", {"name": "master-", "set": {"min": 1, "desired": 1}})
+
+    def mounted(self) -> dict[str, dict[str, Any]]:
+        """The volume that each member's node has selected, as EC2 describes it."""
+        volumes = self.ec2.describe_volumes()["Volumes"]
+        return {volume["AvailabilityZone"][-1]: volume for volume in volumes if volume.get("Attachments")}
+
+    def lose_volumes(self) -> None:
+        for volume in self.mounted().values():
+            self.control("POST", "lost", volume["VolumeId"])
+
+    def points(self) -> dict[str, dict[str, dict[str, str]]]:
+        """The tags of the snapshots, by the time of their recovery point and by their id."""
+        points: dict[str, dict[str, dict[str, str]]] = {}
+        for snapshot in self.ec2.describe_snapshots(OwnerIds=["self"])["Snapshots"]:
+            tags = tags_of(snapshot)
+            points.setdefault(tags["etcd-backup/recovery-point"], {})[snapshot["SnapshotId"]] = tags
+        return points
+
+    def verdicts(self, point: str) -> list[str]:
+        return [tags.get("etcd-backup/verified", "unread").split()[0] for tags in self.points()[point].values()]
+
+    def write(self, prefix: str, count: int) -> None:
+        self.control("POST", "etcd/writes", {"name": "main", "prefix": prefix, "count": count})
+
+    def keep_writing(self, prefix: str) -> None:
+        """Writes one key after the other, until etcd is lost."""
+        self.control("POST", "etcd/writer", {"name": "main", "member": MEMBERS[0], "prefix": prefix})
+
+    def wait_for_the_writer(self) -> int:
+        """How many of those writes etcd has acknowledged."""
+        return self.control("GET", "etcd/acknowledged")
+
+    def keys(self, prefix: str) -> dict[str, int]:
+        """How many keys with this prefix each running member has. Each must accept a write, and have the same hash."""
+        state = self.control("POST", "etcd/state", {"name": "main", "prefixes": [prefix]})
+        assert len(set(state["hashes"].values())) == 1, state
+        return {member: count for member, [count] in state["keys"].items()}

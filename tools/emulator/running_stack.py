@@ -1,0 +1,90 @@
+"""The deployed stack, as its operator and AWS's own services see it."""
+
+import json
+import urllib.request
+import zipfile
+from io import BytesIO
+from typing import Any
+from uuid import uuid4
+
+from emulator import REGION, Emulated
+
+NAME = "etcd-volume-backup"
+Json = dict[str, Any]
+
+
+class FunctionFailed(AssertionError):
+    def __init__(self, error: Json) -> None:
+        super().__init__(error)
+        self.type = error["errorType"]
+
+
+class RunningStack:
+    def __init__(self, account: Emulated) -> None:
+        self.cloudformation = account.aws("cloudformation")
+        self.events = account.aws("events")
+        self.functions = account.aws("lambda")
+
+    def described(self) -> Json:
+        [stack] = self.cloudformation.describe_stacks(StackName=NAME)["Stacks"]
+        return stack
+
+    def parameters(self) -> dict[str, str]:
+        return {one["ParameterKey"]: one["ParameterValue"] for one in self.described()["Parameters"]}
+
+    def outputs(self) -> dict[str, str]:
+        return {one["OutputKey"]: one["OutputValue"] for one in self.described()["Outputs"]}
+
+    def tags(self) -> dict[str, str]:
+        return {one["Key"]: one["Value"] for one in self.described().get("Tags", [])}
+
+    def variables(self, function: str) -> dict[str, str]:
+        return self.functions.get_function_configuration(FunctionName=f"{NAME}-{function}")["Environment"]["Variables"]
+
+    def programs(self) -> set[tuple[str, bytes]]:
+        """The architecture of each function, with the program that Lambda would start on it."""
+        programs = set()
+        for function in self.functions.list_functions()["Functions"]:
+            [architecture] = function["Architectures"]
+            code = self.functions.get_function(FunctionName=function["FunctionName"])["Code"]
+            with urllib.request.urlopen(code["Location"], timeout=60) as download:
+                programs.add((architecture, zipfile.ZipFile(BytesIO(download.read())).read("bootstrap")))
+        return programs
+
+    def send(self, function: str, event: Json) -> Any:
+        """Does what the tab Test of the Lambda console does."""
+        return self.invoke(f"{NAME}-{function}", event)
+
+    def invoke(self, name_or_arn: str, event: Json) -> Any:
+        invocation = self.functions.invoke(FunctionName=name_or_arn, Payload=json.dumps(event))
+        response = json.load(invocation["Payload"])
+        if "FunctionError" in invocation:
+            raise FunctionFailed(response)
+        return response
+
+    def begin_hour(self, time: str) -> Json:
+        """Sends EventBridge's scheduled event to the target of the hourly rule, and returns the response."""
+        enabled = [rule for rule in self.events.list_rules()["Rules"] if rule["State"] == "ENABLED"]
+        [rule] = [rule for rule in enabled if rule.get("ScheduleExpression") == "cron(0 * * * ? *)"]
+        [target] = self.events.list_targets_by_rule(Rule=rule["Name"])["Targets"]
+        assert not any(map(target.get, ("Input", "InputPath", "InputTransformer"))), "the target gets another event"
+        event = {
+            "version": "0",
+            "id": str(uuid4()),
+            "detail-type": "Scheduled Event",
+            "source": "aws.events",
+            "account": rule["Arn"].split(":")[4],
+            "time": time,
+            "region": REGION,
+            "resources": [rule["Arn"]],
+            "detail": {},
+        }
+        return self.invoke(target["Arn"], event)
+
+    def announce(self, snapshot: str) -> None:
+        """Puts EC2's notification about a finished snapshot on the bus. It has the form of tests/src/events.rs."""
+        arn = f"arn:aws:ec2::{REGION}:snapshot/{snapshot}"
+        detail = json.dumps({"event": "createSnapshot", "result": "succeeded", "cause": "", "snapshot_id": arn})
+        entry = {"Source": "aws.ec2", "DetailType": "EBS Snapshot Notification", "Resources": [arn], "Detail": detail}
+        response = self.events.put_events(Entries=[entry])
+        assert response["FailedEntryCount"] == 0, response

@@ -1,0 +1,159 @@
+"""From `sam deploy` to a restored etcd of protokube, with nothing but the manual's commands and events."""
+
+import time
+from collections.abc import Callable
+
+from clone import Clone
+from emulator import YESTERDAY, Emulated
+from manual import commands, console_event, first_deploy
+from protokube import CLUSTER, MEMBERS, Cluster, tags_of, volumes_of_kops
+from running_stack import NAME, FunctionFailed, Json, RunningStack
+from subscriber import Subscriber
+
+
+def wait_until(is_so: Callable[[], object]) -> None:
+    end = time.monotonic() + 180
+    while not is_so():
+        assert time.monotonic() < end, "this has not happened in three minutes"
+        time.sleep(0.2)
+
+
+class Protokube(Emulated):
+    def setUp(self) -> None:
+        super().setUp()
+        self.clone = Clone(self)
+        self.clone.run(first_deploy())
+        self.stack = RunningStack(self)
+        self.on_call = Subscriber(self, self.stack.outputs()["AlarmTopic"])
+        self.set_clock("00:05")
+        self.cluster = Cluster(self)
+        self.cluster.launch()
+
+    def test_a_lost_etcd_comes_back_with_every_write_from_before_the_point(self) -> None:
+        self.cluster.write("before", 30)
+        self.assert_all_members_have("before", 30)
+        self.back_up_until_a_point_is_pruned()
+        earlier_point = f"{YESTERDAY}T02:00:00Z"
+        self.verify_through_the_queue(earlier_point)
+
+        self.cluster.keep_writing("meanwhile")
+        written_before_the_point = max(self.cluster.keys("meanwhile").values())
+        point = self.back_up_on_schedule("05:00")
+        self.cluster.write("after", 5)
+        self.verify_through_the_queue(point)
+
+        self.lose_the_volumes("06:00")
+        self.assertGreater(self.cluster.wait_for_the_writer(), written_before_the_point)
+
+        self.set_clock_to_the_present()
+        self.restore_the_newest_point(point)
+        self.assert_all_members_have("before", 30)
+        self.assertGreaterEqual(min(self.cluster.keys("meanwhile").values()), written_before_the_point)
+        self.assert_all_members_have("after", 0)
+
+        self.cluster.write("since", 7)
+        applied = self.restore_a_snapshot_of(earlier_point)
+        self.assert_all_members_have("before", 30)
+        self.assert_all_members_have("meanwhile", 0)
+        self.undo(applied)
+        self.assert_all_members_have("since", 7)
+
+        self.change_a_parameter(self.clone, prune="off")
+        self.change_a_parameter(Clone(self), prune="on")
+
+    def assert_all_members_have(self, prefix: str, keys: int) -> None:
+        self.assertEqual(self.cluster.keys(prefix), dict.fromkeys(MEMBERS, keys))
+
+    def back_up_on_schedule(self, hour: str) -> str:
+        point = self.set_clock(hour)
+        self.assertEqual(self.stack.begin_hour(point)["outcome"], "succeeded")
+        self.assertEqual(len(self.cluster.points()[point]), len(MEMBERS))
+        return point
+
+    def back_up_until_a_point_is_pruned(self) -> None:
+        """The default retention keeps the oldest point, the last three, and the last one of each hour."""
+        for minute in ("00:10", "00:20", "00:30"):
+            self.set_clock(minute)
+            self.assertEqual(self.stack.send("backup", console_event("Back up now"))["outcome"], "succeeded")
+        oldest, _, last_of_its_hour = sorted(self.cluster.points())
+        hourly = [self.back_up_on_schedule(hour) for hour in ("01:00", "02:00", "03:00")]
+        self.assertEqual(sorted(self.cluster.points()), [oldest, last_of_its_hour, *hourly])
+
+    def verify_through_the_queue(self, point: str) -> None:
+        """By default, `verify` reads the points of 02:00, 05:00, and so on."""
+        for snapshot in self.cluster.points()[point]:
+            self.stack.announce(snapshot)
+        wait_until(lambda: {"unread", "begun"}.isdisjoint(self.cluster.verdicts(point)))
+        self.assertEqual(self.cluster.verdicts(point), ["ok"] * len(MEMBERS), self.cluster.points()[point])
+
+    def lose_the_volumes(self, next_hour: str) -> None:
+        self.assertEqual(self.on_call.messages(), [])
+        self.cluster.lose_volumes()
+        with self.assertRaises(FunctionFailed) as failed:
+            self.stack.begin_hour(self.set_clock(next_hour))
+        self.assertEqual(failed.exception.type, "BackupIncomplete")
+
+        wait_until(self.on_call.texts)
+        [text] = self.on_call.texts()
+        self.assertIn(CLUSTER, text)
+        wait_until(self.on_call.alarms)
+        self.assertEqual(self.on_call.alarms(), [f"{NAME}-backup-failed"])
+
+    def listed_points(self) -> set[str]:
+        listed = self.stack.send("plan", console_event("What can I restore?"))
+        return {point["recovery_point"] for point in listed["recovery_points"]}
+
+    def restore_the_newest_point(self, point: str) -> None:
+        self.assertEqual(max(self.listed_points()), point)
+        event = console_event("Restore the newest point")
+        self.stack.send("verify", event)
+        plan = self.stack.send("plan", event)
+        self.cluster.stop_nodes()
+        self.apply(plan, point)
+
+    def restore_a_snapshot_of(self, point: str) -> Json:
+        event = console_event("Restore this snapshot")
+        self.assertIn("snapshot", event)
+        self.cluster.stop_nodes()
+        of_one_member = self.stack.send("plan", event | {"snapshot": min(self.cluster.points()[point])})
+        of_all_members = self.stack.send("plan", of_one_member["plan"])
+        replacing_their_volumes = self.stack.send("plan", of_all_members["plan"])
+        return self.apply(replacing_their_volumes, point)
+
+    def apply(self, plan: Json, point: str) -> Json:
+        """Starts the stopped nodes from this point, and returns the response that the page says to save."""
+        self.assertFalse(plan.get("refusals"))
+        applied = self.stack.send("restore", plan["apply"])
+        # The second stage is refused until the volumes of the first have been attached for a minute.
+        self.set_clock_to_the_present(seconds_behind=120)
+        self.cluster.start_nodes()
+        self.set_clock_to_the_present()
+        if applied.get("then"):
+            # etcd is healthy when it accepts a write.
+            self.cluster.write("first-stage", 1)
+            self.assertIsNone(self.stack.send("restore", applied["then"]).get("then"))
+
+        mounted = self.cluster.mounted()
+        self.assertEqual({volume["SnapshotId"] for volume in mounted.values()}, set(self.cluster.points()[point]))
+        for member, original in volumes_of_kops().items():
+            self.assertLessEqual(original["tags"].items(), tags_of(mounted[member]).items())
+        return applied
+
+    def undo(self, applied: Json) -> None:
+        self.assertLessEqual(console_event("Undo").keys(), applied["undo"].keys())
+        self.cluster.stop_nodes()
+        self.assertEqual(self.stack.send("restore", applied["undo"])["outcome"], "undone")
+        self.cluster.start_nodes()
+
+    def change_a_parameter(self, clone: Clone, prune: str) -> None:
+        with_sam, _ = commands("Change a parameter")
+        clone.run(with_sam.replace("Prune=off", f"Prune={prune}"))
+        self.assertEqual(self.stack.variables("backup")["PRUNE"], prune)
+        self.assertEqual(self.stack.programs(), {("arm64", clone.program("arm64"))})
+
+        earlier = set(self.cluster.points())
+        self.stack.send("backup", console_event("Back up now"))
+        [point] = self.cluster.points().keys() - earlier
+        self.stack.send("verify", console_event("Restore the newest point"))
+        self.assertEqual(self.cluster.verdicts(point), ["ok"] * len(MEMBERS))
+        self.assertIn(point, self.listed_points())

@@ -1,0 +1,118 @@
+"""The manual's commands keep a stack's region, architecture, tags and parameters, and its functions work afterwards."""
+
+import re
+import shlex
+
+from clone import Clone, CommandFailed
+from emulator import DEFAULT_REGION, REGION, Emulated
+from manual import commands, first_deploy, section
+from protokube import Cluster
+from running_stack import RunningStack
+
+# What samconfig.toml gives as an example. Without tags, both CLIs send an empty list, which removes those of the stack:
+# samcli/commands/deploy/deploy_context.py, and awscli/customizations/cloudformation/deployer.py.
+TAGS = {"owner": "platform", "cost-center": "4711"}
+WITH_A_SPACE = "team=Platform Team,CostCenter=42"
+
+_, SAM_ARM64, SAM_X86_64 = commands("With the SAM CLI")
+_, RELEASE_DEPLOY = commands("From a release")
+SAM_CHANGE, RELEASE_CHANGE = commands("Change a parameter")
+SAM_UPDATE, RELEASE_UPDATE = commands("Update from an earlier version", "docs/upgrade.md")
+
+
+def quoted_for(tool: str) -> str:
+    """The manual's example of a parameter with a space."""
+    [argument] = re.findall(rf"^\| {tool} \| `(.*)` \|$", section("Accounts that require tags"), re.MULTILINE)
+    return argument
+
+
+class Updates(Emulated):
+    def setUp(self) -> None:
+        super().setUp()
+        self.cluster = Cluster(self)
+        self.stack = RunningStack(self)
+
+    def test_with_sam(self) -> None:
+        first = self.clone_with_tags()
+        first.run(f"{SAM_X86_64.strip()} {quoted_for('SAM CLI')}")
+        self.assert_runs(first, "x86_64", TAGS)
+
+        fresh = self.clone_with_tags()
+        for mistake in (
+            f"sam deploy --region {REGION} --parameter-overrides Prune=off",
+            SAM_CHANGE.replace(REGION, DEFAULT_REGION),
+            SAM_UPDATE.replace(REGION, DEFAULT_REGION),
+        ):
+            self.assert_is_refused(fresh, mistake)
+
+        # These parameters also add the optional functions, and so change the nested stacks.
+        store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"
+        fresh.run(f"{SAM_CHANGE.strip()} Objects=on Store={store} Export=daily")
+        self.assert_runs(fresh, "x86_64", TAGS)
+        self.assertEqual(self.stack.variables("export")["STORE"], store)
+
+        newer = self.clone_with_tags()
+        newer.run(SAM_UPDATE)
+        self.assert_runs(newer, "x86_64", TAGS)
+        self.assertEqual(self.stack.variables("backup")["PRUNE"], "off")
+
+        # Somebody follows the README, although the stack exists. The architecture changes together with the program.
+        self.assertEqual(shlex.split(first_deploy(), comments=True), shlex.split(SAM_ARM64))
+        newer.run(SAM_ARM64)
+        self.assert_runs(newer, "arm64", TAGS)
+
+    def test_with_a_release(self) -> None:
+        tags = {"owner": "Platform team", "cost-center": "a=4711"}
+        with_tags = shlex.join(["--tags", *map("=".join, tags.items())])
+        options = f"{with_tags} --parameter-overrides Architecture=x86_64 {quoted_for('AWS CLI')}"
+        first = self.clone_with_release("arm64", "x86_64")
+        first.run(RELEASE_DEPLOY.replace("--parameter-overrides", options))
+        self.assert_runs(first, "x86_64", tags)
+
+        bucket_and_region = RELEASE_DEPLOY.splitlines(keepends=True)[0]
+        change, update = bucket_and_region + RELEASE_CHANGE, bucket_and_region + RELEASE_UPDATE
+        self.assert_is_refused(Clone(self), change)
+        self.assert_is_refused(first, change.replace(REGION, DEFAULT_REGION))
+        self.assert_is_refused(self.clone_with_release("arm64"), update)
+
+        first.run(change)
+        self.assert_runs(first, "x86_64", tags)
+
+        newer = self.clone_with_release("arm64", "x86_64")
+        newer.run(update)
+        self.assert_runs(newer, "x86_64", tags)
+        self.assertEqual(self.stack.variables("backup")["PRUNE"], "off")
+
+        # The commands also work for a stack without tags.
+        newer.run(RELEASE_DEPLOY.replace("--parameter-overrides", "--parameter-overrides Prune=on"))
+        newer.run(change)
+        self.assert_runs(newer, "x86_64", {})
+
+    def clone_with_tags(self) -> Clone:
+        clone = Clone(self)
+        config = clone.folder / "samconfig.toml"
+        config.write_text(config.read_text().replace("# tags =", "tags ="))
+        return clone
+
+    def clone_with_release(self, *architectures: str) -> Clone:
+        clone = Clone(self)
+        clone.make_release(*architectures)
+        return clone
+
+    def assert_is_refused(self, clone: Clone, mistake: str) -> None:
+        before = self.stack.described(), self.stack.programs()
+        with self.assertRaises(CommandFailed, msg=mistake):
+            clone.run(mistake)
+        self.assertEqual((self.stack.described(), self.stack.programs()), before)
+
+    def assert_runs(self, clone: Clone, architecture: str, tags: dict[str, str]) -> None:
+        """The only stack has this clone's program, still has the parameters of its first deploy, and takes a backup."""
+        self.assertEqual(self.aws("cloudformation", DEFAULT_REGION).describe_stacks()["Stacks"], [])
+        self.assertEqual(self.stack.programs(), {(architecture, clone.program(architecture))})
+        self.assertEqual(self.stack.tags(), tags)
+        self.assertEqual(self.stack.parameters()["AlarmEmail"], "oncall@example.com")
+        self.assertEqual(self.stack.variables("restore")["VOLUME_TAGS"], WITH_A_SPACE)
+
+        points = len(self.cluster.points())
+        self.stack.begin_hour(self.set_clock(f"{points:02}:00"))
+        self.assertEqual(len(self.cluster.points()), points + 1)
