@@ -122,3 +122,51 @@ async fn a_role_that_needs_an_mfa_code_gets_words_and_a_command_of_the_aws_cli()
         .env("AWS_PROFILE", "admin");
     exported.answer("list").await;
 }
+
+/// botocore takes each of these files (`configloader.py`, and `SSOProvider` in `credentials.py`).
+#[tokio::test]
+async fn a_configuration_that_only_the_aws_cli_reads_gets_the_command_that_exports_credentials() {
+    let account = LocalAws::account();
+    let role = "sso_account_id = 111122223333\nsso_role_name = admin\n";
+    let portal = format!("sso_start_url = {}\nsso_region = {REGION}\n", account.url());
+    let old_keys_beside_a_session =
+        format!("[profile work]\nsso_session = one\n{role}{portal}[sso-session one]\n{portal}");
+    let space_in_a_session =
+        format!("[profile work]\nsso_session = my sso\n{role}[sso-session 'my sso']\n{portal}");
+    let indented_first_key =
+        section("profile work", &account) + "[profile other]\n  region = us-east-1\n";
+
+    for config in [
+        old_keys_beside_a_session,
+        space_in_a_session,
+        indented_first_key,
+    ] {
+        let shell = with_config(&account, &config).env("AWS_PROFILE", "work");
+        for flags in ["", " --profile work"] {
+            let ran = shell.run(&format!("list{flags}")).await;
+            let command = format!("aws configure export-credentials --format env{flags}");
+            assert!(
+                ran.code == 1 && ran.err.trim_end().ends_with(&command),
+                "{config}\n{ran:?}"
+            );
+        }
+        let exported = shell
+            .env("AWS_ACCESS_KEY_ID", account.id())
+            .env("AWS_SECRET_ACCESS_KEY", "local");
+        exported.answer(&format!("list --region {REGION}")).await;
+    }
+}
+
+/// botocore raises `ProfileNotFound`, also beside keys in the environment (`get_scoped_config`).
+#[tokio::test]
+async fn an_unknown_profile_is_refused_although_there_are_other_credentials() {
+    let account = LocalAws::account();
+    let without_file = Terminal::of(&account).env("AWS_CONFIG_FILE", "missing");
+    let with_file = Terminal::of(&account).env("AWS_CONFIG_FILE", "config");
+    std::fs::write(with_file.file("config"), section("default", &account)).unwrap();
+    for shell in [without_file, with_file] {
+        let ran = shell.env("AWS_PROFILE", "prod").run("list").await;
+        assert!(ran.code == 1 && ran.err.contains("`prod`"), "{ran:?}");
+    }
+    assert!(account.all_calls().await.is_empty());
+}

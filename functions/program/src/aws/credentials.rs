@@ -18,6 +18,9 @@ use crate::aws::profile::Profile;
 /// Fetches the credentials, so that a failure is explained before the first call. The error says
 /// what to do.
 pub(super) async fn fetch(config: SdkConfig, profile: &Profile) -> Result<SdkConfig, Text> {
+    if profile.is_unknown().await {
+        return Err(none_found(profile));
+    }
     let Some(source) = config.credentials_provider() else {
         return Err(none_found(profile));
     };
@@ -60,6 +63,18 @@ fn none_found(profile: &Profile) -> Text {
 
 async fn unusable(error: &CredentialsError, profile: &Profile) -> Text {
     let why = causes(error);
+    let export = Shell::new(
+        Tool::Aws,
+        ["configure", "export-credentials", "--format", "env"],
+    );
+    if matches!(error, CredentialsError::InvalidConfiguration(_)) {
+        return text![
+            "etcd-backup cannot read your AWS configuration ({why}). If the AWS CLI can, put the \
+             credentials into your shell, and give --region instead of --profile. The AWS CLI \
+             prints the lines for your shell: ",
+            export
+        ];
+    }
     if !profile.needs_mfa().await {
         return text![
             "The AWS credentials cannot be used: {why}. If your session has ended, sign in again: \
@@ -73,10 +88,7 @@ async fn unusable(error: &CredentialsError, profile: &Profile) -> Text {
         "The profile {name} needs an MFA code, and etcd-backup cannot ask for one ({why}). Put the \
          profile's credentials into your shell, and use AWS_PROFILE={name} instead of --profile. \
          The AWS CLI asks for the code, and prints the lines for your shell: ",
-        Shell::new(
-            Tool::Aws,
-            ["configure", "export-credentials", "--format", "env"]
-        )
+        export
     ]
 }
 

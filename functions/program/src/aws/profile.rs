@@ -41,6 +41,20 @@ impl Profile {
         }
     }
 
+    /// Whether it is named, and no file has it. The SDK would then take other credentials, which may
+    /// be those of another account.
+    pub(super) async fn is_unknown(&self) -> bool {
+        let (Some(name), Some(profiles)) = (self.name(), self.load().await) else {
+            return false;
+        };
+        // The SDK skips a section with another name (`validate_identifier` in aws-runtime), but the
+        // AWS CLI may have exported its credentials.
+        let is_plain = name
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "_-/.%@:+".contains(c));
+        profiles.is_empty() || (is_plain && profiles.get_profile(name).is_none())
+    }
+
     /// The value of one of its settings.
     pub(super) async fn setting(&self, key: &str) -> Option<String> {
         Some(self.load().await?.get(key)?.to_owned())
