@@ -66,6 +66,18 @@ pub struct Findings {
     /// The index of the Raft snapshot from which etcd would start, or 0.
     #[serde(skip)]
     pub snapshot_index: u64,
+    /// Whose data directory the volume has, if it has one.
+    #[serde(skip)]
+    pub layout: Option<Layout>,
+}
+
+/// The program that has run etcd on a volume, as the path of the data directory shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Layout {
+    /// `var/etcd/data*`
+    Protokube,
+    /// `data/<token>`
+    EtcdManager,
 }
 
 /// The id that etcd gave a member or an etcd cluster. As text it has hexadecimal digits, as etcd prints it.

@@ -1,10 +1,15 @@
 //! Finds etcd's data on a volume.
 
+use etcd_backup_contract::findings::Layout;
+
 use crate::error::DataError;
 use crate::files::{DirectoryEntry, FileKind, Files};
 
 /// The most directories that are searched. Usually there is one, or one for each of a few etcds.
 const MOST: usize = 64;
+
+/// The folder in which protokube keeps its data directories.
+const OF_PROTOKUBE: &str = "var/etcd";
 
 /// The paths of all data directories in the first layout that has one.
 ///
@@ -16,9 +21,18 @@ pub(crate) fn find(files: &dyn Files) -> Result<Vec<String>, DataError> {
     if !managed.is_empty() {
         return Ok(managed);
     }
-    with_member(files, "var/etcd", |name| {
+    with_member(files, OF_PROTOKUBE, |name| {
         name.starts_with("data") && name != "data-trashcan"
     })
+}
+
+/// The layout of a path that [`find`] has returned.
+pub(crate) fn layout(path: &str) -> Layout {
+    if path.starts_with(OF_PROTOKUBE) {
+        Layout::Protokube
+    } else {
+        Layout::EtcdManager
+    }
 }
 
 /// The directories in `parent` in which etcd has started: it puts everything into `member`.

@@ -39,6 +39,7 @@ pub fn judge_volume(examined: ExaminedVolume, files: &dyn Files) -> Result<Findi
     let Some(path) = data_dir else {
         return Ok(found);
     };
+    found.layout = Some(data_dir::layout(&path));
     if !found.verdict.is_restorable() {
         return Ok(found);
     }

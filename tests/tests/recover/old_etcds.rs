@@ -8,6 +8,10 @@ use super::*;
 async fn continues_from_a_survivor_and_then_loses_all(variable: &str, flags: &[&str]) {
     let account = LocalAws::account();
     let (plane, shell) = real_of(variable, &account, 3, &["main"], flags).await;
+    // protokube has no store, although the shell knows kops' state.
+    for key in plane.state.keys().await {
+        plane.state.delete(&key).await;
+    }
     let acknowledged = lose_under_writes(&plane, "main", 3, &["b"]).await;
     let answer = succeeds(&shell, "", "recovered").await;
     assert_eq!(answer["etcd_clusters"][0]["continued_from"], json!(["b"]));

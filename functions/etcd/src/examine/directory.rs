@@ -169,6 +169,7 @@ impl ExaminedDirectory {
             commit: replay.map(|replay| replay.state.commit),
             commit_term: replay.map(|replay| replay.state.commit_term),
             db_bytes: self.db_bytes,
+            layout: None,
             full: false,
             database_full: store.is_some_and(DatabaseFacts::is_out_of_space),
             unstartable: false,

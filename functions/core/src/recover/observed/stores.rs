@@ -21,6 +21,14 @@ pub struct ControlFiles {
     pub spec_written: Option<Timestamp>,
 }
 
+impl ControlFiles {
+    /// Whether the store has no marker, no command and no spec, not even one that cannot be read.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.control == Control::default() && self.spec.is_err() && self.spec_written.is_none()
+    }
+}
+
 /// What etcd-manager is told to make of an etcd cluster. kops writes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreSpec {

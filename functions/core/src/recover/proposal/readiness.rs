@@ -18,7 +18,7 @@ use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::probes::{ProbeKind, Probes};
 use crate::recover::report::planned::{self, NodeEffect};
-use crate::recover::stores::{self, Versions};
+use crate::recover::stores::{self, Versions, protokube};
 use crate::recover::survivors::probing::Unjudged;
 use crate::recover::volumes::Volumes;
 
@@ -172,8 +172,13 @@ fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusa
     let observed = proposer.observed;
     let with_versions = Versions { observed, record }.snapshots_to_read();
     read_if_any(observed.unread(with_versions))?;
+    let lacks_store = proposer.request.lacks_store;
+    let is_skipped = observed.stores.is_empty() && !lacks_store;
+    if !is_skipped {
+        read_if_any(protokube::snapshots_to_read(observed, record))?;
+    }
     let mut refusals = stores::refusals(observed, record);
-    if proposer.request.lacks_store {
+    if lacks_store && !protokube::runs_etcd(observed, record) {
         let message = "the location of etcd-manager's store is not known, so the store cannot be \
                        checked, and a wrong file there destroys the restored data. Set \
                        KOPS_STATE_STORE as for kops, such as s3://my-kops-state, or add --store. \

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::{Shell, Text, Tool};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{links, text};
 
+use super::protokube;
 use super::versions::Versions;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::record::Record;
@@ -13,6 +14,9 @@ use crate::recover::observed::stores::ControlFiles;
 /// What is in the way if the nodes start in the record's direction. The snapshots [to
 /// read](Versions::snapshots_to_read) must be read.
 pub(crate) fn refusals(observed: &Observed, record: &Record) -> Vec<Refusal> {
+    if protokube::runs_etcd(observed, record) {
+        return Vec::new();
+    }
     let mut refusals = against_any_data(observed, record);
     refusals.extend(against_these_data(observed, record));
     refusals

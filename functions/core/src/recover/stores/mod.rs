@@ -2,6 +2,7 @@
 //! there (docs/restore.md#what-destroys-a-healthy-etcd-cluster).
 
 mod checks;
+pub(super) mod protokube;
 mod versions;
 
 pub(super) use checks::refusals;

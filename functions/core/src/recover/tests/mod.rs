@@ -10,6 +10,7 @@ mod groups;
 mod outages;
 mod proof;
 mod proposals;
+mod protokube;
 mod survivors;
 mod troubles;
 mod unstartable;

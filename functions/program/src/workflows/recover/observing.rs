@@ -5,7 +5,7 @@ use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::restore_marks::id::RestoreId;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::recover::{
-    self, Group, Launch, Lifecycle, Observed, Phase, Proposed, Request,
+    self, ControlFiles, Group, Launch, Lifecycle, Observed, Phase, Proposed, Request,
 };
 use futures::future::{join_all, try_join_all};
 
@@ -25,7 +25,10 @@ impl Recovery<'_> {
     pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, AwsError> {
         self.sink.progress(Progress::LISTING);
         self.observe_everything().await?;
-        if request.wants_the_newest_data()
+        // Only the backups tell a store that has lost its control files from one that was never used.
+        let mut read_stores = self.observed.stores.values().flatten();
+        let may_be_unused = read_stores.any(ControlFiles::is_empty);
+        if (request.wants_the_newest_data() || may_be_unused)
             && let Some(stores) = &self.stores
         {
             let names = self.observed.etcd_clusters();
