@@ -24,6 +24,7 @@ use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::too_many_tags;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::point::lost::Lost;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::symptom::last_read;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::unfinished::Unfinished;
@@ -74,6 +75,8 @@ pub struct Health {
     pub(super) point_count: usize,
     /// Whether EBS still copies the newest of them, and is not late with it.
     pub(super) is_being_copied: bool,
+    /// Whether `verify` cannot read the newest complete one.
+    pub(super) is_unsupported: bool,
 }
 
 /// A member's current state.
@@ -211,6 +214,7 @@ impl<'a> Examiner<'a> {
             has_member_problem,
             point_count: state.points.len(),
             is_being_copied: self.is_being_copied(state),
+            is_unsupported: newest_point(state).is_some_and(RecoveryPoint::is_unsupported),
         }
     }
 
@@ -302,11 +306,15 @@ impl<'a> Examiner<'a> {
     }
 }
 
-/// Why the newest complete point is not sound. `None` if `verify` has found nothing wrong with its
-/// snapshots, or has not read them.
-fn findings_in_newest_point(state: &EtcdClusterState<'_>) -> Option<Text> {
+fn newest_point<'s>(state: &'s EtcdClusterState<'_>) -> Option<&'s RecoveryPoint> {
     let newest = state.newest_complete()?;
-    let point = state.points.iter().find(|point| point.slot == newest)?;
+    state.points.iter().find(|point| point.slot == newest)
+}
+
+/// Why the newest complete point is not sound. `None` if `verify` has found nothing wrong with its
+/// snapshots, or has still to read them.
+fn findings_in_newest_point(state: &EtcdClusterState<'_>) -> Option<Text> {
+    let point = newest_point(state).filter(|point| !point.has_outdated_verdict())?;
     findings(&state.etcd_cluster, point.chosen().into_values())
 }
 

@@ -41,6 +41,13 @@ pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) ->
             )]
         }
         Need::Backup => vec![take_a_point(&health.etcd_cluster)],
+        Need::Verify if health.is_unsupported => vec![Step::new(text![
+            "The recovery points count as backups, but `verify` cannot read them: ",
+            health.explanation.clone().unwrap_or_default(),
+            ". Change nothing in etcd because of that. When you have a version of this tool that \
+             can read them, ",
+            verify_newest(&health.etcd_cluster)
+        ])],
         Need::Verify | Need::Correct => match &health.explanation {
             Some(findings) => correct_findings(&health.etcd_cluster, findings),
             None => vec![read_the_newest_point(&health.etcd_cluster)],

@@ -1,7 +1,7 @@
 //! Makes the plan from what was observed and the request.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
@@ -20,7 +20,7 @@ use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::remedy;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, group, position};
 use crate::model::raft::set::PositionUnknown;
-use crate::model::raft::verdict;
+use crate::model::raft::verdict::{self, Verdict};
 use crate::model::snapshot::provenance::{Provenance, provenance};
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 
@@ -80,7 +80,7 @@ fn plan_snapshot(
 
     let point = RecoveryPoint::new(ours.slot, vec![ours.clone()]);
     let mut examination = examination(&point, &ours);
-    examination.deep = deep;
+    examination.deep |= deep;
     // The point above lacks the other members only because nobody asked for them.
     for (member, position) in &mut examination.members {
         if *member != ours.member_ref.member {
@@ -105,7 +105,7 @@ fn why_not_ours(snapshot: &Snapshot) -> Text {
     }
 }
 
-/// A quick examination of one of the point's snapshots.
+/// An examination of one of the point's snapshots, which is quick if that is enough.
 pub(super) fn examination(point: &RecoveryPoint, snapshot: &OurSnapshot) -> Examination {
     let chosen = point.chosen();
     let mut members = BTreeMap::new();
@@ -118,7 +118,8 @@ pub(super) fn examination(point: &RecoveryPoint, snapshot: &OurSnapshot) -> Exam
         member_ref: (*snapshot.member_ref).clone(),
         slot: snapshot.slot,
         size_gib: snapshot.volume.size_gib,
-        deep: false,
+        // Only a deep look replaces `corrupt`.
+        deep: snapshot.has_outdated_verdict() && snapshot.verdict() == Some(Verdict::Corrupt),
         members,
         surplus: chosen_of_member.is_some_and(|chosen| chosen.id != snapshot.id),
         earlier_verdict: snapshot.verdict(),
@@ -127,9 +128,8 @@ pub(super) fn examination(point: &RecoveryPoint, snapshot: &OurSnapshot) -> Exam
     }
 }
 
-/// All completed snapshots of ours without a verdict that counts, the newest point first. Snapshots
-/// whose examination may have ended an earlier run come last: if they end this one too, all others
-/// have been read. Archived snapshots are not readable, and are left out.
+/// The completed snapshots of ours that are due and have no verdict, and all that have an outdated
+/// one. Archived snapshots are not readable, and are left out.
 fn plan_sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Examinations {
     let ObservedPoints {
         by_etcd_cluster,
@@ -139,10 +139,15 @@ fn plan_sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Exami
     });
     let mut list = Vec::new();
     for points in by_etcd_cluster.values() {
-        for point in due_points(points, settings.reads, now) {
+        let due: BTreeSet<Slot> = due_points(points, settings.reads, now)
+            .iter()
+            .map(|point| point.slot)
+            .collect();
+        for point in points {
             let is_old = now.duration_since(point.slot.time()) > UNREAD_FOR;
             for snapshot in &point.snapshots {
-                if snapshot.verdict().is_none() && is_ready(observed, &snapshot.id) {
+                let is_due = due.contains(&point.slot) && snapshot.verdict().is_none();
+                if (is_due || snapshot.has_outdated_verdict()) && is_ready(observed, &snapshot.id) {
                     list.push(Examination {
                         is_old,
                         ..examination(point, snapshot)
@@ -178,10 +183,12 @@ fn is_ready(observed: &Observed, id: &SnapshotId) -> bool {
 }
 
 /// Sorts by point, newest first. Snapshots whose examination may have ended an earlier run come
-/// last.
+/// last: if they end this one too, all others have been read. A snapshot that already has a verdict
+/// would show no trace of that.
 pub(super) fn in_order(mut list: Vec<Examination>) -> Vec<Examination> {
     list.sort_by_cached_key(|examination| {
         (
+            examination.earlier_verdict.is_some(),
             examination.is_retry,
             Reverse(examination.slot),
             examination.member_ref.clone(),
@@ -239,7 +246,7 @@ fn plan_point(
         return Err(refusal);
     }
     for examination in &mut list {
-        examination.deep = deep;
+        examination.deep |= deep;
     }
     for refusal in refusals {
         warnings.push(etcd_cluster.warning(WarningType::NotExamined, refusal.message));

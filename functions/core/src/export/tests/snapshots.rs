@@ -125,12 +125,10 @@ fn the_best_member_comes_first_and_a_corrupt_one_never() {
         .found("c", &verdict("degraded", 99));
     assert_eq!(
         chosen(&of_main(json!({})), some_bad.observed()),
-        Ok(vec!["c".into()])
+        Ok(vec!["c".into(), "b".into()])
     );
-    for (member, kind) in [("a", "CorruptSnapshot"), ("b", "UnsupportedSnapshot")] {
-        let event = of_main(json!({"member": member, "recovery_point": SLOT}));
-        assert_eq!(refused(&event, some_bad.observed()), kind);
-    }
+    let of_a = of_main(json!({"member": "a", "recovery_point": SLOT}));
+    assert_eq!(refused(&of_a, some_bad.observed()), "CorruptSnapshot");
     assert_eq!(
         chosen(&of_main(json!({"member": "c"})), verified.observed()),
         Ok(vec!["c".into()])

@@ -50,6 +50,21 @@ pub(crate) fn ways_out(
     Text::join(ways, ". ")
 }
 
+/// How to restore a point that `verify` cannot read. `replace` is as for [`ways_out`].
+pub(crate) fn restore_unsupported(etcd_cluster: &EtcdClusterId, slot: Slot, replace: bool) -> Text {
+    let event = Event {
+        recovery_point: Some(slot.to_string()),
+        replace: replace.then_some(true),
+        allow_unordered: Some(true),
+        ..etcd_cluster.event(Mode::Plan)
+    };
+    text![
+        "This tool cannot read the etcd in {slot}, so it knows no safe order for the members. To \
+         restore that point with all members at once, ",
+        Remedy::send(event)
+    ]
+}
+
 /// The event that makes `verify` read this recovery point.
 pub(crate) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {
     verify::Event {

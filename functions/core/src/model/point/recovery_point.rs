@@ -176,6 +176,20 @@ impl RecoveryPoint {
         self.verdict() == Some(Verdict::Corrupt)
     }
 
+    /// Whether `verify` must read one of its members again, to correct an earlier version.
+    pub(crate) fn has_outdated_verdict(&self) -> bool {
+        self.chosen()
+            .into_values()
+            .any(OurSnapshot::has_outdated_verdict)
+    }
+
+    /// Whether it counts, but this version cannot read all of its members.
+    pub(crate) fn is_unsupported(&self) -> bool {
+        self.counts()
+            && self.verdict() == Some(Verdict::Unsupported)
+            && !self.has_outdated_verdict()
+    }
+
     /// How the set that a restore would use can start, if it contains all members of the point.
     #[must_use]
     pub fn set(&self) -> Set {
@@ -356,7 +370,9 @@ struct Span {
 pub(crate) fn position(snapshot: Option<&OurSnapshot>) -> Result<Position, PositionUnknown> {
     let snapshot = snapshot.ok_or(PositionUnknown::NoSnapshot)?;
     snapshot.position().ok_or_else(|| match snapshot.verdict() {
-        Some(verdict @ (Verdict::Corrupt | Verdict::Unsupported)) => {
+        Some(verdict @ (Verdict::Corrupt | Verdict::Unsupported))
+            if !snapshot.has_outdated_verdict() =>
+        {
             PositionUnknown::Found(verdict)
         }
         _ => PositionUnknown::Unread(snapshot.id.clone()),

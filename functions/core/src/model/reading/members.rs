@@ -39,8 +39,8 @@ pub(super) struct Readable<'a> {
 pub enum PassedOver {
     /// It has no completed snapshot.
     NoSnapshot,
-    /// `verify` has found no restorable etcd in its snapshot.
-    Found(SnapshotId, Verdict),
+    /// `verify` has found its snapshot corrupt.
+    Corrupt(SnapshotId),
     /// Its snapshot is in the archive tier, or the reader has failed to use it.
     Refused(Refusal),
     /// An earlier point of the same timeline has newer data.
@@ -61,7 +61,7 @@ impl PassedOver {
     pub(super) fn about(&self, member: &Member) -> Text {
         match self {
             Self::NoSnapshot => text!["member {member} has no completed snapshot"],
-            Self::Found(snapshot, verdict) => text!["{snapshot} of member {member} is {verdict}"],
+            Self::Corrupt(snapshot) => text!["{snapshot} of member {member} is corrupt"],
             Self::Refused(refusal) => refusal.message.clone(),
             Self::Behind {
                 own,
@@ -81,8 +81,7 @@ impl PassedOver {
     /// The kind of the refusal, if no other member can be read either.
     pub(super) fn kind(&self) -> RefusalKind {
         match self {
-            Self::Found(_, Verdict::Corrupt) => RefusalKind::CorruptSnapshot,
-            Self::Found(..) => RefusalKind::UnsupportedSnapshot,
+            Self::Corrupt(_) => RefusalKind::CorruptSnapshot,
             Self::Refused(refusal) => refusal.kind,
             Self::NoSnapshot | Self::Behind { .. } | Self::LeftBehind => {
                 RefusalKind::IncompleteRecoveryPoint
@@ -161,9 +160,10 @@ fn judge<'a>(
     let snapshot = snapshot.ok_or(PassedOver::NoSnapshot)?;
     let verified = match position(Some(snapshot)) {
         Ok(position) => position.of_database(),
-        Err(PositionUnknown::Found(verdict)) => {
-            return Err(PassedOver::Found(snapshot.id.clone(), verdict));
+        Err(PositionUnknown::Found(Verdict::Corrupt)) => {
+            return Err(PassedOver::Corrupt(snapshot.id.clone()));
         }
+        // `unsupported` says nothing against the data, so the reader tries them.
         Err(_) => None,
     };
     if let Some(listed) = observed.find(&snapshot.id)

@@ -10,7 +10,7 @@ use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Position;
-use crate::model::raft::verdict::{Verdict, Verified};
+use crate::model::raft::verdict::{self, Verdict, Verified};
 
 /// A snapshot that is ours, see [`crate::model::snapshot::provenance`]. Values that several
 /// snapshots share are behind an [`Arc`], see [`crate::model::inventory::own_and_doubtful`].
@@ -53,6 +53,11 @@ impl OurSnapshot {
         } else {
             None
         }
+    }
+
+    /// Whether its verdict is [outdated](verdict::is_outdated), so that it must be read again.
+    pub(crate) fn has_outdated_verdict(&self) -> bool {
+        self.verified.as_deref().is_some_and(verdict::is_outdated)
     }
 
     /// The member's position, if `verify` found a restorable etcd in it.

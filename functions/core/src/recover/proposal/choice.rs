@@ -14,7 +14,7 @@ use super::request::Request;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
-use crate::model::point::advice::verify_event;
+use crate::model::point::advice::{restore_unsupported, verify_event};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::findings::verified;
 use crate::model::raft::quorum;
@@ -104,6 +104,8 @@ impl Points<'_> {
 
         if let Some(advice) = self.advice_for_a_sound_quorum(None, request.at)? {
             message.push(advice);
+        } else if let Some(advice) = self.advice_for_unsupported(None, request.at) {
+            message.push(advice);
         } else if let Some(point) = restorable {
             let by_its_exact_time = Recover {
                 etcd_cluster: Some(etcd_cluster.name.to_string()),
@@ -177,6 +179,20 @@ impl Points<'_> {
         Ok(None)
     }
 
+    /// How to restore the newest point between these times that this version cannot read.
+    fn advice_for_unsupported(
+        &self,
+        after: Option<Slot>,
+        up_to: Option<Timestamp>,
+    ) -> Option<Text> {
+        let point = self
+            .up_to(up_to)
+            .take_while(|point| after.is_none_or(|after| point.slot > after))
+            .find(|point| point.is_unsupported())?;
+        let replace = true;
+        Some(restore_unsupported(&self.etcd_cluster, point.slot, replace))
+    }
+
     fn how_to_restore_a_quorum(&self, point: &RecoveryPoint, members: &[Member]) -> Text {
         let etcd_cluster = &self.etcd_cluster;
         let slot = point.slot;
@@ -207,7 +223,7 @@ impl Points<'_> {
             .observed
             .snapshot(&snapshot.id)
             .and_then(Snapshot::ours);
-        listed.is_some_and(|listed| listed.verdict().is_some())
+        listed.is_some_and(|listed| listed.verdict().is_some() && !listed.has_outdated_verdict())
     }
 
     /// The warning that newer points than the chosen one were asked for, and cannot be restored.
@@ -229,7 +245,10 @@ impl Points<'_> {
             "{name} has {newer}, from which not every member can start, because snapshots are \
              incomplete, damaged, or of blank volumes"
         ];
-        let message = message.and(self.advice_for_a_sound_quorum(Some(chosen.slot), at)?);
+        let advice = self
+            .advice_for_a_sound_quorum(Some(chosen.slot), at)?
+            .or_else(|| self.advice_for_unsupported(Some(chosen.slot), at));
+        let message = message.and(advice);
         Ok(Some(
             self.etcd_cluster
                 .warning(WarningType::NewerPointPassedOver, message),

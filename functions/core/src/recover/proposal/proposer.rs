@@ -67,6 +67,11 @@ impl<'a> Proposer<'a> {
 fn with_own_verdicts(observed: &Observed, now: Timestamp) -> Vec<Snapshot> {
     let mut snapshots = observed.snapshots.clone();
     for snapshot in &mut snapshots {
+        // This run reads each snapshot before it restores it, which corrects such a verdict.
+        let stored = snapshot.tags.get(tags::VERIFIED);
+        if stored.is_some_and(|stored| verdict::is_outdated(stored)) {
+            snapshot.tags.remove(tags::VERIFIED);
+        }
         let Some(findings) = observed.found.get(&snapshot.id) else {
             continue;
         };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Remedy, Text, about, join};
+use etcd_backup_contract::advice::{Remedy, Text, about, join, switch};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
@@ -11,6 +11,8 @@ use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{verify_event, ways_out};
 use crate::model::raft::set::{Contradiction, Set};
+use crate::model::raft::verdict::Verdict;
+use crate::model::restoration::source::Source;
 use crate::model::restoration::stages::Stages;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
 use crate::restore::selection::selected::Selection;
@@ -63,7 +65,7 @@ impl Staging {
             Some(Set::Unknown { why, unread }) => {
                 let point_to_read = if *unread { selection.slot } else { None };
                 self.refusals
-                    .push(order_is_unknown(why, etcd_cluster, point_to_read));
+                    .push(order_is_unknown(why, selection, point_to_read));
             }
         }
     }
@@ -162,15 +164,22 @@ fn unknown_order_is_allowed(etcd_cluster: &EtcdClusterId) -> Warning {
 }
 
 /// `point_to_read` is the point in which `verify` could find the order, if there is one.
-fn order_is_unknown(
-    why: &str,
-    etcd_cluster: &EtcdClusterId,
-    point_to_read: Option<Slot>,
-) -> Refusal {
+fn order_is_unknown(why: &str, selection: &Selection<'_>, point_to_read: Option<Slot>) -> Refusal {
+    let etcd_cluster = &selection.sources.etcd_cluster;
+    let findings = selection
+        .sources
+        .members
+        .iter()
+        .filter_map(Source::verified);
+    let worst_verdict = findings.map(|found| found.verdict).max();
     let instead = match point_to_read {
         Some(slot) => text![
             "It is safer to verify the point first, and then make a new plan. To verify it, ",
             Remedy::send(verify_event(etcd_cluster, slot))
+        ],
+        None if worst_verdict == Some(Verdict::Unsupported) => text![
+            "Take another point, or ",
+            Remedy::PlanAgain(switch(field!(restore.allow_unordered)))
         ],
         None => Text::from("Take another point"),
     };

@@ -10,8 +10,8 @@ use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::Existing;
-use crate::model::point::advice::verify_event;
-use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::advice::{restore_unsupported, verify_event};
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
 use crate::model::restoration::point::RecoveryPoints;
@@ -35,26 +35,26 @@ pub(super) struct Latest<'p> {
     pub skipped: Option<Warning>,
 }
 
-/// The newest point that meets the requirements.
+/// The newest point that meets the requirements. The advice repeats the request's `replace`.
 pub(super) fn latest<'p>(
     points: &'p RecoveryPoints<'_>,
     requirements: Requirements,
+    replace: bool,
 ) -> Result<Latest<'p>, Refusal> {
     let etcd_cluster = &points.etcd_cluster;
     let mut skipped = Vec::new();
-    let mut how_to_read = None;
+    let mut advice = None;
     for point in &points.newest_first {
-        if how_to_read.is_none() && requirements.known_order && only_lacks_reading(point) {
-            let verify = Remedy::send(verify_event(etcd_cluster, point.slot));
-            how_to_read = Some(text![format!("To verify {}, ", point.slot), verify]);
-        }
         let Some(why) = reason_to_skip(point, requirements) else {
             return Ok(Latest {
                 point,
-                skipped: skipped_warning(etcd_cluster, point.slot, &skipped, how_to_read),
+                skipped: skipped_warning(etcd_cluster, point.slot, &skipped, advice),
             });
         };
         skipped.push(text![format!("{} (", point.slot), why, ")"]);
+        if advice.is_none() && requirements.known_order {
+            advice = how_to_use(etcd_cluster, point, replace);
+        }
     }
     let message = if skipped.is_empty() {
         text!["{etcd_cluster} has no recovery points in this account and region"]
@@ -68,15 +68,28 @@ pub(super) fn latest<'p>(
     };
     Err(Refusal::new(
         RefusalKind::NoSuchRecoveryPoint,
-        message.and(how_to_read),
+        message.and(advice),
     ))
+}
+
+/// The way to a skipped point against which nothing is known.
+fn how_to_use(etcd_cluster: &EtcdClusterId, point: &RecoveryPoint, replace: bool) -> Option<Text> {
+    let slot = point.slot;
+    if point.is_unsupported() {
+        return Some(restore_unsupported(etcd_cluster, slot, replace));
+    }
+    if only_lacks_reading(point) {
+        let verify = Remedy::send(verify_event(etcd_cluster, slot));
+        return Some(text!["To verify {slot}, ", verify]);
+    }
+    None
 }
 
 fn skipped_warning(
     etcd_cluster: &EtcdClusterId,
     latest: Slot,
     skipped: &[Text],
-    how_to_read: Option<Text>,
+    advice: Option<Text>,
 ) -> Option<Warning> {
     if skipped.is_empty() {
         return None;
@@ -85,7 +98,7 @@ fn skipped_warning(
         "`latest` is {latest}; newer points were skipped: ",
         Text::first_of(skipped, MOST_SKIPPED_SHOWN, ", "),
     ];
-    Some(etcd_cluster.warning(WarningType::NewerPointPassedOver, message.and(how_to_read)))
+    Some(etcd_cluster.warning(WarningType::NewerPointPassedOver, message.and(advice)))
 }
 
 /// Why the point cannot be `latest`, if there is a reason.
@@ -127,8 +140,11 @@ pub(super) fn newer_unread(points: &RecoveryPoints<'_>, latest: Slot) -> Option<
     Some(newer.find(|point| only_lacks_reading(point))?.slot)
 }
 
-/// Whether the point counts, and `verify` could find out the order of its members.
+/// Whether `verify` could find out the order of the point's members, and nothing else is missing.
 fn only_lacks_reading(point: &RecoveryPoint) -> bool {
+    if point.has_outdated_verdict() {
+        return point.state() == PointState::Complete && point.flaw().is_none();
+    }
     point.counts() && matches!(point.set(), Set::Unknown { unread: true, .. })
 }
 

@@ -38,7 +38,7 @@ pub(super) fn select_point<'a>(
                 verified,
                 known_order: request.cut_over,
             };
-            let latest = latest(&points, requirements)?;
+            let latest = latest(&points, requirements, request.replace)?;
             warnings.extend(latest.skipped);
             latest.point
         }

@@ -1,6 +1,6 @@
 //! Selects the snapshots of a request, however it names them, and checks that each can be used.
 
-use etcd_backup_contract::advice::{Text, valued};
+use etcd_backup_contract::advice::{Remedy, Text, valued};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 
@@ -11,6 +11,7 @@ use super::selected::Selection;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
+use crate::model::point::advice::verify_event;
 use crate::model::raft::verdict::{Verdict, Verified};
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::not_ok::NotOk;
@@ -81,6 +82,16 @@ fn unusable(snapshot: &Snapshot, request: &RestoreRequest) -> Option<Refusal> {
     let found = findings(snapshot)?;
     if found.verdict != Verdict::Corrupt || request.allows(Allow::Corrupt) {
         return None;
+    }
+    if let Some(ours) = snapshot.ours()
+        && ours.has_outdated_verdict()
+    {
+        let message = text![
+            not_ok::was_found(&snapshot.id, &found),
+            ". The version that said so did not know etcd 2. To verify the point again, ",
+            Remedy::send(verify_event(&ours.member_ref.etcd_cluster, ours.slot))
+        ];
+        return Some(Refusal::new(RefusalKind::CorruptSnapshot, message));
     }
     let instead = match request.which {
         WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => {

@@ -1,5 +1,6 @@
 //! The verdict of `verify` on a snapshot. The module `tag` defines its form in the snapshot's tag.
 
+mod outdated;
 mod tag;
 #[cfg(test)]
 mod tests;
@@ -7,7 +8,7 @@ mod tests;
 pub use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::printable;
 use jiff::Timestamp;
-pub use tag::{begun, begun_at, is_begun};
+pub use tag::{begun, begun_at, is_begun, is_outdated};
 
 use super::position::Position;
 use crate::model::ec2::slot::Slot;

@@ -13,7 +13,7 @@
 //! `term`) come from raft. `cluster` and `member` are etcd's own ids in hexadecimal, and `voters`
 //! is a digest of the ids of the voting members.
 //! `starts=no` follows if etcd-manager would start no etcd. The words from `term` on are a
-//! [`Position`].
+//! [`Position`]. `rules=2` marks a verdict that would otherwise count as [outdated](is_outdated).
 //!
 //! While a snapshot is read for the first time, the tag contains `begun at=…`, which is no verdict:
 //! see [`begun`].
@@ -44,6 +44,9 @@ const NO_SPACE: &str = "nospace";
 const STARTS: &str = "starts";
 const NO: &str = "no";
 
+/// The word that says that the writer could read protokube's etcds.
+const NEWER_RULES: &str = "rules=2";
+
 /// What stands between the words and the free text.
 const REASON: &str = " reason=";
 
@@ -69,6 +72,17 @@ pub fn begun_at(value: &str) -> Option<Timestamp> {
         .strip_prefix(" at=")?
         .parse()
         .ok()
+}
+
+/// Whether an earlier version has written this verdict only because it could not read that etcd.
+/// The verdict holds until the snapshot is read again.
+#[must_use]
+pub fn is_outdated(value: &str) -> bool {
+    let (words, reason) = split_reason(value);
+    if reason.is_none() || words.split_whitespace().any(|word| word == NEWER_RULES) {
+        return false;
+    }
+    Verified::parse(value).is_some_and(|verified| verified.looks_outdated())
 }
 
 impl Verified {
@@ -176,6 +190,9 @@ impl fmt::Display for Verified {
         let mut text = self.verdict.name().to_owned();
         if let Some(at) = self.at {
             write!(text, " at={at}")?;
+        }
+        if self.looks_outdated() {
+            write!(text, " {NEWER_RULES}")?;
         }
         if self.full {
             write!(text, " {FULL}={YES}")?;
