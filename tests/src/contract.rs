@@ -1,6 +1,7 @@
 //! Reads answers and notifications as types of the contract.
 
 use etcd_backup_contract::notification::Notification;
+use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{backup, export, for_each_function, objects, restore, status, verify};
 use serde::Serialize;
@@ -33,6 +34,7 @@ pub fn check_answer(function: &str, answer: &Value) {
     if !answer.is_object() || answer.get("batchItemFailures").is_some() {
         return;
     }
+    let answer = &without_summary(answer);
     macro_rules! check_answer_of {
         ($($name:ident)+) => {
             match function {
@@ -45,6 +47,18 @@ pub fn check_answer(function: &str, answer: &Value) {
         };
     }
     for_each_function!(check_answer_of);
+}
+
+/// A function's answer without what only the Lambda console gets. The terminal prints the rest.
+pub fn without_summary(answer: &Value) -> Value {
+    let mut rest = answer.clone();
+    if let Ok(summary) = read::<Summary>(answer.clone())
+        && let Value::Object(fields) = &mut rest
+    {
+        let summary = json!(summary);
+        fields.retain(|name, _| summary.get(name).is_none());
+    }
+    rest
 }
 
 /// Checks that a notification has exactly the fields of its type.

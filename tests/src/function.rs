@@ -3,6 +3,7 @@
 
 mod binary;
 mod builder;
+mod console;
 mod error;
 pub(crate) mod fast_clock;
 mod process;
@@ -12,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use axum::body::Bytes;
 pub use builder::Function;
 pub use error::FunctionError;
 use process::Process;
@@ -36,6 +38,7 @@ pub struct RunningFunction {
     speed: u32,
     init_time: Duration,
     run_time: Mutex<Duration>,
+    last_body: Mutex<Bytes>,
 }
 
 impl RunningFunction {
@@ -88,6 +91,7 @@ impl RunningFunction {
             biased;
             answer = self.api.deliver(id, time, event, client) => {
                 *self.run_time.lock().unwrap_or_else(PoisonError::into_inner) = answer.took * self.speed;
+                *self.last_body.lock().unwrap_or_else(PoisonError::into_inner) = answer.body;
                 answer.result.inspect(|answer| contract::check_answer(&self.name, answer))
             }
             status = self.process.ended() => Err(FunctionError::exited(id, &status)),
@@ -96,6 +100,17 @@ impl RunningFunction {
                 self.name, self.process.output(),
             ),
         }
+    }
+
+    /// The last response or error as the Lambda console shows it: indented, and with its fields in
+    /// the order in which the function has written them.
+    pub fn in_console(&self) -> String {
+        console::indented(
+            &self
+                .last_body
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        )
     }
 
     /// Kills the process. A running invocation ends with `Runtime.ExitError`. Calls that the

@@ -41,7 +41,7 @@ pub(crate) fn pages() -> String {
 }
 
 /// The JSON blocks of a text, in order.
-fn blocks(text: &str) -> Vec<Value> {
+pub(crate) fn blocks(text: &str) -> Vec<Value> {
     let blocks = text
         .split("```json\n")
         .skip(1)
@@ -56,7 +56,7 @@ fn without_ids(text: &str) -> String {
     let text = Regex::new("(vol|snap)-[0-9a-f]{17}")
         .unwrap()
         .replace_all(text, "$1-id");
-    let text = Regex::new(r"\d{4}-\d\d-\d\d\s+[\d:]+\s+UTC")
+    let text = Regex::new(r"\d{4}-\d\d-\d\d(\s+[\d:]+\s+UTC|T[\d:]+Z)")
         .unwrap()
         .replace_all(&text, "time");
     let text = Regex::new(r"\d+m \d\ds")
@@ -72,24 +72,31 @@ fn without_ids(text: &str) -> String {
         .into_owned()
 }
 
-/// Checks the screens of the pages whose commands are meant, and returns how many there are. `...`
-/// stands for any lines.
+/// Checks that what a page shows was printed. `...` stands for any lines.
+pub(crate) fn is_in(shown: &str, printed: &str) {
+    let printed = without_ids(printed);
+    let mut rest = printed.as_str();
+    for part in without_ids(shown).split("... ") {
+        (_, rest) = rest
+            .split_once(part)
+            .unwrap_or_else(|| panic!("not printed, or not here:\n{part}\n{printed}"));
+    }
+}
+
+/// Checks the screens of the pages whose commands are meant, and returns how many there are. A
+/// command follows `$`, and the name of an invoked function follows `>`.
 pub(crate) fn screens_are_in(printed: &str, is_meant: impl Fn(&str) -> bool) -> usize {
-    let (pages, printed) = (pages(), without_ids(printed));
-    let screens = pages
-        .split("```\n$ ")
-        .skip(1)
-        .map(|rest| rest.split("```").next().unwrap());
-    let screens: Vec<&str> = screens.filter(|screen| is_meant(screen)).collect();
-    for screen in &screens {
-        let mut rest = printed.as_str();
-        for part in without_ids(&format!("$ {screen}")).split("... ") {
-            (_, rest) = rest
-                .split_once(part)
-                .unwrap_or_else(|| panic!("not printed, or not here:\n{part}\n{printed}"));
+    let mut screens = 0;
+    for found in Regex::new("(?s)```\n([$>] (.*?))```")
+        .unwrap()
+        .captures_iter(&pages())
+    {
+        if is_meant(&found[2]) {
+            is_in(&found[1], printed);
+            screens += 1;
         }
     }
-    screens.len()
+    screens
 }
 
 /// Checks the events within the sentences of the reference pages, such as `{"only_prune": true}`,

@@ -9,6 +9,7 @@ pub(crate) mod record;
 mod recoveries;
 mod restores;
 mod terminal;
+mod verdicts;
 
 use std::fs;
 use std::path::{Path, PathBuf};

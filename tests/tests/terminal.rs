@@ -1,6 +1,7 @@
 //! The program in a person's terminal: everything from the first look to a restore, without a
 //! stack.
 
+use scenarios::contract::without_summary;
 use scenarios::terminal::{Deployed, Terminal, save};
 use scenarios::{Account, Function, Kops, LocalAws, events};
 use serde_json::{Value, json};
@@ -261,7 +262,8 @@ async fn a_deployed_function_gives_the_same_answer_and_its_settings_apply() {
     };
     let here = without_age(shell.answer("list").await);
     assert_eq!(here["recovery_points"].as_array().unwrap().len(), 1);
-    assert_eq!(without_age(shell.answer("list --invoke").await), here);
+    let invoked = without_summary(&shell.answer("list --invoke").await);
+    assert_eq!(without_age(invoked), here);
     let refused = shell
         .run("plan --cluster no.example.com --etcd-cluster main --invoke")
         .await;

@@ -5,12 +5,14 @@ use std::path::Path;
 
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
+use serde_json::Value;
 
 use crate::alarm::Alarm;
 use crate::defaults::WhenAbsent;
 use crate::error::{FailureKind, RefusalKind};
 use crate::fields::{Field, without_links};
 use crate::metric::Metric;
+use crate::summary::Summary;
 use crate::variable::{VARIABLES, Variable};
 use crate::warning::WarningType;
 use crate::{backup, console, export, notification, objects, restore, status, verify};
@@ -29,6 +31,20 @@ fn written<T: JsonSchema>() -> Schema {
         .for_serialize()
         .into_generator()
         .into_root_schema_for::<T>()
+}
+
+/// The schema of a function's response. The terminal prints the same without the summary.
+fn response<T: JsonSchema>() -> Schema {
+    let mut schema = written::<T>();
+    let summary = written::<Summary>().to_value();
+    let properties = schema
+        .ensure_object()
+        .entry("properties")
+        .or_insert(Value::Null);
+    for (name, property) in summary["properties"].as_object().expect("fields") {
+        properties[name] = property.clone();
+    }
+    schema
 }
 
 /// Compares a file with what the types say, or writes it.
@@ -54,7 +70,7 @@ macro_rules! schemas {
     ($($function:ident)+) => {
         [$(
             (concat!(stringify!($function), "-event"), read::<$function::Event>()),
-            (concat!(stringify!($function), "-answer"), written::<$function::Response>()),
+            (concat!(stringify!($function), "-answer"), response::<$function::Response>()),
         )+]
     };
 }
@@ -68,7 +84,7 @@ fn the_schemas_are_those_of_the_types() {
     let others = [
         ("console-event", read::<console::Event>()),
         ("recover", written::<super::recover::Response>()),
-        ("status", written::<status::Status>()),
+        ("status", response::<status::Status>()),
         ("notifications", written::<notification::Notification>()),
     ];
     for (name, mut schema) in for_each_function!(schemas).into_iter().chain(others) {

@@ -41,6 +41,7 @@ pub mod printable;
 pub mod recover;
 pub mod restore;
 pub mod status;
+pub mod summary;
 pub mod variable;
 pub mod verify;
 pub mod warning;

@@ -74,6 +74,9 @@ explained! {
     /// a [policy of your AWS organisation](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" =>
         "Correct the tag or the policy. If you need the missing custom tags, add them by hand",
+    /// A parameter of the stack for pruning or for extra tags is wrong. The function has
+    /// [worked without it](backup.md#a-wrong-setting).
+    SettingIgnored = "SettingIgnored" => "Correct the parameter that the message names",
     /// `backup` is not deleting old recovery points at present. The message says why.
     PruningPaused = "PruningPaused" =>
         "Remove the cause that the message names. Until then, old snapshots pile up and cost money",

@@ -170,6 +170,7 @@ impl Function {
             speed,
             init_time,
             run_time: Mutex::default(),
+            last_body: Mutex::default(),
         }
     }
 }

@@ -25,6 +25,8 @@ pub(super) struct Answer {
     /// The time since the delivery of the invocation.
     pub(super) took: Duration,
     pub(super) result: Result<Value, FunctionError>,
+    /// The response or the error, as the function has written it.
+    pub(super) body: Bytes,
 }
 
 struct Invocation {
@@ -206,6 +208,7 @@ fn answer(exchange: &Exchange, id: &str, body: Result<Bytes, Bytes>) -> StatusCo
     let Some((since, answer)) = handed_out.remove(id) else {
         return StatusCode::BAD_REQUEST;
     };
+    let (Ok(written) | Err(written)) = body.clone();
     let result = match body {
         Ok(result) => serde_json::from_slice(&result).map_err(|error| unreadable(&error, &result)),
         Err(error) => {
@@ -216,6 +219,7 @@ fn answer(exchange: &Exchange, id: &str, body: Result<Bytes, Bytes>) -> StatusCo
     let _ = answer.send(Answer {
         took: at - since,
         result,
+        body: written,
     });
     StatusCode::ACCEPTED
 }

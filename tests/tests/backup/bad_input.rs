@@ -15,10 +15,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
     no_time.as_object_mut().unwrap().remove("time");
 
     for (event, says) in [
-        (
-            json!({"key1": "value1", "key2": "value2", "key3": "value3"}),
-            "unknown field `key1`",
-        ),
+        (json!({"clusters": "all"}), "unknown field `clusters`"),
         (
             json!({"dry_run": "true"}),
             "dry_run: invalid type: string \"true\", expected a boolean",
@@ -69,7 +66,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         backup
             .logs()
             .iter()
-            .any(|line| line.contains("unknown field `key1`")),
+            .any(|line| line.contains("unknown field `clusters`")),
         "a refusal is logged"
     );
 }

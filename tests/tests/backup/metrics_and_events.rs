@@ -1,5 +1,6 @@
 //! Alarms, metrics, events and the log.
 
+use scenarios::contract::without_summary;
 use scenarios::{Kops, LocalAws};
 use serde_json::{Value, json};
 
@@ -88,7 +89,10 @@ async fn a_run_is_announced_with_its_result_if_there_is_a_bus() {
     ));
     let mut told = error.result();
     told["failure"] = json!(error.sentence());
-    assert_eq!((&events[0].detail, &events[1].detail), (&result, &told));
+    assert_eq!(
+        (&events[0].detail, &events[1].detail),
+        (&without_summary(&result), &told)
+    );
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 
 use scenarios::Disk;
 use scenarios::contract::warns;
+use scenarios::contract::without_summary;
 use scenarios::events::scheduled;
 
 use super::*;
@@ -283,7 +284,7 @@ async fn a_version_that_left_nothing_to_take_over_stays_as_it_is() {
     let account = left_by(&version).await;
     let before = account.snapshots().await;
     assert_eq!(
-        updated(&account).await,
+        without_summary(&updated(&account).await),
         json!({"outcome": "migrated", "recovery_points": [], "warnings": []})
     );
     assert_eq!(account.snapshots().await, before);

@@ -12,7 +12,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         .await;
     for (event, says) in [
         (json!("restore"), "the event is not a JSON object"),
-        (json!({"key1": "value1"}), "unknown field `key1`"),
+        (json!({"clusters": "all"}), "unknown field `clusters`"),
         (
             json!({"mode": "restore"}),
             "mode: unknown variant `restore`, expected one of `list`, `plan`, `apply`, `undo`",
@@ -66,7 +66,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         restore
             .logs()
             .iter()
-            .any(|line| line.contains("unknown field `key1`")),
+            .any(|line| line.contains("unknown field `clusters`")),
         "a refusal is logged"
     );
 }

@@ -62,18 +62,9 @@ async fn plan_answers_what_restore_would_and_both_change_nothing_and_tell_nobody
                 .all(|function| function.metrics().is_empty())
     );
     assert_eq!(lists[0], lists[1]);
-    let first = plans[0]["next_steps"].as_array_mut().unwrap().remove(0);
-    assert!(
-        says(
-            &json!([first]),
-            &[
-                "send the event of this plan to the restore function too",
-                "policy"
-            ]
-        ),
-        "{first}"
-    );
-    plans[0]["advice"].as_array_mut().unwrap().remove(0);
+    plans[0]["next_steps"].as_array_mut().unwrap().remove(0);
+    let first = plans[0]["advice"].as_array_mut().unwrap().remove(0);
+    assert_eq!(first["what"][1], json!({"do": "ask_restore"}));
     assert_eq!(plans[0], plans[1]);
 }
 

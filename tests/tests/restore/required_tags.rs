@@ -129,14 +129,15 @@ async fn a_required_tag_that_may_not_be_taken_away_stays_with_a_warning() {
 }
 
 #[tokio::test]
-async fn more_required_tags_than_fit_on_a_volume_for_inspection_are_refused() {
+async fn more_required_tags_than_fit_on_a_volume_block_no_restore() {
     let account = LocalAws::account();
     single(&account).await;
     let required: Vec<String> = (0..48).map(|n| format!("required-{n}=x")).collect();
     let restore = restore_with(&account, &required.join(",")).await;
     let plan = restore
-        .invoke(main(json!({"cut_over": false})))
+        .invoke(main(json!({"replace": true})))
         .await
         .unwrap();
-    assert_eq!(refusals(&plan), ["TooManyTags"]);
+    assert_eq!(plan["warnings"][0]["type"], "SettingIgnored");
+    assert!(refusals(&plan).is_empty(), "{plan}");
 }

@@ -1,5 +1,7 @@
 //! Alarms, metrics and events.
 
+use scenarios::contract::without_summary;
+
 use super::*;
 
 #[tokio::test]
@@ -31,7 +33,10 @@ async fn an_apply_and_an_undo_are_announced_with_their_result_and_counted() {
     assert!(events.iter().all(
         |event| event.source == "etcd-volume-backup" && event.bus.as_deref() == Some("default")
     ));
-    assert_eq!((&events[0].detail, &events[1].detail), (&result, &undone));
+    assert_eq!(
+        (&events[0].detail, &events[1].detail),
+        (&without_summary(&result), &without_summary(&undone))
+    );
     assert!(
         events[0]
             .detail

@@ -68,9 +68,9 @@ async fn what_cannot_be_meant_or_read_is_refused_and_nothing_is_read() {
     let verify = verify(&account).await;
     for (event, error_type, says) in [
         (
-            json!({"key1": "value1"}),
+            json!({"clusters": "all"}),
             "InvalidRequest",
-            "unknown field `key1`",
+            "unknown field `clusters`",
         ),
         (
             json!({"snapshot": "snap-0123456789abcdef0"}),

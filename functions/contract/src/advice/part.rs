@@ -256,7 +256,7 @@ impl fmt::Display for Remedy {
             Self::PlanAgain(fields) if fields.0.is_empty() => f.write_str("plan again"),
             Self::PlanAgain(fields) => write!(f, "plan again with {fields}"),
             Self::AskRestore => {
-                f.write_str("send the event of this plan to the restore function too")
+                f.write_str("send the event under `plan` of this response to the restore function")
             }
             Self::Apply => {
                 f.write_str("send the event under `apply` of this response to the restore function")

@@ -65,6 +65,18 @@ pub struct BackupResult {
     pub warnings: Vec<Warning>,
 }
 
+impl BackupResult {
+    /// For how many members this was done.
+    #[must_use]
+    pub fn count_members(&self, action: Action) -> usize {
+        self.recovery_points
+            .iter()
+            .flat_map(|point| &point.members)
+            .filter(|member| member.action == action)
+            .count()
+    }
+}
+
 /// The response to an event with `migrate`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::findings::Findings;
 use crate::nothing::NothingResult;
-use crate::point::SetReport;
+use crate::point::{SetReport, Verdict};
 use crate::warning::Warning;
 
 /// Messages of an SQS queue, as Lambda delivers them. Source: the Lambda developer guide, "Using Lambda with Amazon
@@ -129,6 +129,21 @@ pub struct VerifyResult {
     pub best_member: Option<String>,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
+}
+
+impl VerifyResult {
+    /// The worst verdict of the examined members.
+    #[must_use]
+    pub fn worst_verdict(&self) -> Verdict {
+        let verdicts = self.members.iter().map(|member| member.found.verdict);
+        verdicts.max().unwrap_or_default()
+    }
+
+    /// Whether the members must not be started together.
+    #[must_use]
+    pub fn members_contradict(&self) -> bool {
+        self.set.set.as_ref().is_some_and(|set| set.contradicts)
+    }
 }
 
 /// What was found in one member's snapshot. What could not be read is `null`.

@@ -59,6 +59,8 @@ fn shown(viewer: &Viewer, result: &RestoreResult, first: &Markup) -> String {
     let body = html! {
         (first)
         (state(result))
+        // A warning may be a reason not to press the buttons below it.
+        (warnings(&result.warnings))
         @if !result.refusals.is_empty() { (refusals(viewer, result)) }
         (members(&result.members, result.outcome))
         @if !result.next_steps.is_empty() {
@@ -69,7 +71,6 @@ fn shown(viewer: &Viewer, result: &RestoreResult, first: &Markup) -> String {
         @if result.outcome == Outcome::Applied && viewer.functions.is_some() {
             div class="actions" { (undo(viewer, result, ButtonStyle::Normal)) }
         }
-        (warnings(&result.warnings))
         (what_it_does(result))
     };
     page(viewer, &place, &title, &back, &body)

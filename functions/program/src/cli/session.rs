@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal};
 
 use etcd_backup_contract::advice::{Remedy, Request};
 use etcd_backup_contract::text;
-use etcd_backup_contract::variable::{EVENT_BUS, MODES, PRUNE};
+use etcd_backup_contract::variable::{EVENT_BUS, MODES, PRUNE, STORE_KMS_KEY};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -19,14 +19,14 @@ use super::progress::Spinner;
 use super::settings::Given;
 use super::suggest::{Related, Suggester};
 use crate::aws::clients::{self, SdkConfig};
-use crate::aws::config::Configuration;
+use crate::aws::config::{Configuration, Lenient};
 use crate::aws::ec2::Ec2;
 use crate::aws::functions::Functions;
 use crate::aws::profile::Profile;
 use crate::aws::{ca_bundle, time};
 use crate::lambda;
 use crate::operations::sink::Progress;
-use crate::operations::{Deadline, Operation, OperationError, Run, Sink, configured};
+use crate::operations::{Deadline, Operation, OperationError, Run, Sink};
 
 /// One command, from its first call to its screen.
 pub(super) struct Session {
@@ -212,7 +212,8 @@ impl Session {
                 .cloned()
                 .or_else(|| std::env::var(name).ok())
         };
-        configured(|name| {
+        let of_stack = |name: &str| deployed.as_ref()?.get(name).cloned();
+        let lookup = |name: &str| {
             // The stack's function deletes, and may send events.
             if name == PRUNE.name && pruning == Pruning::Off {
                 Some("off".to_owned())
@@ -221,9 +222,22 @@ impl Session {
             } else if name == EVENT_BUS.name {
                 Some(given(name).unwrap_or_default())
             } else {
-                given(name).or_else(|| deployed.as_ref()?.get(name).cloned())
+                given(name).or_else(|| of_stack(name))
             }
-        })
+        };
+        // The stack cannot be corrected in a hurry, but a flag can. Without the key, an export
+        // would be encrypted otherwise than the operator wants.
+        let may_ignore = |name: &str| {
+            given(name).is_none() && of_stack(name).is_some() && name != STORE_KMS_KEY.name
+        };
+        let Lenient { config, ignored } = Lenient::read(lookup, may_ignore)?;
+        if let Some(ignored) = ignored {
+            self.spinner.note(&format!(
+                "The stack's function {name} has a wrong setting, which this command ignores. \
+                 Correct the stack's parameter: {ignored}"
+            ));
+        }
+        Ok(config)
     }
 
     pub(super) fn profile(&self) -> Profile {

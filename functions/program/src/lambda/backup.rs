@@ -2,26 +2,37 @@
 
 use etcd_backup_contract::advice::about;
 use etcd_backup_contract::backup::{Event, Response, ScheduledTime};
+use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::fields::schedule::{SCHEDULED_TIME, TIME};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::backup::Request;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::event::{accepted, is_scheduled, read};
+use super::pasted::ByHand;
+use super::response::summarized;
 use super::run::{Function, Invocation};
+use super::summary;
 use crate::aws::fit::{MOST_RESPONSE, response};
 use crate::aws::links::Docs;
 use crate::aws::time;
 use crate::operations::backup::{Asked, Backup, fit};
-use crate::operations::{Operation, OperationError};
+use crate::operations::{Done, Operation, OperationError};
 
 /// An EventBridge scheduled event. Only its time is used.
 #[derive(Debug, Deserialize)]
 struct ScheduledEvent {
     time: Timestamp,
 }
+
+const BY_HAND: ByHand = ByHand {
+    first_event: "{} backs up all clusters now",
+    keys: &[],
+};
 
 impl Function for Backup {
     fn accepted(&self) -> String {
@@ -33,7 +44,7 @@ impl Function for Backup {
     async fn handle(
         &self,
         event: Value,
-        Invocation { run, .. }: Invocation<'_>,
+        Invocation { run, ignored, .. }: Invocation<'_>,
     ) -> Result<Value, OperationError> {
         let scheduled = |field: FieldName, at| {
             let clusters = &self.config.shared.clusters;
@@ -47,14 +58,40 @@ impl Function for Backup {
         } else if event.get(SCHEDULED_TIME.as_str()).is_some() {
             scheduled(SCHEDULED_TIME, read::<ScheduledTime>(event)?.scheduled_time)
         } else {
-            self.accept(read(event)?, run)
+            self.accept(BY_HAND.read(event)?, run)
         };
         let asked = asked.map_err(OperationError::invalid)?;
-        match self.run(asked, run).await? {
-            Response::Backup(result) => {
-                Ok(Docs::from_env().in_json_of(|| fit(&result, MOST_RESPONSE)))
-            }
-            Response::Migration(result) => Ok(response(&result)),
+        let result = self.run(asked, run).await;
+        if let Some(ignored) = ignored {
+            return Err(failure_after(result, ignored));
         }
+        let result = result?;
+        let json = match &result {
+            Response::Backup(backup) => Docs::from_env().in_json_of(|| fit(backup, MOST_RESPONSE)),
+            Response::Migration(migration) => response(migration),
+        };
+        Ok(summarized(json, summary::backup::of(&result)))
     }
+}
+
+/// Nobody reads the warnings of a scheduled run. So a run that has ignored a setting fails when its
+/// work is done, which raises the alarm. A failure of the backup itself is more urgent.
+fn failure_after(result: Result<Response, OperationError>, ignored: &Warning) -> OperationError {
+    let response = match result {
+        Ok(response) => response,
+        Err(mut failure) => {
+            failure.message.push(text![". Also, ", &ignored.message]);
+            return failure;
+        }
+    };
+    let message = text![
+        &ignored.message,
+        ", and prunes nothing. ",
+        summary::backup::of(&response).sentences
+    ];
+    let done = match response {
+        Response::Backup(result) => Done::Backup(result),
+        Response::Migration(result) => Done::Migration(result),
+    };
+    OperationError::failed(FailureKind::InvalidConfiguration, message).after(done)
 }

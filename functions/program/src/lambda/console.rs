@@ -10,13 +10,15 @@ use serde_json::Value;
 use tokio::time::timeout_at;
 
 use super::event::{accepted, read};
+use super::response::summarized;
 use super::run::{Function, Invocation};
+use super::summary;
 use crate::aws::ec2::Ec2;
 use crate::aws::error::AwsError;
 use crate::aws::fit::response;
 use crate::aws::time;
 use crate::operations::status::{Overview, observe};
-use crate::operations::{Operation, OperationError, Run};
+use crate::operations::{Operation, OperationError};
 
 impl Function for Overview {
     fn accepted(&self) -> String {
@@ -35,9 +37,11 @@ impl Function for Overview {
         let shown = match read::<Event>(event) {
             Ok(event) if event.describe == Some(true) => Ok(describe().to_owned()),
             Ok(event) if event.status == Some(true) => {
-                return Ok(response(&self.respond(event, call.run).await?));
+                let mut status = self.respond(event, call.run).await?;
+                status.warnings.extend(call.ignored.cloned());
+                return Ok(summarized(response(&status), summary::status::of(&status)));
             }
-            Ok(event) => show(self, &event, &viewer, call.run).await,
+            Ok(event) => show(self, &event, &viewer, call).await,
             Err(invalid) => Err(invalid),
         };
         Ok(shown
@@ -55,7 +59,7 @@ async fn show(
     }: &Overview,
     event: &Event,
     viewer: &Viewer,
-    run: Run<'_>,
+    Invocation { run, ignored, .. }: Invocation<'_>,
 ) -> Result<String, OperationError> {
     let view = View::accept(event, &config.shared.clusters).map_err(OperationError::invalid)?;
     let scope = view.scope();
@@ -67,12 +71,9 @@ async fn show(
     let (listing, with_tags) =
         Box::pin(async { tokio::try_join!(biased; observe(ec2, auto_scaling, run), tagged) })
             .await?;
-    Ok(html(
-        &view,
-        viewer,
-        &assess(&listing, &scope, &config.settings, ec2.now()),
-        &with_tags,
-    ))
+    let mut assessment = assess(&listing, &scope, &config.settings, ec2.now());
+    assessment.warnings.extend(ignored.cloned());
+    Ok(html(&view, viewer, &assessment, &with_tags))
 }
 
 /// The snapshots whose tags the view shows: those of a recovery point.

@@ -14,8 +14,11 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::event::{accepted, is_scheduled, read};
+use super::event::{accepted, is_scheduled};
+use super::pasted::ByHand;
+use super::response::summarized;
 use super::run::{Function, Invocation};
+use super::summary;
 use crate::aws::fit::response;
 use crate::operations::export::Export;
 use crate::operations::{Operation, OperationError};
@@ -27,6 +30,11 @@ struct Announced {
     etcd_cluster: String,
     recovery_point: String,
 }
+
+const BY_HAND: ByHand = ByHand {
+    first_event: "{} lists the backups in the store",
+    keys: &["apply"],
+};
 
 impl Function for Export {
     const UNTOUCHED: &str = ". No backup and no command was written";
@@ -50,7 +58,7 @@ impl Function for Export {
         {
             verified_request(event["detail"].clone(), &self.config.settings).map_err(Text::from)
         } else {
-            self.accept(read(event)?, run)
+            self.accept(BY_HAND.read(event)?, run)
         };
         let answered = self
             .run(request.map_err(OperationError::invalid)?, run)
@@ -65,7 +73,10 @@ impl Function for Export {
         for warning in warnings {
             tracing::warn!("{warning}");
         }
-        Ok(response(&answered))
+        Ok(summarized(
+            response(&answered),
+            summary::export::of(&answered),
+        ))
     }
 }
 

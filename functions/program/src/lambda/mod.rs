@@ -29,9 +29,12 @@ mod export;
 mod invoke;
 mod log;
 mod objects;
+mod pasted;
+mod response;
 mod restore;
 mod run;
 mod sink;
+mod summary;
 mod verify;
 
 use std::env;

@@ -3,12 +3,21 @@
 use etcd_backup_contract::objects::Event;
 use serde_json::Value;
 
-use super::event::{accepted, read};
+use super::event::accepted;
+use super::pasted::ByHand;
+use super::response::summarized;
 use super::run::{Function, Invocation};
+use super::summary;
 use crate::aws::fit::MOST_RESPONSE;
 use crate::aws::links::Docs;
 use crate::operations::objects::{Objects, too_long};
 use crate::operations::{Operation, OperationError};
+
+const BY_HAND: ByHand = ByHand {
+    first_event: "{\"mode\": \"list\", \"cluster\": \"k8s.example.com\"}, with your cluster's \
+                  name, counts the objects in the newest recovery point",
+    keys: &[],
+};
 
 impl Function for Objects {
     fn accepted(&self) -> String {
@@ -16,8 +25,9 @@ impl Function for Objects {
     }
 
     async fn handle(&self, event: Value, call: Invocation<'_>) -> Result<Value, OperationError> {
-        let response = self.respond(read(event)?, call.run).await?;
-        fitting(Docs::from_env().json(&response))
+        let response = self.respond(BY_HAND.read(event)?, call.run).await?;
+        let json = Docs::from_env().json(&response);
+        fitting(summarized(json, summary::objects::of(&response)))
     }
 }
 

@@ -7,12 +7,20 @@ use etcd_backup_core::console;
 use etcd_backup_core::restore::accepts;
 use serde_json::Value;
 
-use super::event::{accepted, read};
+use super::event::accepted;
+use super::pasted::ByHand;
+use super::response::summarized;
 use super::run::{Function, Invocation};
+use super::summary;
 use crate::aws::config::Modes;
 use crate::aws::fit::response;
 use crate::operations::restore::Restore;
 use crate::operations::{Done, Operation, OperationError};
+
+const BY_HAND: ByHand = ByHand {
+    first_event: "{} lists the recovery points",
+    keys: &["apply", "then", "undo", "plan"],
+};
 
 impl Function for Restore {
     const UNTOUCHED: &str = ". Nothing was changed";
@@ -50,10 +58,14 @@ impl Function for Restore {
         call: Invocation<'_>,
     ) -> Result<Value, OperationError> {
         let viewer = call.viewer(&mut event);
-        let responded = async { self.respond(read(event)?, call.run).await }.await;
+        let asked = BY_HAND.read::<Event>(event);
         let Some(viewer) = viewer else {
-            return responded.map(|result| response(&result));
+            let asked = asked?;
+            let result = respond(self, asked.clone(), call).await?;
+            let summary = summary::restore::of(&result, &asked);
+            return Ok(summarized(response(&result), summary));
         };
+        let responded = async { respond(self, asked?, call).await }.await;
         match responded {
             Ok(Response::Restore(result)) => Ok(console::restore(&viewer, &result).into()),
             Ok(list) => Ok(response(&list)),
@@ -67,4 +79,19 @@ impl Function for Restore {
             }
         }
     }
+}
+
+/// The response, with the warning about ignored settings.
+async fn respond(
+    restore: &Restore,
+    event: Event,
+    call: Invocation<'_>,
+) -> Result<Response, OperationError> {
+    let mut response = restore.respond(event, call.run).await?;
+    let warnings = match &mut response {
+        Response::Restore(result) => &mut result.warnings,
+        Response::List(list) => &mut list.warnings,
+    };
+    warnings.extend(call.ignored.cloned());
+    Ok(response)
 }

@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::console::Viewer;
 use lambda_runtime::{Context, Diagnostic, Error, LambdaEvent, service_fn};
 use serde_json::Value;
@@ -9,10 +10,12 @@ use tokio::time::Instant;
 
 use super::error::{ASKS_FOR_ADVICE, ErrorFormat, reported};
 use super::log::{log_end, start_log};
+use super::response::InReadingOrder;
 use super::sink::FunctionLog;
+use crate::aws::config::{InvalidConfiguration, Lenient, is_for_pruning_or_tags};
 use crate::aws::links::Docs;
 use crate::aws::{clients, time};
-use crate::operations::{Cause, Deadline, Operation, OperationError, Run, configured};
+use crate::operations::{Cause, Deadline, Operation, OperationError, Run};
 
 /// An operation as a function of the stack.
 pub(super) trait Function: Operation {
@@ -49,6 +52,8 @@ pub(super) trait Function: Operation {
 #[derive(Clone, Copy)]
 pub(super) struct Invocation<'a> {
     pub(super) run: Run<'a>,
+    /// The warning about wrong settings that the function does without.
+    pub(super) ignored: Option<&'a Warning>,
     context: &'a Context,
 }
 
@@ -62,16 +67,20 @@ impl Invocation<'_> {
 
 /// Answers invocations until Lambda stops the program.
 ///
-/// If the configuration is invalid, the function starts anyway. It then answers every invocation
-/// with the errors, and makes no calls. A failed start would explain less, and Lambda would repeat
-/// it for ever.
+/// If a setting that the function needs is invalid, it starts anyway. It then answers every
+/// invocation with the errors, and makes no calls. A failed start would explain less, and Lambda
+/// would repeat it for ever.
 pub(super) async fn serve<F: Function>(
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<(), Error> {
     start_log();
-    let function = &match configured(variable) {
-        Ok(config) => Ok(F::new(config, &clients::load().await)),
-        Err(mut invalid) => {
+    let function = &match Lenient::read(variable, is_for_pruning_or_tags) {
+        Ok(Lenient { config, ignored }) => {
+            let function = F::new(config, &clients::load().await);
+            Ok((function, ignored.as_ref().map(warning_of)))
+        }
+        Err(invalid) => {
+            let mut invalid = OperationError::from(invalid);
             invalid
                 .message
                 .push("; until the stack's parameters are corrected, the function does nothing");
@@ -83,7 +92,7 @@ pub(super) async fn serve<F: Function>(
     lambda_runtime::run(service_fn(|event: LambdaEvent<Value>| async move {
         let started = Instant::now();
         let response = match function {
-            Ok(function) => respond(function, event, docs).await,
+            Ok((function, ignored)) => respond(function, ignored.as_ref(), event, docs).await,
             Err(invalid) => Err(reported(
                 &invalid.message,
                 invalid,
@@ -92,14 +101,22 @@ pub(super) async fn serve<F: Function>(
             )),
         };
         log_end(&response, started.elapsed());
-        response
+        response.map(InReadingOrder)
     }))
     .await
+}
+
+fn warning_of(ignored: &InvalidConfiguration) -> Warning {
+    let message = format!(
+        "{ignored}. Until the stack's parameters are corrected, the function ignores what is wrong"
+    );
+    Warning::new(WarningType::SettingIgnored, message)
 }
 
 /// Has the function handle one event, and puts its response or its error into Lambda's form.
 async fn respond(
     function: &impl Function,
+    ignored: Option<&Warning>,
     event: LambdaEvent<Value>,
     docs: &Docs,
 ) -> Result<Value, Diagnostic> {
@@ -109,7 +126,12 @@ async fn respond(
         deadline: Deadline::new(context.deadline()),
         sink: &FunctionLog,
     };
-    match Box::pin(function.handle(event.payload, Invocation { run, context })).await {
+    let invocation = Invocation {
+        run,
+        ignored,
+        context,
+    };
+    match Box::pin(function.handle(event.payload, invocation)).await {
         // Only a view is a bare string.
         Ok(Value::String(view)) => Ok(docs.in_view(&view).into()),
         Ok(response) => Ok(response),

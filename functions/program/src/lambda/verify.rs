@@ -7,10 +7,19 @@ use etcd_backup_core::verify::{
 use serde_json::{Value, json};
 
 use super::event::{accepted, is_scheduled, read};
+use super::pasted::ByHand;
+use super::response::summarized;
 use super::run::{Function, Invocation};
+use super::summary;
 use crate::aws::fit::response;
 use crate::operations::verify::{Verify, failed};
 use crate::operations::{Done, Operation, OperationError, Run};
+
+const BY_HAND: ByHand = ByHand {
+    first_event: "{\"cluster\": \"k8s.example.com\", \"etcd_cluster\": \"main\"}, with your \
+                  cluster's name, verifies the newest recovery point",
+    keys: &["verify"],
+};
 
 impl Function for Verify {
     const UNTOUCHED: &str = ". Nothing was read";
@@ -39,13 +48,17 @@ impl Function for Verify {
         let answered = if is_scheduled(&event) {
             self.run(Request::Sweep, run).await
         } else {
-            match read(event) {
+            match BY_HAND.read(event) {
                 Ok(event) => self.respond(event, run).await,
                 Err(stopped) => Err(stopped),
             }
         };
         let Some(viewer) = viewer else {
-            return Ok(response(&answered?));
+            let answered = answered?;
+            return Ok(summarized(
+                response(&answered),
+                summary::verify::of(&answered),
+            ));
         };
         match answered {
             Ok(Response::Point(point)) => Ok(console::verified(&viewer, &point, None).into()),

@@ -6,6 +6,8 @@ use etcd_backup_contract::{backup, export, restore, verify};
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::aws::config::InvalidConfiguration;
+
 /// The error of an operation.
 #[derive(Debug, Clone)]
 pub(crate) struct OperationError {
@@ -75,6 +77,12 @@ impl OperationError {
 impl From<Refusal> for OperationError {
     fn from(Refusal { kind, message }: Refusal) -> Self {
         Self::new(Cause::Refused(kind), message)
+    }
+}
+
+impl From<InvalidConfiguration> for OperationError {
+    fn from(invalid: InvalidConfiguration) -> Self {
+        Self::failed(FailureKind::InvalidConfiguration, invalid.to_string())
     }
 }
 

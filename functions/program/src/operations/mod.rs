@@ -14,7 +14,6 @@ pub(crate) mod status;
 pub(crate) mod verify;
 
 use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::error::FailureKind;
 use serde::Serialize;
 
 pub(crate) use self::deadline::Deadline;
@@ -65,13 +64,4 @@ pub(crate) struct Run<'a> {
     pub(crate) id: &'a str,
     pub(crate) deadline: Deadline,
     pub(crate) sink: &'a dyn Sink,
-}
-
-/// Reads settings from these variables.
-pub(crate) fn configured<C: Configuration>(
-    variable: impl Fn(&str) -> Option<String>,
-) -> Result<C, OperationError> {
-    C::read(variable).map_err(|invalid| {
-        OperationError::failed(FailureKind::InvalidConfiguration, invalid.to_string())
-    })
 }

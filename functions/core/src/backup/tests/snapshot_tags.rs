@@ -220,7 +220,9 @@ fn more_tags_of_kops_than_fit_fail_the_member_alone() {
 
 /// A scheduled run if policies require these tags.
 fn with_required(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> BackupPlan {
-    let required_tags = required_tags::parse(required).expect("tags");
+    // Tag by tag, so that there can be more than a list may have.
+    let parse = |tag| required_tags::parse(tag).expect("a tag");
+    let required_tags = required.split(',').flat_map(parse).collect();
     let settings = BackupSettings {
         required_tags,
         copy_labels,

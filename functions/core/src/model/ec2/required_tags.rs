@@ -7,6 +7,8 @@ use super::tags::{self, Tags};
 
 /// Most characters of a tag's key.
 const MOST_KEY: usize = 128;
+/// With more, neither a snapshot nor a volume has room for the tags that it must have.
+const MOST_TAGS: usize = 40;
 
 /// Reads `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty text lists no tags. A value may contain `=`.
 /// Neither a key nor a value may contain a comma.
@@ -27,9 +29,27 @@ pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
                 "repeats another key; IAM does not distinguish small and capital letters in keys",
             ));
         }
+        if tags.len() == MOST_TAGS {
+            return Err(invalid("is one too many: at most 40 tags fit"));
+        }
         tags.insert(key.to_owned(), value.to_owned());
     }
     Ok(tags)
+}
+
+/// What can be used of a list that [`parse`] refuses. A policy that requires one of these tags
+/// would deny a call without it. It leaves half of EC2's places to the other tags.
+#[must_use]
+pub fn valid_part(text: &str) -> String {
+    let mut valid = Vec::new();
+    for (key, value) in text.split(',').filter_map(|tag| tag.split_once('=')) {
+        valid.push(format!("{}={}", key.trim(), value.trim()));
+        if parse(&valid.join(",")).is_err() {
+            valid.pop();
+        }
+    }
+    valid.truncate(tags::MOST / 2);
+    valid.join(",")
 }
 
 /// Says why this tag cannot be required, in words that follow the tag.
@@ -100,6 +120,12 @@ mod tests {
             read(&format!("{}={}", "k".repeat(128), "v".repeat(256))).map(|tags| tags.len()),
             Ok(1)
         );
+    }
+
+    #[test]
+    fn the_valid_part_of_a_list_has_every_tag_that_a_policy_can_mean() {
+        assert_eq!(valid_part("Name=etcd,a=1 , b = 2,c,A=3,"), "a=1,b=2");
+        assert_eq!(valid_part("Name=etcd"), "");
     }
 
     #[test]

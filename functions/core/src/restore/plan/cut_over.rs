@@ -7,13 +7,16 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
 
 use super::situation::Situation;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::kops::discovery::claimants;
 use crate::model::point::lost::{Lost, is_blank};
 use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::member_plan::MemberPlans;
-use crate::model::restoration::membership::{left_live, rollback_hazard, rollback_refusal};
+use crate::model::restoration::membership::{
+    left_live, listed_today, rollback_hazard, rollback_refusal,
+};
 use crate::model::restoration::warnings::{
     changed_encryption, changes_since_the_backup, differences_from_the_backup,
 };
@@ -52,6 +55,7 @@ pub(super) fn warnings(situation: &Situation<'_>, plans: &MemberPlans) -> Vec<Wa
     if !request.cut_over {
         return warnings;
     }
+    warnings.extend(newer_data_of_survivors(situation));
     if let Some(changed) = ChangedMembers::find(volumes, &request.id, sources) {
         warnings.push(changed.warning());
     }
@@ -78,6 +82,23 @@ pub(super) fn warnings(situation: &Situation<'_>, plans: &MemberPlans) -> Vec<Wa
         warnings.extend(retired_while_attached(situation, plans));
     }
     warnings
+}
+
+/// The warning that members have survived the loss of the quorum.
+fn newer_data_of_survivors(situation: &Situation<'_>) -> Option<Warning> {
+    let lost = situation.lost.as_ref()?;
+    let etcd_cluster = &situation.sources.etcd_cluster;
+    let survivors = &listed_today(situation.volumes, etcd_cluster) - &lost.members;
+    if lost.leaves_quorum() || survivors.is_empty() {
+        return None;
+    }
+    let survivors = join(&survivors);
+    let message = text![
+        "what has survived of {etcd_cluster} (member {survivors}) probably has newer data than any \
+         snapshot, and this restore does not use them. To keep them, ",
+        commands::recover(&etcd_cluster.cluster)
+    ];
+    Some(etcd_cluster.warning(WarningType::WritesLost, message))
 }
 
 /// Warnings about blank volumes that restored members have got since their snapshots.

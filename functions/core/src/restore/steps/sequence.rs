@@ -309,7 +309,8 @@ fn keep_retired_volumes(plans: &MemberPlans) -> Option<Step> {
         return None;
     }
     Some(Step::new(format!(
-        "Keep the retired volumes as long as you may want to undo, then delete them by hand: {}",
+        "Keep the retired volumes as long as you may want to undo, or may need their newer data. \
+         Then delete them by hand: {}",
         join(retired)
     )))
 }

@@ -87,7 +87,7 @@ fn they_count_towards_what_a_volume_can_bear() {
         in_the_way(&planned(&requiring(&required(37)), Vec::new())),
         NOTHING
     );
-    let plan = planned(&requiring(&required(42)), Vec::new());
+    let plan = planned(&requiring(&required(40)), Vec::new());
     assert_eq!(in_the_way(&plan), ["TooManyTags"]);
     assert!(
         plan.refusals[0]

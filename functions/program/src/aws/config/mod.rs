@@ -5,6 +5,7 @@
 
 mod backup;
 mod export;
+mod lenient;
 mod reader;
 mod restore;
 mod store;
@@ -12,6 +13,7 @@ mod verify;
 
 pub use backup::BackupConfig;
 pub use export::ExportConfig;
+pub(crate) use lenient::{Lenient, is_for_pruning_or_tags};
 pub use reader::{Configuration, InvalidConfiguration, Shared, from_env};
 pub use restore::{Modes, RestoreConfig};
 pub use store::StoreConfig;

@@ -47,15 +47,19 @@ impl Configuration for Shared {
 }
 
 /// All invalid values of the environment, in one message.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}", .0.join("; "))]
-pub struct InvalidConfiguration(Vec<String>);
+#[derive(Debug, Clone, PartialEq, Eq, Default, thiserror::Error)]
+#[error("{}", .messages.join("; "))]
+pub struct InvalidConfiguration {
+    /// The names of the variables.
+    pub(super) names: Vec<String>,
+    messages: Vec<String>,
+}
 
 /// Reads variables, and collects their errors, so that one message names them all. So a method
 /// returns `None` for an invalid value, and its caller first reads all the others.
 pub(super) struct Reader<F> {
     lookup: F,
-    invalid: Vec<String>,
+    invalid: InvalidConfiguration,
 }
 
 /// Which tags a new snapshot or volume gets besides ours.
@@ -84,17 +88,17 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
     pub(super) fn new(lookup: F) -> Self {
         Self {
             lookup,
-            invalid: Vec::new(),
+            invalid: InvalidConfiguration::default(),
         }
     }
 
     pub(super) fn has_errors(&self) -> bool {
-        !self.invalid.is_empty()
+        !self.invalid.names.is_empty()
     }
 
     /// All errors, in the order in which the variables were read.
     pub(super) fn into_error(self) -> InvalidConfiguration {
-        InvalidConfiguration(self.invalid)
+        self.invalid
     }
 
     /// The settings that every function has. `None` if one is invalid.
@@ -137,7 +141,8 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
         match parsed {
             Ok(value) => Some(value),
             Err(why) => {
-                self.invalid.push(format!("{name}: {why}"));
+                self.invalid.names.push(name.to_owned());
+                self.invalid.messages.push(format!("{name}: {why}"));
                 None
             }
         }

@@ -135,7 +135,7 @@ impl Command for Backup {
                 }
                 let is_idle = result.recovery_points.is_empty() && event.only_prune != Some(true);
                 let is_trouble =
-                    is_idle || members(result, Action::Failed) > 0 || misses_cluster(result);
+                    is_idle || result.count_members(Action::Failed) > 0 || misses_cluster(result);
                 (screen(result, is_idle, for_real, session), is_trouble)
             }
         };
@@ -145,15 +145,6 @@ impl Command for Backup {
             is_trouble: is_trouble && exit_code,
         })
     }
-}
-
-fn members(result: &BackupResult, action: Action) -> usize {
-    result
-        .recovery_points
-        .iter()
-        .flat_map(|point| &point.members)
-        .filter(|member| member.action == action)
-        .count()
 }
 
 /// Whether a cluster of the setting `CLUSTERS` has no volumes.
@@ -199,7 +190,7 @@ fn screen(result: &BackupResult, is_idle: bool, for_real: Line, session: &Sessio
 
 /// A screen that begins with what the run did, or would do.
 fn verdict(result: &BackupResult, now: Timestamp) -> Screen {
-    let failed = members(result, Action::Failed);
+    let failed = result.count_members(Action::Failed);
     if failed > 0 {
         let failed = count(failed, "member");
         return Screen::new(
@@ -225,7 +216,7 @@ fn verdict(result: &BackupResult, now: Timestamp) -> Screen {
             "A backup would miss a cluster. Nothing was changed",
         );
     }
-    let taken = count(members(result, Action::Planned), "snapshot");
+    let taken = count(result.count_members(Action::Planned), "snapshot");
     let planned = if result.pruned.is_empty() {
         format!("A backup would take {taken}. Nothing was changed")
     } else {
@@ -272,7 +263,7 @@ fn kept_points(screen: &mut Screen, result: &BackupResult, now: Timestamp) {
 
 fn next_command(screen: &mut Screen, result: &BackupResult, for_real: Line, session: &Session) {
     let status = status_after(&for_real);
-    if members(result, Action::Failed) > 0 {
+    if result.count_members(Action::Failed) > 0 {
         screen.command("To see what to do", status);
     } else if result.outcome != Outcome::Planned {
         let purpose = "EBS copies the snapshots in the background. To see when they are complete";
@@ -293,7 +284,7 @@ fn status_after(backup: &Line) -> Line {
 
 /// The screen of a backup that left a member without a snapshot.
 pub(crate) fn failed(result: &BackupResult, why: &Text, asked: &Line) -> Screen {
-    let failed = members(result, Action::Failed);
+    let failed = result.count_members(Action::Failed);
     // If no member has failed, only the error says what has.
     let verdict = if failed == 0 {
         why.clone()

@@ -103,16 +103,7 @@ impl Command for Verify {
 
 /// Whether every member is `ok`, and none contradicts another.
 fn is_sound(point: &VerifyResult) -> bool {
-    worst_verdict(point) == Verdict::Ok && !members_contradict(point)
-}
-
-fn worst_verdict(point: &VerifyResult) -> Verdict {
-    let verdicts = point.members.iter().map(|member| member.found.verdict);
-    verdicts.max().unwrap_or_default()
-}
-
-fn members_contradict(point: &VerifyResult) -> bool {
-    point.set.set.as_ref().is_some_and(|set| set.contradicts)
+    point.worst_verdict() == Verdict::Ok && !point.members_contradict()
 }
 
 /// The screen of a point that was read. Whoever names a point probably wants to restore it.
@@ -125,7 +116,7 @@ fn screen(point: &VerifyResult, names_point: bool) -> Screen {
     } = point;
     let mut screen = headline(point);
     show_findings(&mut screen, point);
-    if !worst_verdict(point).is_restorable() || members_contradict(point) {
+    if !point.worst_verdict().is_restorable() || point.members_contradict() {
         screen.otherwise(
             "To see the other recovery points",
             Line::list(cluster, etcd_cluster),
@@ -155,7 +146,7 @@ fn headline(point: &VerifyResult) -> Screen {
         _ => format!("{etcd_cluster} of {cluster}"),
     };
     let at = moment_text(*recovery_point, time::now());
-    match worst_verdict(point) {
+    match point.worst_verdict() {
         Verdict::Corrupt => Screen::new(
             Tone::Bad,
             text![
@@ -164,7 +155,7 @@ fn headline(point: &VerifyResult) -> Screen {
                 " from which etcd cannot start"
             ],
         ),
-        _ if members_contradict(point) => Screen::new(
+        _ if point.members_contradict() => Screen::new(
             Tone::Bad,
             text![
                 "Not sound: the members of {from} contradict each other at ",

@@ -9,11 +9,12 @@ use serde_json::Value;
 
 use super::step_result::StepError;
 use crate::aws::clients::SdkConfig;
+use crate::aws::config::Configuration;
 use crate::aws::ec2::Ec2;
 use crate::aws::functions::Functions;
 use crate::lambda::{invoke, read_response};
 use crate::operations::restore::Restore;
-use crate::operations::{Operation, OperationError, Run, configured};
+use crate::operations::{Operation, OperationError, Run};
 
 /// The account in which a trial runs.
 pub(super) struct Account<'a> {
@@ -74,7 +75,7 @@ impl Account<'_> {
         &self,
         event: O::Event,
     ) -> Result<O::Response, OperationError> {
-        let config = configured(|name| match name {
+        let config = O::Config::read(|name| match name {
             "PRUNE" => Some("off".to_owned()),
             "EVENT_BUS" => Some(String::new()),
             "FOREIGN_SNAPSHOTS" => Some("account".to_owned()),

@@ -1,0 +1,62 @@
+//! What a function adds to its response for the person who reads it in the Lambda console.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{restore, verify};
+
+/// The verdict of a response, and the harmless events that it suggests. Within a sentence, JSON
+/// would put a backslash before each quote of an event, so that nobody could paste it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Summary {
+    /// What has happened, and what to do next, for people. Only a Lambda function writes it.
+    #[serde(rename = "summary")]
+    pub sentences: String,
+    /// The event of the plan to make next. It changes nothing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")
+    )]
+    pub plan: Option<restore::Event>,
+    /// The event that makes `verify` read a recovery point which a plan cannot use yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")
+    )]
+    pub verify: Option<verify::Event>,
+}
+
+impl Summary {
+    /// A summary that suggests no event.
+    pub fn new(sentences: impl Into<String>) -> Self {
+        Self {
+            sentences: sentences.into(),
+            plan: None,
+            verify: None,
+        }
+    }
+
+    /// The same with one more sentence.
+    #[must_use]
+    pub fn and(mut self, sentence: &str) -> Self {
+        self.sentences.push(' ');
+        self.sentences.push_str(sentence);
+        self
+    }
+
+    /// The same with the event of the next plan.
+    #[must_use]
+    pub fn with_plan(mut self, event: restore::Event) -> Self {
+        self.plan = Some(event);
+        self
+    }
+
+    /// The same with an event for `verify`.
+    #[must_use]
+    pub fn with_verify(mut self, event: verify::Event) -> Self {
+        self.verify = Some(event);
+        self
+    }
+}

@@ -1,0 +1,139 @@
+//! The events of `docs/console.md` do what it says, and it shows the top of each real response.
+
+use scenarios::{Disk, LocalAws};
+use serde_json::json;
+
+use super::*;
+use crate::readme::{blocks, is_in};
+use crate::recover::ALL;
+
+/// One task of the page.
+struct Section {
+    text: &'static str,
+    /// Its responses that were not compared yet, the last one first.
+    responses: Vec<&'static str>,
+}
+
+impl Section {
+    fn titled(title: &str) -> Self {
+        let mut sections = include_str!("../../../docs/console.md").split("\n## ");
+        let text = sections.find(|text| text.starts_with(title)).unwrap();
+        let responses = text.split("```js\n").skip(1);
+        let mut responses: Vec<&str> = responses
+            .map(|rest| rest.split("```").next().unwrap())
+            .collect();
+        responses.reverse();
+        Self { text, responses }
+    }
+
+    fn event(&self) -> Value {
+        blocks(self.text).remove(0)
+    }
+
+    /// Sends the event, whose response must be the next one that the section shows.
+    async fn shows(&mut self, function: &RunningFunction, event: Value) -> Value {
+        let response = function.invoke(event).await.unwrap();
+        is_in(self.responses.pop().unwrap(), &function.in_console());
+        response
+    }
+}
+
+/// A cluster whose point was just taken by the page's event.
+async fn backed_up<'a>(account: &'a Account, console: &Console) -> Kops<'a> {
+    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(account).await;
+    let mut section = Section::titled("Back up now");
+    let response = section.shows(&console.backup, section.event()).await;
+    for member in response["recovery_points"][0]["members"]
+        .as_array()
+        .unwrap()
+    {
+        let disk = Disk::fixture(&format!("member-{}", member["member"].as_str().unwrap()));
+        account
+            .put_disk(member["snapshot"].as_str().unwrap(), &disk.bytes)
+            .await;
+    }
+    cluster
+}
+
+/// The ids of the volumes that have exactly the tags which kops gave to the members.
+async fn with_tags_of(account: &Account, cluster: &Kops<'_>) -> Vec<String> {
+    let mut volumes = account.volumes().await;
+    volumes.retain(|volume| cluster.volumes().any(|member| member.tags == volume.tags));
+    volumes.into_iter().map(|volume| volume.id).collect()
+}
+
+#[tokio::test]
+async fn lost_volumes_come_back_from_the_newest_point() {
+    let account = LocalAws::account();
+    let console = Console::of(&account).await;
+    let Console {
+        verify,
+        plan,
+        restore,
+        ..
+    } = &console;
+    let cluster = backed_up(&account, &console).await;
+    for member in ALL {
+        account.delete_volume(cluster.volume("main", member)).await;
+    }
+
+    let mut newest = Section::titled("Restore the newest point");
+    newest.shows(verify, newest.event()).await;
+    let mut list = Section::titled("What can I restore?");
+    list.shows(plan, list.event()).await;
+    let of_the_list = plan.invoke(copied(plan, "plan")).await.unwrap();
+
+    let planned = newest.shows(plan, newest.event()).await;
+    assert_eq!(planned["members"], of_the_list["members"]);
+    newest.shows(restore, copied(plan, "apply")).await;
+    start_nodes(&account).await;
+    restore.invoke(copied(restore, "then")).await.unwrap();
+    assert_eq!(with_tags_of(&account, &cluster).await.len(), 3);
+}
+
+#[tokio::test]
+async fn the_id_of_a_snapshot_leads_a_running_cluster_to_that_point_and_back() {
+    let account = LocalAws::account();
+    let console = Console::of(&account).await;
+    let Console {
+        verify,
+        plan,
+        restore,
+        ..
+    } = &console;
+    let cluster = backed_up(&account, &console).await;
+    let old_volumes = with_tags_of(&account, &cluster).await;
+    let snapshot = account.snapshots().await.remove(0).id;
+    start_nodes(&account).await;
+
+    let mut section = Section::titled("Restore this snapshot");
+    let mut event = section.event();
+    *event.get_mut("snapshot").unwrap() = json!(snapshot);
+    section.shows(plan, event).await;
+    plan.invoke(copied(plan, "plan")).await.unwrap();
+    verify.invoke(copied(plan, "verify")).await.unwrap();
+    section.shows(plan, copied(verify, "plan")).await;
+    let waiting = plan.invoke(copied(plan, "plan")).await.unwrap();
+    assert_eq!(waiting["refusals"][0]["type"], "VolumeAttached");
+    stop_nodes(&account).await;
+    plan.invoke(copied(plan, "plan")).await.unwrap();
+    restore.invoke(copied(plan, "apply")).await.unwrap();
+    start_nodes(&account).await;
+    restore.invoke(copied(restore, "then")).await.unwrap();
+
+    let mut restored = Vec::new();
+    for volume in with_tags_of(&account, &cluster).await {
+        restored.extend(account.volume(&volume).await.unwrap().snapshot);
+    }
+    assert!(
+        restored.len() == 3 && restored.contains(&snapshot),
+        "{restored:?}"
+    );
+
+    stop_nodes(&account).await;
+    let mut section = Section::titled("Undo");
+    let undo = copied(restore, "undo");
+    is_in(&section.event().to_string(), &undo["undo"].to_string());
+    section.shows(restore, undo).await;
+    assert_eq!(with_tags_of(&account, &cluster).await, old_volumes);
+}
