@@ -1,6 +1,10 @@
-//! `make demo` must work, and print the screens that the README and the pages show.
+//! `make demo` must work, and the README and the pages must show real screens.
 
+use scenarios::LocalAws;
 use tokio::process::Command;
+
+use crate::readme::screens_are_in;
+use crate::recover::running;
 
 /// Runs a program of the harness, and returns what it prints.
 async fn printed(program: &str) -> String {
@@ -21,9 +25,25 @@ async fn printed(program: &str) -> String {
 #[tokio::test]
 async fn the_demo_prints_what_the_pages_show() {
     let printed = printed(env!("CARGO_BIN_EXE_demo")).await;
-    assert_eq!(
-        crate::readme::screens_are_in(&printed, |screen| !screen
-            .starts_with("etcd-backup undelete")),
-        4
-    );
+    let is_of_a_function = |screen: &str| !screen.starts_with("etcd-backup");
+    assert_eq!(screens_are_in(&printed, is_of_a_function), 1);
+}
+
+#[tokio::test]
+async fn status_and_recover_print_what_their_pages_show() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    shell.answer("verify").await;
+    plane.lose("main", &["a", "b"]).await;
+    let recover = format!("{} --yes", shell.run("status").await.next_command());
+    let mut screens = Vec::new();
+    for command in [&recover, "etcd-backup status"] {
+        let ran = shell.line(&format!("{command} 2>&1")).await;
+        assert_eq!(ran.code, 0, "{ran:?}");
+        screens.push(format!("$ {command}\n{}", ran.out));
+    }
+    let is_meant = |screen: &str| {
+        screen.starts_with("etcd-backup") && !screen.starts_with("etcd-backup undelete")
+    };
+    assert_eq!(screens_are_in(&screens.concat(), is_meant), 2);
 }

@@ -52,10 +52,10 @@ class Screen:
 
 
 def kind_of(text: str) -> Kind:
-    """The demo marks its own lines as a shell does."""
+    """The demo marks its own lines as a shell does, and the invocation of a function with `>`."""
     if text.startswith("# "):
         return Kind.COMMENT
-    if text.startswith("$ "):
+    if text.startswith(("$ ", "> ")):
         return Kind.COMMAND
     return Kind.OUTPUT
 

@@ -89,9 +89,9 @@ class Drawing(unittest.TestCase):
 
 
 def comparable(text: str) -> str:
-    """The text without line breaks, and without the ids, times and durations that differ in each run of the demo."""
+    """The text without line breaks, and without the ids and times that differ in each run of the demo."""
     text = re.sub(r"(vol|snap)-[0-9a-f]{17}", "id", text)
-    return " ".join(re.sub(r"\d{4}-\d\d-\d\d\s+[\d:]+|\d+m \d\ds", "time", text).split())
+    return " ".join(re.sub(r"\d{4}-\d\d-\d\dT[\d:]+Z", "time", text).split())
 
 
 class Committed(unittest.TestCase):
@@ -100,8 +100,8 @@ class Committed(unittest.TestCase):
         # that test demands new pages, and this test then demands a new recording.
         pages = [REPOSITORY / "README.md", *REPOSITORY.glob("docs/**/*.md")]
         text = "".join(page.read_text(encoding="utf-8") for page in pages)
-        shown = re.findall(r"```\n(\$ (?!etcd-backup undelete).*?)```", text, re.DOTALL)
-        self.assertGreater(len(shown), 2, "are these all?")
+        shown = re.findall(r"```\n(> .*?)```", text, re.DOTALL)
+        self.assertGreater(len(shown), 0, "are these all?")
         recorded = comparable("\n".join(lines_in(ElementTree.parse(REPOSITORY / "pictures/demo.svg").getroot())))
         for screen in shown:
             # In a page, a line of three dots stands for any lines.

@@ -1,5 +1,5 @@
-//! The main job: a kops cluster is backed up, loses its etcd, and gets it back. The program runs as
-//! in a person's terminal, on a local AWS.
+//! The main job: a kops cluster is backed up, loses its etcd, and gets it back. The functions run
+//! through Lambda's runtime interface, on a local AWS.
 
 #![allow(
     clippy::print_stdout,
@@ -11,12 +11,21 @@
     reason = "it fails by panicking, as the harness does"
 )]
 
+mod shown;
+
 use std::panic;
 use std::process::ExitCode;
+use std::time::Duration;
 
-use scenarios::terminal::{Ran, Terminal};
-use scenarios::{Kops, LocalAws};
+use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit};
+use scenarios::control_plane::{ControlPlane, Group};
+use scenarios::{Account, Function, Kops, LocalAws, events};
 use serde_json::json;
+
+use crate::shown::ShownFunction;
+
+const CLUSTER: &str = "k8s.example.com";
+const MEMBERS: [&str; 3] = ["a", "b", "c"];
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -34,35 +43,109 @@ async fn main() -> ExitCode {
 
 async fn demo() {
     let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com")
+    let this_hour = TimestampRound::new()
+        .smallest(Unit::Hour)
+        .mode(RoundMode::Floor);
+    let this_hour = Timestamp::now().round(this_hour).expect("a time");
+    let hours = [2, 1, 0].map(|ago| (this_hour - SignedDuration::from_hours(ago)).to_string());
+    account.clock(&hours[0]).await;
+    let cluster = Kops::cluster(CLUSTER)
         .etcd(["main"])
         .create(&account)
         .await
         .start()
         .await;
-    cluster
-        .change_groups("master-", json!({"shutdown_seconds": 2, "boot_seconds": 2}))
-        .await;
-    let shell = cluster.terminal();
 
-    println!("# A kops cluster on a local AWS. Its etcd has three members, each on a volume.");
-    run(&shell, "etcd-backup backup", 0).await;
+    back_up(&account, &hours).await;
+    restore(&account, &cluster).await;
 
-    println!("\n# Can etcd start from these snapshots? They are read without any volume.");
-    run(&shell, "etcd-backup verify", 0).await;
-
-    println!("\n# Somebody deletes two of the three volumes. etcd has lost its quorum.");
-    cluster.lose("main", &["a", "b"]).await;
-    let lost = run(&shell, "etcd-backup status", 1).await;
-    run(&shell, &format!("{} --yes", lost.next_command()), 0).await;
-    run(&shell, "etcd-backup status", 0).await;
+    println!("\n# The same program is also a command for the terminal.");
+    println!("\n$ etcd-backup status");
+    let status = cluster.terminal().run("status").await;
+    print!("{}", status.out);
+    assert!(status.code == 0, "it ended with {}", status.code);
 }
 
-/// Runs a command that must end with this exit code, and shows all that it writes.
-async fn run(shell: &Terminal, command: &str, code: i32) -> Ran {
-    println!("\n$ {command}");
-    let ran = shell.line(&format!("{command} 2>&1")).await;
-    print!("{}", ran.out);
-    assert!(ran.code == code, "it ended with {}", ran.code);
-    ran
+async fn back_up(account: &Account, hours: &[String]) {
+    let backup = Function::named("backup").env("RETENTION", "keep-last=1");
+    let backup = ShownFunction::start("backup", backup, account).await;
+    println!("# A kops cluster on a local AWS. Its etcd has three members, each on an EBS volume.");
+    println!(
+        "# Every hour, EventBridge invokes the Lambda function backup. Here it keeps one old point."
+    );
+    for hour in hours {
+        account.clock(hour).await;
+        let what = format!("(the schedule's event of {hour})");
+        backup.send_as(&what, events::scheduled(hour)).await;
+    }
+    account.real_clock().await;
+}
+
+async fn restore(account: &Account, cluster: &ControlPlane<'_>) {
+    let verify = ShownFunction::start("verify", Function::named("verify"), account).await;
+    let plan = ShownFunction::start("plan", Function::plan(), account).await;
+    let restore = ShownFunction::start("restore", Function::named("restore"), account).await;
+    let main = json!({"cluster": CLUSTER, "etcd_cluster": "main"});
+
+    println!(
+        "\n# All three volumes are deleted. You open the Lambda console, and send events by hand."
+    );
+    cluster.lose("main", &MEMBERS).await;
+    let listed = plan.send(json!({})).await;
+    verify.send(listed["verify"].clone()).await;
+    let planned = plan.send(main).await;
+
+    println!("\n# You stop the control-plane nodes.");
+    let stopped = json!({"min": 0, "desired": 0, "hook_seconds": 0});
+    cluster.change_groups("master-", stopped).await;
+    let is_empty = |group: &Group| group.nodes.iter().all(|node| node.state == "terminated");
+    until_groups(cluster, MEMBERS.len(), is_empty).await;
+    let applied = restore
+        .send_as("(the event under `apply`)", planned["apply"].clone())
+        .await;
+
+    println!("\n# You start the nodes. The two members with the longest logs must run first.");
+    // The second stage waits for a minute after the first, and the viewer need not.
+    account.clock_behind(90).await;
+    cluster
+        .change_groups("master-", json!({"min": 1, "desired": 1}))
+        .await;
+    until_groups(cluster, 2, has_a_volume).await;
+    account.real_clock().await;
+    restore
+        .send_as("(the event under `then`)", applied["then"].clone())
+        .await;
+    until_groups(cluster, MEMBERS.len(), has_a_volume).await;
+
+    let id = cluster.live("main", "a").await.expect("a has a volume");
+    let volume = account.volume(&id).await.expect("it exists");
+    println!("\nThe new volume {id} has the tags that protokube and etcd-manager look for:");
+    for (key, value) in &volume.tags {
+        println!("  {key:<40}{value}");
+    }
+}
+
+fn has_a_volume(group: &Group) -> bool {
+    let mut nodes = group.nodes.iter();
+    nodes.any(|node| node.state == "running" && !node.volumes.is_empty())
+}
+
+/// Waits until this many Auto Scaling groups are ready.
+async fn until_groups(cluster: &ControlPlane<'_>, count: usize, is_ready: fn(&Group) -> bool) {
+    let ready = async || {
+        cluster
+            .groups()
+            .await
+            .groups
+            .into_values()
+            .filter(is_ready)
+            .count()
+    };
+    let wait = async {
+        while ready().await < count {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let waited = tokio::time::timeout(Duration::from_mins(1), wait).await;
+    waited.expect("the simulated nodes stop and start within a minute");
 }

@@ -94,7 +94,7 @@ async fn a_fresh_point_brings_back_what_the_newest_one_lacks_from_the_only_whole
     let is_meant = |screen: &str| screen.starts_with("etcd-backup undelete");
     assert_eq!(
         screens_are_in(&format!("$ {command}\n{screen}\n"), is_meant),
-        2
+        1
     );
 
     account.forget_calls().await;

@@ -1,0 +1,39 @@
+//! Invokes a function, and prints the event and the top of the response.
+
+use scenarios::{Account, Function, RunningFunction};
+use serde_json::Value;
+
+/// The brace, the summary, the outcome, and the key of the next event.
+const SHOWN_LINES: usize = 4;
+const COLUMNS: usize = 96;
+
+pub(crate) struct ShownFunction {
+    name: &'static str,
+    function: RunningFunction,
+}
+
+impl ShownFunction {
+    pub(crate) async fn start(name: &'static str, function: Function, account: &Account) -> Self {
+        let function = function.account(account).start().await;
+        Self { name, function }
+    }
+
+    pub(crate) async fn send(&self, event: Value) -> Value {
+        self.send_as(&event.to_string(), event).await
+    }
+
+    /// Prints these words in place of a long event.
+    pub(crate) async fn send_as(&self, words: &str, event: Value) -> Value {
+        println!("\n> {} {words}", self.name);
+        let response = self.function.invoke(event).await;
+        let response = response.unwrap_or_else(|error| panic!("{error}"));
+        let wrapping = textwrap::Options::new(COLUMNS)
+            .subsequent_indent("    ")
+            .word_splitter(textwrap::WordSplitter::NoHyphenation);
+        for line in self.function.in_console().lines().take(SHOWN_LINES) {
+            println!("{}", textwrap::fill(line, &wrapping));
+        }
+        println!("  ...");
+        response
+    }
+}
