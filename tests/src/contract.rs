@@ -52,9 +52,13 @@ pub fn check_answer(function: &str, answer: &Value) {
 /// A function's answer without what only the Lambda console gets. The terminal prints the rest.
 pub fn without_summary(answer: &Value) -> Value {
     let mut rest = answer.clone();
-    if let Ok(summary) = read::<Summary>(answer.clone())
+    if let Ok(mut summary) = read::<Summary>(answer.clone())
         && let Value::Object(fields) = &mut rest
     {
+        // An apply has a `then` of its own.
+        if answer["outcome"] != "listed" {
+            summary.then = None;
+        }
         let summary = json!(summary);
         fields.retain(|name, _| summary.get(name).is_none());
     }

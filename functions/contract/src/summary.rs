@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{restore, verify};
 
-/// The verdict of a response, and the harmless events that it suggests. Within a sentence, JSON
+/// The verdict of a response, and the events that it suggests. Within a sentence, JSON
 /// would put a backslash before each quote of an event, so that nobody could paste it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -12,7 +12,7 @@ pub struct Summary {
     /// What has happened, and what to do next, for people. Only a Lambda function writes it.
     #[serde(rename = "summary")]
     pub sentences: String,
-    /// The event of the plan to make next. It changes nothing.
+    /// The next event for the function `plan`. It changes nothing.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(
         test,
@@ -26,6 +26,13 @@ pub struct Summary {
         schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")
     )]
     pub verify: Option<verify::Event>,
+    /// The event of the stage for which an unfinished restore waits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        test,
+        schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")
+    )]
+    pub then: Option<restore::Event>,
 }
 
 impl Summary {
@@ -35,6 +42,7 @@ impl Summary {
             sentences: sentences.into(),
             plan: None,
             verify: None,
+            then: None,
         }
     }
 

@@ -68,16 +68,115 @@ async fn a_plan_warns_before_it_retires_a_survivor() {
 #[tokio::test]
 async fn a_plan_of_an_older_point_leads_to_the_newer_one_that_is_not_verified_yet() {
     let account = LocalAws::account();
-    let mut cluster = having_lost(&account, &[]).await;
-    for (member, snapshot) in cluster.past_point("main", &hours_ago(0)).await {
-        let disk = Disk::fixture(&format!("member-{member}"));
-        account.put_disk(&snapshot, &disk.bytes).await;
-        cluster.lose("main", &member).await;
-    }
     let Console { verify, plan, .. } = Console::of(&account).await;
+    let mut cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
+    unread_point(&account, &cluster, &hours_ago(1), of_one_etcd).await;
+    verify.invoke(newest_point()).await.unwrap();
+    unread_point(&account, &cluster, &hours_ago(0), of_one_etcd).await;
+    for member in ALL {
+        cluster.lose("main", member).await;
+    }
     let older = plan.invoke(newest_point()).await.unwrap();
     assert_eq!(older["recovery_point"], hours_ago(1));
     verify.invoke(copied(&plan, "verify")).await.unwrap();
     let newer = plan.invoke(copied(&verify, "plan")).await.unwrap();
     assert_eq!(newer["apply"]["recovery_point"], hours_ago(0));
+}
+
+/// A point that `verify` has not read, whose members have these disks.
+async fn unread_point(account: &Account, cluster: &Kops<'_>, slot: &str, disk: fn(&str) -> Disk) {
+    for (member, snapshot) in cluster.past_point("main", slot).await {
+        account.put_disk(&snapshot, &disk(&member).bytes).await;
+    }
+}
+
+fn of_one_etcd(member: &str) -> Disk {
+    Disk::fixture(&format!("member-{member}"))
+}
+
+/// Sends each suggested event, from this response on, and returns the first plan that is ready.
+async fn followed(console: &Console, mut response: Value) -> Value {
+    for _ in 0..8 {
+        if response["apply"].is_object() {
+            return response;
+        }
+        let next = match response.get("verify") {
+            Some(event) => console.verify.invoke(event.clone()),
+            None => console.plan.invoke(response["plan"].clone()),
+        };
+        response = next.await.unwrap();
+    }
+    panic!("the summaries lead in a circle: {response}")
+}
+
+#[tokio::test]
+async fn every_way_leads_past_the_points_of_a_new_etcd_on_blank_volumes() {
+    let account = LocalAws::account();
+    let console = Console::of(&account).await;
+    let mut cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
+    unread_point(&account, &cluster, &hours_ago(2), of_one_etcd).await;
+    console.verify.invoke(newest_point()).await.unwrap();
+    for member in ALL {
+        cluster.replace("main", member).await;
+    }
+    let of_another_etcd = |member: &str| Disk::of_set("3.5-close-0", member);
+    unread_point(&account, &cluster, &hours_ago(0), of_another_etcd).await;
+
+    for (function, event) in [
+        (&console.verify, newest_point()),
+        (&console.plan, newest_point()),
+        (&console.plan, json!({})),
+    ] {
+        let ready = followed(&console, function.invoke(event).await.unwrap()).await;
+        assert_eq!(ready["recovery_point"], hours_ago(2));
+    }
+}
+
+#[tokio::test]
+async fn a_corrupt_point_leads_to_the_unread_one_before_it() {
+    let account = LocalAws::account();
+    let console = Console::of(&account).await;
+    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
+    unread_point(&account, &cluster, &hours_ago(1), of_one_etcd).await;
+    cluster.past_point("main", &hours_ago(0)).await;
+
+    let corrupt = console.verify.invoke(newest_point()).await.unwrap();
+    assert_eq!(corrupt["members"][0]["verdict"], "corrupt");
+    let ready = followed(&console, corrupt).await;
+    assert_eq!(ready["recovery_point"], hours_ago(1));
+}
+
+#[tokio::test]
+async fn a_new_plan_leads_to_the_second_stage_of_an_unfinished_restore() {
+    let account = LocalAws::account();
+    having_lost(&account, &ALL).await;
+    let Console { plan, restore, .. } = Console::of(&account).await;
+    plan.invoke(newest_point()).await.unwrap();
+    restore.invoke(copied(&plan, "apply")).await.unwrap();
+    start_nodes(&account).await;
+
+    // `etcd-backup apply` takes a saved `then`, and must not find one in a refused plan.
+    let refused = plan.invoke(newest_point()).await.unwrap();
+    assert_eq!(refused.get("then"), None);
+    plan.invoke(copied(&plan, "plan")).await.unwrap();
+    let finished = restore.invoke(copied(&plan, "then")).await.unwrap();
+    assert_eq!(finished["stage"], 2);
+}
+
+#[tokio::test]
+async fn the_way_from_a_snapshot_keeps_the_other_fields_of_the_event() {
+    let account = LocalAws::account();
+    let console = Console::of(&account).await;
+    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
+    unread_point(&account, &cluster, &hours_ago(1), of_one_etcd).await;
+    let Console { verify, plan, .. } = &console;
+    let snapshot = account.snapshots().await.remove(0).id;
+
+    plan.invoke(json!({"snapshot": snapshot, "size": 50}))
+        .await
+        .unwrap();
+    plan.invoke(copied(plan, "plan")).await.unwrap();
+    verify.invoke(copied(plan, "verify")).await.unwrap();
+    let ready = followed(&console, plan.invoke(copied(plan, "plan")).await.unwrap()).await;
+    assert_eq!(ready["apply"]["size"], 50);
 }

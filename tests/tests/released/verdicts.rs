@@ -84,6 +84,8 @@ async fn a_plan_is_refused_with_the_event_that_corrects_them() {
         let event = events::about(CLUSTER, "main", json!({"recovery_point": hours_ago(1)}));
         let refused = plan.invoke(event.clone()).await.unwrap();
         assert_eq!(refused.get("apply"), None);
+        let listed = plan.invoke(json!({})).await.unwrap();
+        assert_eq!(listed["verify"], refused["verify"]);
         verify.invoke(refused["verify"].clone()).await.unwrap();
         let ready = plan.invoke(event).await.unwrap();
         assert!(ready["apply"].is_object(), "{ready}");

@@ -1,5 +1,7 @@
 //! `VOLUME_TAGS`: an account whose policies require tags in the call that makes a volume.
 
+use scenarios::contract::warns;
+
 use super::*;
 
 const KEY: &str = "Key=CostCenter";
@@ -138,6 +140,6 @@ async fn more_required_tags_than_fit_on_a_volume_block_no_restore() {
         .invoke(main(json!({"replace": true})))
         .await
         .unwrap();
-    assert_eq!(plan["warnings"][0]["type"], "SettingIgnored");
+    assert!(warns(&plan, "SettingIgnored", &[]), "{plan}");
     assert!(refusals(&plan).is_empty(), "{plan}");
 }

@@ -6,7 +6,7 @@ use std::io::{self, IsTerminal};
 
 use etcd_backup_contract::advice::{Remedy, Request};
 use etcd_backup_contract::text;
-use etcd_backup_contract::variable::{EVENT_BUS, MODES, PRUNE, STORE_KMS_KEY};
+use etcd_backup_contract::variable::{CLUSTERS, EVENT_BUS, MODES, PRUNE, STORE_KMS_KEY};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -226,9 +226,10 @@ impl Session {
             }
         };
         // The stack cannot be corrected in a hurry, but a flag can. Without the key, an export
-        // would be encrypted otherwise than the operator wants.
+        // would be encrypted otherwise than the operator wants, and `CLUSTERS` is a guard.
+        let needed = [STORE_KMS_KEY.name, CLUSTERS.name];
         let may_ignore = |name: &str| {
-            given(name).is_none() && of_stack(name).is_some() && name != STORE_KMS_KEY.name
+            given(name).is_none() && of_stack(name).is_some() && !needed.contains(&name)
         };
         let Lenient { config, ignored } = Lenient::read(lookup, may_ignore)?;
         if let Some(ignored) = ignored {

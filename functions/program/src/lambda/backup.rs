@@ -30,7 +30,7 @@ struct ScheduledEvent {
 }
 
 const BY_HAND: ByHand = ByHand {
-    first_event: "{} backs up all clusters now",
+    first_event: "{} would back up all clusters now",
     keys: &[],
 };
 

@@ -32,7 +32,7 @@ struct Announced {
 }
 
 const BY_HAND: ByHand = ByHand {
-    first_event: "{} lists the backups in the store",
+    first_event: "{} would list the backups in the store",
     keys: &["apply"],
 };
 

@@ -15,7 +15,7 @@ use crate::operations::{Operation, OperationError};
 
 const BY_HAND: ByHand = ByHand {
     first_event: "{\"mode\": \"list\", \"cluster\": \"k8s.example.com\"}, with your cluster's \
-                  name, counts the objects in the newest recovery point",
+                  name, would count the objects in the newest recovery point",
     keys: &[],
 };
 

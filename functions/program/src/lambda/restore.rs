@@ -18,7 +18,7 @@ use crate::operations::restore::Restore;
 use crate::operations::{Done, Operation, OperationError};
 
 const BY_HAND: ByHand = ByHand {
-    first_event: "{} lists the recovery points",
+    first_event: "{} would list the recovery points",
     keys: &["apply", "then", "undo", "plan"],
 };
 

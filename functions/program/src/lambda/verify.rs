@@ -17,7 +17,7 @@ use crate::operations::{Done, Operation, OperationError, Run};
 
 const BY_HAND: ByHand = ByHand {
     first_event: "{\"cluster\": \"k8s.example.com\", \"etcd_cluster\": \"main\"}, with your \
-                  cluster's name, verifies the newest recovery point",
+                  cluster's name, would verify the newest recovery point",
     keys: &["verify"],
 };
 

@@ -92,7 +92,9 @@ async fn restore(account: &Account, cluster: &ControlPlane<'_>) {
     );
     cluster.lose("main", &MEMBERS).await;
     let listed = plan.send(json!({})).await;
-    verify.send(listed["verify"].clone()).await;
+    verify
+        .send_as("(the event under `verify`)", listed["verify"].clone())
+        .await;
     let planned = plan.send(main).await;
 
     println!("\n# You stop the control-plane nodes.");

@@ -1,7 +1,7 @@
 //! The checks that a recovery and its undo have in common: the nodes, the stores, and the calls
 //! that AWS must allow.
 
-use etcd_backup_contract::advice::join;
+use etcd_backup_contract::advice::{Remedy, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::recover::Way;
 use etcd_backup_contract::text;
@@ -176,9 +176,14 @@ fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusa
     let is_skipped = observed.stores.is_empty() && !lacks_store;
     if !is_skipped {
         read_if_any(protokube::snapshots_to_read(observed, record))?;
+        if protokube::runs_etcd(observed, record) {
+            return Ok(layout_is_not_known_yet(observed, record)
+                .into_iter()
+                .collect());
+        }
     }
     let mut refusals = stores::refusals(observed, record);
-    if lacks_store && !protokube::runs_etcd(observed, record) {
+    if lacks_store {
         let message = "the location of etcd-manager's store is not known, so the store cannot be \
                        checked, and a wrong file there destroys the restored data. Set \
                        KOPS_STATE_STORE as for kops, such as s3://my-kops-state, or add --store. \
@@ -187,6 +192,20 @@ fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusa
         refusals.push(Refusal::new(RefusalKind::StoreNotEtcdManagers, message));
     }
     Ok(refusals)
+}
+
+/// Refuses a new recovery while the newest snapshots could still show etcd-manager.
+fn layout_is_not_known_yet(observed: &Observed, record: &Record) -> Option<Refusal> {
+    if record.way() == Way::Back || observed.has_begun(record) {
+        return None;
+    }
+    let snapshot = protokube::pending_snapshot(observed, record)?;
+    let message = text![
+        "EBS is still copying {snapshot}, which shows whether protokube still runs etcd. If you \
+         know that etcd-manager does not run, add --skip-store-check. Otherwise wait, and ",
+        Remedy::again()
+    ];
+    Some(Refusal::new(RefusalKind::SnapshotNotCompleted, message))
 }
 
 /// Adds to these refusals why the nodes cannot be replaced.

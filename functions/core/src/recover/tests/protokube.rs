@@ -3,10 +3,12 @@
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::export::Maker;
 use etcd_backup_contract::findings::Layout;
+use etcd_backup_contract::point::Verdict;
 
 use super::operator::{roll_back, undo};
 use super::world::{POINT, World};
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::snapshot::SnapshotState;
 use crate::model::store::contents::{Backup, Control, Store, UnreadableStore};
 use crate::recover::{Proposed, Request};
 
@@ -95,7 +97,13 @@ fn without_a_known_store_the_newest_snapshots_that_have_an_etcd_decide() {
 
 #[test]
 fn any_trace_of_etcd_manager_and_any_doubt_make_the_marker_necessary() {
-    let traces: [fn(&mut World); 7] = [
+    let traces: [fn(&mut World); 8] = [
+        |world| {
+            for disk in world.disks.values_mut() {
+                disk.verdict = Verdict::Unsupported;
+            }
+            take_a_point_with(world, None);
+        },
         |world| take_a_point_with(world, Some(Layout::EtcdManager)),
         |world| world.store("events").spec_written = POINT.parse().ok(),
         |world| {
@@ -121,4 +129,27 @@ fn any_trace_of_etcd_manager_and_any_doubt_make_the_marker_necessary() {
         let proposed = world.propose(&to_the_first_point());
         assert!(is_refused_for_the_store(&proposed), "{nth}: {proposed:#?}");
     }
+}
+
+#[test]
+fn a_pending_point_delays_a_new_recovery_but_not_one_that_has_stopped_the_nodes() {
+    let take_a_pending_point = |world: &mut World| {
+        let earlier = world.aws.snapshots.len();
+        world.back_up();
+        for snapshot in &mut world.aws.snapshots[earlier..] {
+            snapshot.state = SnapshotState::Pending;
+        }
+    };
+    let mut world = of_protokube();
+    let mut begun = world.clone();
+    take_a_pending_point(&mut world);
+    let Proposed::Refused(refusals) = world.propose(&roll_back()) else {
+        panic!("it is not refused")
+    };
+    assert_eq!(refusals[0].kind, RefusalKind::SnapshotNotCompleted);
+
+    begun.run_until(&roll_back(), "record recover-down");
+    take_a_pending_point(&mut begun);
+    let response = begun.recover(&roll_back());
+    assert!(response.is_success(), "{response:#?}");
 }

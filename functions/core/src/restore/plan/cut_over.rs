@@ -95,7 +95,8 @@ fn newer_data_of_survivors(situation: &Situation<'_>) -> Option<Warning> {
     let survivors = join(&survivors);
     let message = text![
         "what has survived of {etcd_cluster} (member {survivors}) probably has newer data than any \
-         snapshot, and this restore does not use them. To keep them, ",
+         snapshot, and this restore does not use them. A recovery lets etcd 3 continue from them if \
+         they are sound, and otherwise saves them in a snapshot. For that, ",
         commands::recover(&etcd_cluster.cluster)
     ];
     Some(etcd_cluster.warning(WarningType::WritesLost, message))

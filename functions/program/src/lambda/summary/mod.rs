@@ -2,6 +2,7 @@
 //! terminal makes its screens.
 
 pub(super) mod backup;
+mod events;
 pub(super) mod export;
 pub(super) mod objects;
 pub(super) mod restore;
@@ -9,22 +10,27 @@ pub(super) mod status;
 pub(super) mod verify;
 
 use etcd_backup_contract::nothing::NothingResult;
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::summary::Summary;
-use jiff::Timestamp;
+use etcd_backup_contract::warning::{Warning, WarningType};
 
 fn nothing_to_do(result: &NothingResult) -> Summary {
     let reason = result.reason.as_str();
     Summary::new(format!("There is nothing to do: {reason}."))
 }
 
-/// The event that plans the restore of this recovery point, or else of `latest`.
-fn plan_event(cluster: &str, etcd_cluster: &str, point: Option<Timestamp>) -> Event {
-    Event {
-        mode: Some(Mode::Plan),
-        cluster: Some(cluster.to_owned()),
-        etcd_cluster: Some(etcd_cluster.to_owned()),
-        recovery_point: point.map(|point| point.to_string()),
-        ..Event::default()
-    }
+/// The summary with the way to the earlier data, if one of these warnings says that etcd's data
+/// were replaced. The newest point is then sound, but may be that of an empty etcd.
+fn with_way_to_replaced_data<'a>(
+    summary: &Summary,
+    warnings: impl IntoIterator<Item = &'a Warning>,
+) -> Option<Summary> {
+    let mut warnings = warnings.into_iter();
+    let replaced = warnings.find(|warning| warning.kind == WarningType::DataReplaced)?;
+    let last_point_before = events::suggested_restore([&replaced.message], Mode::Plan)?;
+    let summary = summary.clone().and(
+        "But etcd's data were replaced before that time, so it may be empty. To get the earlier \
+         data back, send the event under `plan` to the function plan.",
+    );
+    Some(summary.with_plan(last_point_before))
 }

@@ -5,7 +5,8 @@ use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::verify::{Response, VerifyResult};
 use etcd_backup_contract::words::count;
 
-use super::{nothing_to_do, plan_event};
+use super::events::{list_event, plan_event};
+use super::{nothing_to_do, with_way_to_replaced_data};
 
 pub(in crate::lambda) fn of(response: &Response) -> Summary {
     match response {
@@ -37,10 +38,15 @@ fn of_point(point: &VerifyResult) -> Summary {
         Verdict::Ok => "Sound: etcd can start from what was read.",
     };
     let summary = Summary::new(verdict).and(&read);
-    let has_order = point.set.set.is_some() && !point.members_contradict();
-    if !worst.is_restorable() || !has_order {
+    if worst == Verdict::Corrupt {
+        return summary
+            .and("To find another point, send the event under `plan` to the function plan.")
+            .with_plan(list_event(cluster, etcd_cluster));
+    }
+    if let Some(summary) = with_way_to_replaced_data(&summary, &point.warnings) {
         return summary;
     }
+    // If the members have no safe order, that plan's refusal has the ways out.
     summary
         .and("To plan a restore, send the event under `plan` to the function plan.")
         .with_plan(plan_event(cluster, etcd_cluster, Some(*recovery_point)))
