@@ -29,7 +29,8 @@ build-tests:
 	@$(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
 	@$(MAKE) --no-print-directory build-program
 
-# conda-forge has no etcd 3.5, so this is Debian's. ETCD_3_5=/path/to/etcd takes another one.
+# conda-forge has no etcd 3.5, so this is Debian's. ETCD_3_5=/path/to/etcd takes another one, which needs its
+# etcdutl beside it.
 ETCD_3_5 ?= $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd
 
 $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd:

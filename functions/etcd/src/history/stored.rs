@@ -89,6 +89,12 @@ impl StoredDatabase {
                     return Err(broken("revisions out of order"));
                 }
                 previous = Some(revision);
+                // `etcdutl snapshot restore --bump-revision` writes an empty record, and marks its
+                // revision as compacted. The record stays for good, and is no version of any key.
+                let is_bump = message.is_empty() && revision.main <= self.first;
+                if is_bump {
+                    return Ok(());
+                }
                 let KeyValue {
                     key,
                     value,

@@ -4,6 +4,7 @@
 #![cfg(target_os = "linux")]
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
+mod bumped;
 mod cluster;
 mod copy;
 mod damage;

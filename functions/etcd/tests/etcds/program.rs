@@ -42,6 +42,11 @@ impl Program {
         command
     }
 
+    /// The `etcdutl` beside it, which etcd has since 3.5.
+    pub(crate) fn etcdutl(&self) -> Command {
+        Command::new(self.path.with_file_name("etcdutl"))
+    }
+
     pub(crate) fn gateway(&self, ports: Ports) -> Gateway {
         Gateway {
             port: ports.client,

@@ -91,6 +91,19 @@ impl Single {
         response.get("count").map_or(0, number)
     }
 
+    pub(crate) fn revision(&self) -> i64 {
+        let read = self
+            .gateway
+            .call("kv/range", &json!({"key": encoded("any")}));
+        number(&read.expect("etcd serves")["header"]["revision"])
+    }
+
+    /// Removes all versions but the present ones.
+    pub(crate) fn compact(&self) {
+        let request = json!({"revision": self.revision(), "physical": true});
+        assert!(self.gateway.call("kv/compaction", &request).is_some());
+    }
+
     /// A number that raft has printed at its start: `newRaft 8e9e [peers: [], term: 2, commit: 7, …`.
     pub(crate) fn started_with(&self, name: &str) -> Option<u64> {
         let output = fs::read_to_string(&self.output).expect("a file");

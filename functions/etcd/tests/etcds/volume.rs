@@ -75,7 +75,7 @@ impl Drop for Volume {
     }
 }
 
-fn run(command: &mut Command) {
+pub(crate) fn run(command: &mut Command) {
     let output = command.output().expect("the program");
     assert!(output.status.success(), "{command:?}: {output:?}");
 }

@@ -81,6 +81,11 @@ impl Database {
         self.with("key", &tombstone, &bytes(1, key.as_bytes()))
     }
 
+    pub(super) fn empty_record(mut self, main: u64) -> Self {
+        self.main = main;
+        self.with("key", &revision(main, 0), b"")
+    }
+
     /// A compaction that has removed nothing yet.
     pub(super) fn compacted(self, main: u64) -> Self {
         self.with("meta", b"scheduledCompactRev", &revision(main, 0))

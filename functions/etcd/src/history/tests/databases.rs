@@ -60,6 +60,24 @@ fn versions_come_oldest_first_or_in_the_order_of_the_file() {
     }
 }
 
+/// `modifyLatestRevision` in `etcdutl/snapshot/v3_snapshot.go` writes the record and the compaction
+/// in one transaction.
+#[test]
+fn an_empty_record_is_a_bumped_revision_only_if_it_is_compacted() {
+    let db = || {
+        Database::empty()
+            .put("a", "1")
+            .empty_record(1000)
+            .put("b", "2")
+    };
+    let bumped = History::of_database(db().compacted(1000).file()).expect("sound");
+    assert_eq!(told_after(0, &bumped), "2 a=1, 1001 b=2");
+
+    let damaged = History::of_database(db().compacted(999).file()).expect("not read yet");
+    let walked = damaged.each_version(i64::MAX, &mut |_| Ok(()));
+    assert!(matches!(walked, Err(DataError::Broken(_))), "{walked:?}");
+}
+
 #[test]
 fn a_bbolt_without_keys_is_not_of_etcd() {
     let fault = history_of(&DbFile::new(&[Page::Leaf(Vec::new())], 2)).err();
