@@ -2,8 +2,11 @@
 //! memory.
 
 use std::fs::File;
+use std::io::{BufRead, BufReader};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+
+use ring::digest::{Context, Digest, SHA256};
 
 const PAGE: usize = 4096;
 /// How many values a leaf has.
@@ -104,7 +107,7 @@ pub fn revision_key(revision: u64) -> Vec<u8> {
     [&revision.to_be_bytes()[..], b"_", &[0; 8]].concat()
 }
 
-/// Writes a database with these keys and values. The checksum at its end is all zeros.
+/// Writes a database with these keys and values, and its checksum after it.
 pub fn write(path: &Path, values: impl IntoIterator<Item = (String, Vec<u8>)>) {
     let revisions = values
         .into_iter()
@@ -117,7 +120,22 @@ pub fn write(path: &Path, values: impl IntoIterator<Item = (String, Vec<u8>)>) {
         });
     let file = write_buckets(path, revisions, &[]);
     let length = file.metadata().expect("a file").len();
-    file.set_len(length + 32).expect("there is room");
+    file.write_all_at(sha256_of(path).as_ref(), length)
+        .expect("there is room");
+}
+
+fn sha256_of(path: &Path) -> Digest {
+    let mut file = BufReader::new(File::open(path).expect("a file"));
+    let mut sum = Context::new(&SHA256);
+    loop {
+        let piece = file.fill_buf().expect("it can be read");
+        if piece.is_empty() {
+            return sum.finish();
+        }
+        sum.update(piece);
+        let length = piece.len();
+        file.consume(length);
+    }
 }
 
 /// Writes a database without a checksum, as a data directory has it. `revisions` are the bucket

@@ -187,6 +187,24 @@ async fn a_snapshot_file_of_any_etcd_gives_the_same() {
     );
 }
 
+#[tokio::test]
+async fn get_warns_of_a_snapshot_file_with_a_wrong_checksum() {
+    let shell = Terminal::of(&LocalAws::account()).env("GZ", file_of_objects().to_str().unwrap());
+    assert_eq!(shell.line("gzip -dc $GZ > sound.db").await.code, 0);
+    let mut bytes = std::fs::read(shell.file("sound.db")).unwrap();
+    *bytes.last_mut().unwrap() ^= 1;
+    std::fs::write(shell.file("changed.db"), bytes).unwrap();
+
+    let sound = shell.run("objects get --kind cm --db sound.db").await;
+    assert_eq!(sound.err, "");
+    let changed = shell.run("objects get --kind cm --db changed.db").await;
+    assert_eq!((changed.code, &changed.out), (0, &sound.out));
+    assert!(
+        changed.err.contains("changed.db") && changed.err.contains("SHA-256"),
+        "{changed:?}"
+    );
+}
+
 /// The archives are those of other programs.
 #[tokio::test]
 async fn a_pipe_a_folder_and_the_store_give_the_same_as_the_file() {

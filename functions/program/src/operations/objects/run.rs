@@ -298,6 +298,10 @@ impl Asked {
                 }))
             }
             Mode::Get => {
+                for file in [have.from, have.earlier].into_iter().flatten() {
+                    let warning = blocking(move || warning_of_checksum(&file)).await?;
+                    first.warnings.extend(warning);
+                }
                 let form = Form {
                     secrets: event.secrets == Some(true),
                     as_stored: event.as_stored == Some(true),
@@ -306,6 +310,19 @@ impl Asked {
             }
             Mode::Find => Found::Whole(Response::Find(found_at(first, &event)?)),
         })
+    }
+}
+
+/// A damaged file may be the only one that is left, so its objects are printed all the same.
+fn warning_of_checksum(file: &Opened) -> Option<Warning> {
+    let name = &file.name;
+    match file.has_wrong_checksum() {
+        Ok(false) => None,
+        Ok(true) => Some(incomplete(text![
+            "{name}: is damaged, because its SHA-256 is wrong. Objects may be missing or have \
+             wrong values. Take another copy, or check each object before you use it"
+        ])),
+        Err(why) => Some(incomplete(text!["{why}, so its SHA-256 was not checked"])),
     }
 }
 

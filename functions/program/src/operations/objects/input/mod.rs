@@ -65,15 +65,28 @@ impl Opened {
         self.name == STDIN
     }
 
-    /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a
-    /// search, so only what writes into a cluster does it. The error names the file.
+    /// Refuses a database with a wrong SHA-256. The error names the file.
     pub(crate) fn checked(self) -> Result<Self, InvalidInput> {
-        const PIECE: u64 = 1 << 20;
-        if !self.has_checksum {
+        if !self.has_wrong_checksum()? {
             return Ok(self);
         }
+        Err(format!(
+            "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one \
+             anyway, cut off the last 32 bytes of the database",
+            self.name
+        )
+        .into())
+    }
+
+    /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a
+    /// search, so it is only done where objects may go back into a cluster.
+    pub(super) fn has_wrong_checksum(&self) -> Result<bool, InvalidInput> {
+        const PIECE: u64 = 1 << 20;
+        if !self.has_checksum {
+            return Ok(false);
+        }
         let Some(end) = self.file.size().checked_sub(CHECKSUM) else {
-            return Ok(self);
+            return Ok(false);
         };
         let read = |at, length| {
             let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
@@ -86,15 +99,7 @@ impl Opened {
         for at in (0..end.div_ceil(PIECE)).map(|nth| nth * PIECE) {
             sum.update(&read(at, PIECE.min(end - at))?);
         }
-        if sum.finish().as_ref() == read(end, CHECKSUM)? {
-            return Ok(self);
-        }
-        Err(format!(
-            "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one \
-             anyway, cut off the last 32 bytes of the database",
-            self.name
-        )
-        .into())
+        Ok(sum.finish().as_ref() != read(end, CHECKSUM)?)
     }
 }
 

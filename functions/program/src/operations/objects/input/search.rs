@@ -452,11 +452,14 @@ fn within_largest(name: &str, bytes: u64) -> Searched {
 }
 
 /// Whether it is one of the databases that a member keeps beside its own: those that a leader has
-/// sent, and a copy that it is defragmenting.
+/// sent or was sending, and a copy that it is defragmenting.
 fn is_spare(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let was_being_sent = name
+        .strip_prefix("tmp")
+        .is_some_and(|number| number.parse::<u64>().is_ok());
     path.parent().is_some_and(|folder| folder.ends_with("snap"))
-        && (name.ends_with(".snap.db") || name.starts_with("db.tmp"))
+        && (name.ends_with(".snap.db") || was_being_sent || name.starts_with("db.tmp"))
 }
 
 fn about(name: &str) -> impl Fn(io::Error) -> InvalidInput {

@@ -171,6 +171,18 @@ fn of_two_databases_none_is_chosen() {
     );
 }
 
+/// A member receives its leader's database under such a name (`SaveDBFrom` in etcd's package
+/// `snap`), and leaves it there if it is killed.
+#[test]
+fn a_database_that_a_member_was_receiving_is_passed_over() {
+    let beside = |name| tar(&[(name, pages()), ("member/snap/db", &DB)]);
+    let (bytes, _) = read(beside("member/snap/tmp123").as_slice()).unwrap();
+    assert!(bytes == *DB);
+    for of_a_person in ["member/snap/tmp-copy", "member/tmp123"] {
+        assert!(read(beside(of_a_person).as_slice()).is_err());
+    }
+}
+
 /// The beginnings are those of the formats' specifications, of Go's `compress/lzw`, of Gardener's
 /// `etcd-backup-restore` (`pkg/snapshot/snapshotter`), and of etcd's `wal` and `snap`.
 #[test]
