@@ -11,6 +11,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::former;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::kops::discovery::claimants;
 use crate::model::kops::generation::Generation;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::Continued;
@@ -24,6 +25,7 @@ use crate::model::restoration::point::{RecoveryPoints, decided_or_best};
 use crate::model::restoration::size::enlargement_if_full;
 use crate::model::restoration::source::Sources;
 use crate::model::restoration::stages::Stages;
+use crate::model::restoration::volume_settings::keep_higher;
 use crate::model::restoration::{membership, obstacles, warnings};
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::retirement::{self, TagChange, placeholder};
@@ -142,10 +144,11 @@ impl Restoration<'_> {
 
         let template = self.template(stages, &overrides, now);
         let mut refusals = Vec::new();
-        let plans = MemberPlans {
+        let mut plans = MemberPlans {
             restored: self.plan_restored_members(sources, &template, &mut refusals)?,
             emptied: self.plan_emptied_members(sources, to_empty, now, &mut refusals),
         };
+        warnings.extend(self.keep_present_settings(&mut plans.restored));
         warnings.extend(self.cut_over_warnings(&plans, sources, &overrides, now));
 
         let checked = Checked {
@@ -188,11 +191,55 @@ impl Restoration<'_> {
 
         let stages = recorded_stages(members);
         let template = self.template(&stages, overrides, self.id.planned());
-        sources
-            .members
+        let old: Vec<VolumeId> = members
             .iter()
-            .map(|source| template.planned_volume(source))
-            .collect()
+            .flat_map(|member| member.old.clone())
+            .collect();
+        let mut planned_volumes = Vec::new();
+        for source in &sources.members {
+            let mut planned = template.planned_volume(source)?;
+            // EC2 refuses a repeated call with other settings, and the old volume may have changed
+            // since the first call. So a volume that is already made decides.
+            let made = self.made_volume(&planned.member_ref);
+            if let Some(volume) = made.or_else(|| self.present_volume(&planned.member_ref, &old)) {
+                keep_higher(&mut planned.new.settings, &volume.recorded());
+            }
+            planned_volumes.push(planned);
+        }
+        Ok(planned_volumes)
+    }
+
+    /// `recover` has no flags for a volume's settings, so it keeps what somebody has raised since
+    /// the backup. The warnings say so.
+    fn keep_present_settings(&self, plans: &mut [MemberPlan]) -> Vec<Warning> {
+        let mut changed = Vec::new();
+        for plan in plans {
+            let Some(present) = self.present_volume(&plan.member_ref, &plan.old) else {
+                continue;
+            };
+            let before = plan.new.settings.clone();
+            keep_higher(&mut plan.new.settings, &present.recorded());
+            if plan.new.settings != before {
+                changed.push(&*plan);
+            }
+        }
+        warnings::kept_settings(self.etcd_cluster, &changed)
+    }
+
+    /// The newest of these old volumes that the member still has.
+    fn present_volume(&self, member_ref: &MemberRef, old: &[VolumeId]) -> Option<&Volume> {
+        claimants(self.volumes, member_ref)
+            .filter(|volume| old.contains(&volume.id))
+            .max_by_key(|volume| (volume.created, &volume.id))
+    }
+
+    /// The volume that this recovery has made for the member, until the member gets it.
+    fn made_volume(&self, member_ref: &MemberRef) -> Option<&Volume> {
+        self.volumes.iter().find(|volume| {
+            volume.waits_for().is_some_and(|(member, made)| {
+                member == *member_ref && made.restore == self.id.as_str()
+            })
+        })
     }
 
     fn template<'t>(
@@ -299,12 +346,6 @@ impl Restoration<'_> {
         let mut all = warnings::custom_tags_left_out(self.etcd_cluster, restored);
         all.extend(warnings::changed_encryption(restored, sources, overrides));
         all.extend(warnings::differences_from_the_backup(sources, overrides));
-        all.extend(warnings::changes_since_the_backup(
-            self.etcd_cluster,
-            restored,
-            self.volumes,
-            overrides,
-        ));
         let forecast = warnings::forecast(self.volumes, restored, emptied, now);
         all.extend(warnings::not_accepted(self.etcd_cluster, &forecast));
         all

@@ -67,6 +67,21 @@ pub(crate) fn settings(
     Ok(settings)
 }
 
+/// Gives a new volume the type of the present one, and each of its settings that is higher. EC2
+/// accepts the mixture, because a larger volume may have more IOPS, and more IOPS more throughput.
+pub(crate) fn keep_higher(settings: &mut VolumeSettings, present: &RecordedVolume) {
+    settings.size_gib = settings.size_gib.max(present.size_gib);
+    if settings.volume_type == present.volume_type {
+        settings.iops = settings.iops.max(present.iops);
+        settings.throughput = settings.throughput.max(present.throughput);
+    } else {
+        // The values of another volume type do not apply to this one.
+        settings.volume_type.clone_from(&present.volume_type);
+        settings.iops = present.iops;
+        settings.throughput = present.throughput;
+    }
+}
+
 /// Refuses IOPS or a throughput for a volume type that has none to set.
 fn check_type_takes_overrides(volume_type: &str, overrides: &Overrides) -> Result<(), Text> {
     if overrides.iops.is_some() && !takes_iops(volume_type) {

@@ -15,3 +15,4 @@ mod survivors;
 mod troubles;
 mod unstartable;
 mod versions;
+mod volume_settings;

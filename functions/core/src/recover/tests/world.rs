@@ -461,6 +461,11 @@ impl World {
             .filter(|one| one.id.as_str().ends_with(&member_ref))
             .collect();
         if let Some(made) = of_member.iter().copied().find(has_token) {
+            assert_eq!(
+                (made.size_gib, made.iops),
+                (new.settings.size_gib, new.settings.iops),
+                "EC2 refuses a client token that comes again with other settings"
+            );
             self.aws
                 .created
                 .insert(new.snapshot.clone(), made.id.clone());
@@ -476,6 +481,10 @@ impl World {
             created: self.now,
             snapshot: Some(new.snapshot.clone()),
             tags: new.all_tags(),
+            volume_type: new.settings.volume_type.clone(),
+            size_gib: new.settings.size_gib,
+            iops: new.settings.iops,
+            throughput: new.settings.throughput,
             ..Volume::of_member(member_in(&new.zone)).named(&id)
         };
         self.disks

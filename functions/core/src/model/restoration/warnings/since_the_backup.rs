@@ -1,4 +1,5 @@
-//! Volumes that have got other settings since the backup. A restore would take those back.
+//! Volumes that have got other settings since the backup. A restore by hand would take those back,
+//! and a recovery keeps them.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +10,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::MemberPlan;
 use crate::model::restoration::overrides::Overrides;
@@ -53,6 +55,29 @@ pub(crate) fn changes_since_the_backup(
         warnings.push(etcd_cluster.warning(WarningType::NewVolumeDiffers, message));
     }
     warnings
+}
+
+/// Warnings about members whose new volume has taken settings from their present one.
+pub(crate) fn kept_settings(etcd_cluster: &EtcdClusterId, members: &[&MemberPlan]) -> Vec<Warning> {
+    let mut kept = SharedWarnings::new();
+    for plan in members {
+        let member = &plan.member_ref.member;
+        kept.add(&plan.new.settings, member, member);
+    }
+    kept.worded(
+        etcd_cluster,
+        WarningType::NewVolumeDiffers,
+        |new, affected| {
+            let name = &etcd_cluster.name;
+            let members = affected.members();
+            let settings = in_words(&new.volume_type, new.size_gib, new.iops, new.throughput);
+            text![
+                "the settings of the volumes of {name} have changed since the backup ({members}). \
+             The new volumes keep today's type and the higher values: {settings}. Check that the \
+             kops cluster spec has them too"
+            ]
+        },
+    )
 }
 
 /// `None` if the member has no volume today, or would lose none of its settings.
