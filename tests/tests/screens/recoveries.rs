@@ -85,6 +85,18 @@ async fn a_roll_back_is_interrupted_goes_on_and_is_undone() {
     person.run("recover --replace --etcd-cluster events").await;
     person.run("recover --undo").await;
     person.follow().await;
+    person.run("recover --undo --dry-run").await;
+    insta::assert_snapshot!(person.finish());
+}
+
+#[tokio::test]
+async fn one_etcd_cluster_continues_and_the_other_goes_back() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["events", "main"]).await;
+    let mut person = Transcript::beside_groups(&account).await;
+    plane.lose("events", &["a", "b"]).await;
+    plane.lose("main", &ALL).await;
+    person.run("recover --dry-run").await;
     insta::assert_snapshot!(person.finish());
 }
 

@@ -1,6 +1,6 @@
 //! Sets a message in lines. Each command gets a line of its own.
 
-use etcd_backup_contract::advice::{Span, Text};
+use etcd_backup_contract::advice::{Part, Remedy, Span, Text};
 use textwrap::{Options, WordSplitter};
 
 use super::words::shown;
@@ -26,7 +26,24 @@ pub(super) fn rows(text: &Text, suggester: &Suggester<'_>, number: &str) -> Vec<
     // A setting that this message names goes only into this message's commands.
     let mut suggester = suggester.clone();
     let mut paragraph = Paragraph::new(number);
-    for span in text.spans() {
+    let spans = text.spans();
+    let mut rest = spans.as_slice();
+    while let [span, after @ ..] = rest {
+        rest = after;
+        // In "set this, and send that", the command gets the setting as a flag. That leaves the
+        // person nothing to add.
+        if let Span::Part {
+            part: Part::Setting { name, value },
+            ..
+        } = span
+            && let [Span::Words(_conjunction), next, ..] = after
+            && is_request(next)
+            && !suggester.options.invoke
+        {
+            suggester.settings.insert(name.clone(), value.clone());
+            rest = &after[1..];
+            continue;
+        }
         paragraph.add(match span {
             Span::Words(_) | Span::Link(_) => Worded::Words(span.words().to_owned()),
             Span::Age(age) => Worded::Words(age.replace(' ', GLUE)),
@@ -34,6 +51,16 @@ pub(super) fn rows(text: &Text, suggester: &Suggester<'_>, number: &str) -> Vec<
         });
     }
     paragraph.finish()
+}
+
+fn is_request(span: &Span<'_>) -> bool {
+    matches!(
+        span,
+        Span::Part {
+            part: Part::Do(Remedy::Send(_)),
+            ..
+        }
+    )
 }
 
 /// A message while it is being set.

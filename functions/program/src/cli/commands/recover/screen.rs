@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{links, text};
 use etcd_backup_core::recover::{Change, EtcdClusterReport, GroupReport, Outcome, Response, Way};
 use jiff::Timestamp;
@@ -171,19 +172,20 @@ fn what_is_lost(response: &Response, now: Timestamp) -> Option<Text> {
 
 /// Nothing shows that a survivor was alive until the loss.
 fn what_is_lost_beside_survivors(response: &Response) -> Text {
-    let mut lost = text![
-        "Every write that has reached a survivor stays. If etcd took writes without it, those are \
-         lost, and you must replace the workers afterwards."
-    ];
+    const IF_BEHIND: &str = "If etcd took writes without it, those are lost, and you must replace \
+                             the workers afterwards.";
+
     let restored = names(response, |etcd| {
         etcd.change == Change::Restore && !continues(etcd)
     });
-    if !restored.is_empty() {
-        lost.push(text![
-            " Anything written to {restored} after its time is lost."
-        ]);
+    if restored.is_empty() {
+        return text!["Every write that has reached a survivor stays. {IF_BEHIND}"];
     }
-    lost
+    let continued = names(response, continues);
+    text![
+        "Anything written to {restored} after its time is lost, even if a member still has it. \
+         In {continued}, every write that has reached a survivor stays. {IF_BEHIND}"
+    ]
 }
 
 fn what_happens_to_the_nodes(response: &Response) -> Option<Text> {
@@ -340,7 +342,12 @@ fn ended(response: &Response, in_full: bool, now: Timestamp) -> Screen {
 }
 
 fn headline_of_end(response: &Response, now: Timestamp) -> Text {
+    let mut warnings = response.warnings.iter();
+    let had_ended = warnings.any(|warning| warning.kind == WarningType::AlreadyEnded);
     let mut headline = Text::from(match response.outcome {
+        Outcome::Withdrawn if had_ended => "Already withdrawn",
+        Outcome::Undone if had_ended => "Already undone",
+        _ if had_ended => "Already recovered",
         Outcome::Withdrawn => "Withdrawn",
         Outcome::Undone => "Undone",
         _ => "Recovered",
