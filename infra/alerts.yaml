@@ -388,12 +388,13 @@ Resources:
       AlarmName: !Sub ${Prefix}-export-failed
       AlarmDescription: !Sub >-
         The function export, which copies snapshots into etcd-manager's backup store in S3, ended with an error. There
-        are three possible causes. It could not copy a snapshot. Or it could not list a store, and its next hourly run
-        will try again. Or it refused an event that somebody sent by hand. A failed export leaves no incomplete backup
-        in the store. Read "Last errors and warnings" on the dashboard. Most likely the function's role may not use the
-        bucket or a KMS key. When you have corrected the cause, invoke ${Prefix}-export again with the same event, or
-        with {"snapshot": ...} and the id of the snapshot that was not copied. To remove the parts of unfinished
-        uploads, give the bucket a lifecycle rule.
+        are four possible causes. It could not copy a snapshot. Or it could not list a store, and its next hourly run
+        will try again. Or it refused an event that somebody sent by hand. Or a store would make etcd-manager discard
+        etcd's data: then restart no control-plane node until you have done what the error says. Read "Last errors and
+        warnings" on the dashboard. If a copy failed, most likely the function's role may not use the bucket or a KMS
+        key. When you have corrected the cause, invoke ${Prefix}-export again with the same event, or with
+        {"snapshot": ...} and the id of the snapshot that was not copied. A failed export leaves no incomplete backup
+        in the store. To remove the parts of unfinished uploads, give the bucket a lifecycle rule.
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-export"}]

@@ -33,7 +33,8 @@ explained! {
              again. If the recovery point is over seven days old, a snapshot that cannot be \
              fetched causes only a warning instead of this error",
         /// An export failed after it had begun. The message says whether anything was written to
-        /// the store.
+        /// the store. Or the hourly check could not read a store, or found that a store endangers
+        /// etcd's data.
         ExportIncomplete = "ExportIncomplete" => "Do what the message says",
         /// `objects` could not fetch the snapshot from AWS.
         ObjectsNotRead = "ObjectsNotRead" =>

@@ -46,6 +46,8 @@ pub const AFTER_A_FAILED_UPGRADE_OF_ETCD: Link =
     Link("docs/restore.md#after-a-failed-upgrade-of-etcd");
 /// `docs/reference/recover.md#permissions`
 pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/reference/recover.md#permissions");
+/// `docs/reference/export.md#restore-a-backup`
+pub const RESTORE_A_BACKUP: Link = Link("docs/reference/export.md#restore-a-backup");
 /// `docs/restore.md`
 pub const RESTORE: Link = Link("docs/restore.md");
 /// `docs/repairs.md#a-zone-is-lost`

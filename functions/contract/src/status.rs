@@ -101,6 +101,9 @@ names! {
         Impaired = "impaired",
         /// A member's etcd does not work on its volume, and the other members are a quorum.
         Repair = "repair",
+        /// etcd-manager would discard etcd's data, because a restore command waits in its store, or
+        /// because the store lacks `control/etcd-cluster-created`.
+        CorrectStore = "correct-store",
         /// A volume's tags or its state keep a member from being backed up.
         Mend = "mend",
         /// The newest complete recovery point is older than three backup periods, or there is no
@@ -143,6 +146,7 @@ impl Need {
             Self::Compact => "Database full",
             Self::Impaired => "Member impaired",
             Self::Repair => "Member not working",
+            Self::CorrectStore => "Unsafe store",
             Self::Mend => "Backup incomplete",
             Self::Backup => "No recent point",
             Self::Verify => "Not verified lately",
@@ -158,7 +162,7 @@ impl Need {
     /// Whether an etcd may be down, or could not start again, until somebody does it.
     #[must_use]
     pub fn is_urgent(self) -> bool {
-        self <= Self::Repair
+        self <= Self::CorrectStore
     }
 
     /// Whether there is anything to do.

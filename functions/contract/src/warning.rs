@@ -188,6 +188,16 @@ explained! {
     StoreBackupUnsound = "StoreBackupUnsound" =>
         "Look for the cause in etcd-manager's log. Until etcd-manager makes sound backups again, \
          rely on this tool's recovery points",
+    /// A restore command waits in etcd-manager's store, or the store has a spec and lacks
+    /// `control/etcd-cluster-created`. Either makes etcd-manager discard etcd's data.
+    StoreEndangersData = "StoreEndangersData" =>
+        "Unless somebody is restoring a backup or creating the cluster right now, [correct the \
+         store](../restore.md#what-destroys-a-healthy-etcd-cluster) before a control-plane node \
+         starts",
+    /// `status` could not list etcd-manager's store, so a restore command could wait there
+    /// unnoticed.
+    StoreUnknown = "StoreUnknown" =>
+        "Check `--store`, and allow `s3:ListBucket` for the stores in your IAM policy",
     /// etcd-manager can restore the backup only if a condition is met, which the message names.
     EtcdManagerNeeds = "EtcdManagerNeeds" =>
         "Make sure that the condition is met before you apply the plan",

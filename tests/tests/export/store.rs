@@ -192,3 +192,36 @@ async fn a_store_that_cannot_be_listed_fails_the_look_and_hides_no_recovery_poin
     );
     assert_eq!(list["backups"][0]["kind"], "recovery-point");
 }
+
+/// etcd-manager creates a new etcd cluster if the marker is missing, but only if it has a spec
+/// (`run` in its `pkg/controller/controller.go`).
+#[tokio::test]
+async fn a_waiting_command_or_a_spec_without_a_marker_fails_the_hourly_check() {
+    let account = LocalAws::account();
+    living(&account).await;
+    let bucket = store(&account).await;
+    let export = export(&account).await;
+    let check = async || {
+        export
+            .invoke(events::scheduled("2026-11-23T12:00:00Z"))
+            .await
+    };
+
+    let command = format!("{MAIN}/control/2026-11-23T02:20:00Z-000000/_command.json");
+    bucket.put(&command, "{}").await;
+    let error = check().await.unwrap_err();
+    assert_eq!(error.error_type, "ExportIncomplete");
+    assert!(error.sentence().contains(&command), "{error}");
+    assert_eq!(export.metric("StoreBackupAge", &[]).len(), 1);
+    bucket.delete(&command).await;
+    check().await.unwrap();
+
+    bucket
+        .delete(&format!("{MAIN}/control/etcd-cluster-created"))
+        .await;
+    assert_eq!(check().await.unwrap_err().error_type, "ExportIncomplete");
+    bucket
+        .delete(&format!("{MAIN}/control/etcd-cluster-spec"))
+        .await;
+    check().await.unwrap();
+}

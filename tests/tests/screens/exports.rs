@@ -99,5 +99,6 @@ async fn a_point_is_exported_and_etcd_manager_is_told_to_restore_it() {
         ))
         .await;
     person.decline("etcd-backup verify");
+    person.decline("etcd-backup backup");
     insta::assert_snapshot!(person.finish());
 }

@@ -10,6 +10,7 @@ mod recoveries;
 mod refusals;
 mod restores;
 mod states;
+mod stores;
 mod transcript;
 mod troubles;
 

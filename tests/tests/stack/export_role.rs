@@ -192,10 +192,12 @@ async fn every_call_of_exports_lists_commands_and_looks_is_allowed_and_no_other_
         missing["refusals"][0]["type"], "CommandPending",
         "{missing:#}"
     );
+    // The command still waits, so the check fails when it has made all its calls.
     let looked = export
         .invoke(events::scheduled("2026-11-23T03:15:00Z"))
         .await
-        .unwrap();
+        .unwrap_err()
+        .result();
     assert!(
         warns(&looked, "StoreBackupUnsound", &["not a complete gzip file"]),
         "{looked:#}"

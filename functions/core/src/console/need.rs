@@ -14,6 +14,7 @@ pub(crate) fn in_words(need: Need) -> Markup {
         Need::Rejoin | Need::Enlarge | Need::Compact | Need::Impaired | Need::Repair => {
             (Badge::Partial, "bad")
         }
+        Need::CorrectStore => (Badge::Doubtful, "bad"),
         Need::Mend
         | Need::Backup
         | Need::Migrate
@@ -85,7 +86,7 @@ pub(crate) fn advice(health: &Health) -> Markup {
             }
             html! { (sound) ". Open the newest point, and have its snapshots read." }
         }
-        Need::Migrate | Need::Compare | Need::Correct | Need::Recount => {
+        Need::CorrectStore | Need::Migrate | Need::Compare | Need::Correct | Need::Recount => {
             prose(health.explanation.clone().unwrap_or_default())
         }
         Need::Nothing => html! { "Nothing to do." },

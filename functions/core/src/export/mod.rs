@@ -13,7 +13,6 @@ mod restore;
 mod steps;
 #[cfg(test)]
 mod tests;
-mod versions;
 mod watch;
 
 pub use due::has_due;
@@ -26,7 +25,7 @@ pub use list::list;
 pub use report::{Exported, report};
 pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings};
 pub use restore::{ObservedStore, RestorePlan, Soundness, pending_command, plan_restore};
-pub use versions::{is_older_than_restorers, label, unrestorable};
 pub use watch::{ContentsDue, StoreToWatch, WatchReport, watch};
 
 pub use crate::model::ec2::fields::WhichPoint;
+pub use crate::model::store::restorers::{is_older_than_restorers, label, unrestorable};

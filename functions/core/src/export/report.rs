@@ -8,9 +8,9 @@ use etcd_backup_contract::{links, text};
 
 use super::request::RestoreRequest;
 use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
-use super::versions;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::reading::Candidate;
+use crate::model::store::restorers;
 
 /// Makes the response.
 #[must_use]
@@ -82,7 +82,7 @@ pub(super) fn next_steps(
     };
     let mut steps = Vec::new();
     // For the versions where it matters, the label is that of the etcd cluster's spec.
-    if let Some(condition) = versions::condition(etcd_version, etcd_version) {
+    if let Some(condition) = restorers::condition(etcd_version, etcd_version) {
         steps.push(Step::new(condition.needs));
     }
     if let Some(behind) = behind
@@ -103,7 +103,7 @@ pub(super) fn next_steps(
         "): etcd-manager-ctl --backup-store={store} restore-backup {backup}. That command checks \
          nothing: if the backup has been damaged since, it destroys a healthy etcd cluster"
     ];
-    if versions::is_older_than_restorers(etcd_version) {
+    if restorers::is_older_than_restorers(etcd_version) {
         steps.push(Step::new(text![
             "This tool does not make etcd-manager restore a backup of etcd {etcd_version}, because \
              that has never been tested. To do it yourself, run ",

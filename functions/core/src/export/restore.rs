@@ -11,10 +11,11 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::request::RestoreRequest;
 use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
-use super::versions::{self, Condition};
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::store::after_restore::check_and_take_a_point;
 use crate::model::store::contents::{Spec, Store, UnreadableStore};
+use crate::model::store::restorers::{self, Condition};
 
 /// A plan can be applied for this long. The mark that it was applied stays longer: a lifecycle rule
 /// counts in days.
@@ -216,7 +217,7 @@ fn list_event(etcd_cluster: &EtcdClusterId) -> Event {
 /// How to find out whether etcd-manager can restore a backup, and what to do then.
 fn unknown_etcd_manager(request: &RestoreRequest, condition: &Condition) -> Refusal {
     let Condition { needs, shows } = condition;
-    let command = versions::command_to_check(&request.etcd_cluster.name);
+    let command = restorers::command_to_check(&request.etcd_cluster.name);
     let allowed = restore_event(&RestoreRequest {
         allow_unknown_etcd_manager: true,
         ..request.clone()
@@ -272,7 +273,7 @@ impl RestorePlan {
     /// Refuses if the store does not show that etcd-manager can restore a backup with this label.
     /// If the operator says that it can, this only warns.
     fn check_etcd_manager(&mut self, label: &str, spec: Spec<'_>) {
-        let Some(condition) = versions::condition(label, spec.etcd_version) else {
+        let Some(condition) = restorers::condition(label, spec.etcd_version) else {
             return;
         };
         if self.request.allow_unknown_etcd_manager {
@@ -337,13 +338,14 @@ impl RestorePlan {
                 "To cancel the command before etcd-manager reads it: ",
                 remove
             ];
-            [restart, what_is_lost, Step::new(cancel)]
+            let take_a_point = check_and_take_a_point(&self.request.etcd_cluster.cluster);
+            vec![restart, take_a_point, what_is_lost, Step::new(cancel)]
         } else {
             let write = text![
                 "To write the command for etcd-manager, ",
                 Remedy::WriteCommand
             ];
-            [what_is_lost, Step::new(write), restart]
+            vec![what_is_lost, Step::new(write), restart]
         };
         steps.into_iter().collect()
     }

@@ -30,8 +30,9 @@ pub(super) fn restore_event(request: &RestoreRequest) -> Event {
 /// The step that makes etcd-manager read a command (measured with v3.0.20260707).
 pub(super) fn restart_step(etcd_cluster: &EtcdClusterId) -> Step {
     Step::new(
-        "Restart etcd-manager on all control-plane nodes at the same time (`crictl`, or reboot \
-         them)",
+        "If you restore other etcd clusters too, write their commands first. Then restart \
+         etcd-manager on all control-plane nodes at the same time: reboot them, or use `crictl` \
+         for each etcd cluster that has a command",
     )
     .with(format!(
         "etcd-manager reads the command when it starts, or while {} has no quorum. With a small \

@@ -1,8 +1,10 @@
-//! Checks whether etcd-manager still makes its own backups, and whether they shrink.
+//! Checks whether etcd-manager still makes its own backups, whether they shrink, and whether a
+//! store endangers etcd's data.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::export::{Maker, Outcome, WatchResult, WatchedStore};
 use etcd_backup_contract::printable;
 use etcd_backup_contract::warning::WarningType;
@@ -11,7 +13,8 @@ use jiff::Timestamp;
 use super::list::age_seconds;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::inventory::missed::MISSED_FOR;
-use crate::model::store::contents::{Backup, Store, UnreadableStore};
+use crate::model::store::contents::{Backup, Place, Store, UnreadableStore};
+use crate::model::store::hazard;
 use crate::model::trial;
 
 /// In this hour of the day (UTC), the newest backup is read completely.
@@ -25,6 +28,8 @@ const HOURS_PER_DAY: i64 = 24;
 /// What was observed of one etcd cluster.
 #[derive(Debug)]
 pub struct StoreToWatch {
+    /// Where its store is.
+    pub place: Place,
     /// Its store, or why that could not be listed.
     pub store: Result<Store, UnreadableStore>,
     /// The times of its oldest and its newest recovery point.
@@ -47,11 +52,21 @@ pub struct WatchReport {
     pub result: WatchResult,
     /// The backups whose contents are to be read.
     pub due: Vec<ContentsDue>,
-    /// Why the run fails, if it does: a store could not be listed.
+    /// Which stores could not be listed, if any. The run then fails.
     pub failure: Option<String>,
 }
 
 impl WatchReport {
+    /// What endangers etcd's data. The run fails with it, because a warning raises no alarm.
+    #[must_use]
+    pub fn hazards(&self) -> Vec<Text> {
+        let warnings = self.result.warnings.iter();
+        warnings
+            .filter(|warning| warning.kind == WarningType::StoreEndangersData)
+            .map(|warning| warning.message.clone())
+            .collect()
+    }
+
     /// The highest age of the etcd clusters' newest backups, in seconds. If there is nothing to
     /// watch, it is 0: the alarm also fires without data. It is unknown if no store could be
     /// listed.
@@ -87,7 +102,15 @@ pub fn watch(
     };
     let mut due = Vec::new();
     let mut unlisted = Vec::new();
-    for (etcd_cluster, StoreToWatch { store, points }) in stores {
+    for (
+        etcd_cluster,
+        StoreToWatch {
+            place,
+            store,
+            points,
+        },
+    ) in stores
+    {
         // A trial's cluster has no etcd-manager.
         if trial::is_cluster(etcd_cluster.cluster.as_str()) {
             continue;
@@ -103,13 +126,17 @@ pub fn watch(
                 .push(etcd_cluster.warning(WarningType::NotFound, message));
             continue;
         }
-        let backups = match store {
-            Ok(store) => made_by_etcd_manager(store),
+        let store = match store {
+            Ok(store) => store,
             Err(why) => {
                 unlisted.push(format!("{etcd_cluster}: {why}"));
                 continue;
             }
         };
+        result
+            .warnings
+            .extend(hazard::warnings(etcd_cluster, place, &store.control));
+        let backups = made_by_etcd_manager(store);
         if let Some(why) = missing_or_shrunk(&backups) {
             let message = format!("{etcd_cluster}: {why}");
             result

@@ -17,6 +17,9 @@ mod next_steps;
 mod assessment;
 mod report;
 
+// What etcd-manager's stores add, where they are known.
+mod store;
+
 #[cfg(test)]
 mod tests;
 
@@ -25,3 +28,4 @@ pub use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 pub use health::{Health, MemberHealth};
 pub use report::of_list;
 pub use restores::UnfinishedRestore;
+pub use store::{ListedStores, add_stores, stores_to_list, stores_unknown};

@@ -65,7 +65,7 @@ pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) ->
              plan the restore, ",
             Remedy::send(health.etcd_cluster.event(Mode::Plan)),
         ])],
-        Need::Nothing => Vec::new(),
+        Need::CorrectStore | Need::Nothing => Vec::new(),
     }
 }
 

@@ -82,6 +82,8 @@ impl StoreLocation {
 pub struct StoreListing {
     /// The folders of backups, by name.
     pub backups: Vec<BackupFolder>,
+    /// Whether the etcd cluster's spec exists.
+    pub has_spec: bool,
     /// Whether the marker of a created etcd cluster exists. If it is empty, etcd-manager does
     /// nothing at all.
     pub has_created: bool,
@@ -122,6 +124,9 @@ impl StoreListing {
             let Some(rest) = key.strip_prefix(&place.keys()) else {
                 continue;
             };
+            if rest == SPEC {
+                listing.has_spec = true;
+            }
             if rest == CREATED {
                 listing.has_created = bytes > 0;
             }

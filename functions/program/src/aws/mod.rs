@@ -16,5 +16,5 @@ pub(crate) mod links;
 pub mod metrics;
 pub mod profile;
 pub mod s3;
-mod store;
+pub(crate) mod store;
 pub mod time;

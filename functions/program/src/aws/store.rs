@@ -1,30 +1,50 @@
 //! Lists etcd-manager's store, and translates its layout into the types that the core uses.
 
-use etcd_backup_core::model::store::contents::{Backup, Control, Store};
+use etcd_backup_core::model::store::contents::{Backup, Control, Place, Store};
 use etcd_backup_etcd::etcd_manager::{BackupFolder, StoreListing, StoreLocation};
 
 use super::error::AwsError;
-use super::s3::S3;
+use super::s3::{ListedObject, S3};
 
 impl S3 {
     /// The contents of the store at this place.
     pub(crate) async fn list_store(&self, place: &StoreLocation) -> Result<Store, AwsError> {
         let objects = self.list(&place.bucket, &place.keys()).await?;
-        let keys_and_sizes = objects
-            .iter()
-            .map(|object| (object.key.as_str(), object.bytes));
-        let StoreListing {
-            backups,
+        Ok(contents(place, &objects))
+    }
+
+    /// Its control files alone, which take one call however many backups there are.
+    pub(crate) async fn list_control(&self, place: &StoreLocation) -> Result<Control, AwsError> {
+        let objects = self.list(&place.bucket, &place.control()).await?;
+        Ok(contents(place, &objects).control)
+    }
+}
+
+/// What these objects are to the store at this place.
+pub(crate) fn contents(place: &StoreLocation, objects: &[ListedObject]) -> Store {
+    let keys_and_sizes = objects
+        .iter()
+        .map(|object| (object.key.as_str(), object.bytes));
+    let StoreListing {
+        backups,
+        has_spec,
+        has_created,
+        commands,
+    } = StoreListing::of(place, keys_and_sizes);
+    Store {
+        backups: backups.iter().map(backup).collect(),
+        control: Control {
+            has_spec,
             has_created,
             commands,
-        } = StoreListing::of(place, keys_and_sizes);
-        Ok(Store {
-            backups: backups.iter().map(backup).collect(),
-            control: Control {
-                has_created,
-                commands,
-            },
-        })
+        },
+    }
+}
+
+pub(crate) fn place_of(location: &StoreLocation) -> Place {
+    Place {
+        url: location.to_string(),
+        bucket: location.bucket.clone(),
     }
 }
 

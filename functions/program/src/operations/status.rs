@@ -5,10 +5,15 @@ use std::time::Duration;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::console::Event;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::groups::Group;
 use etcd_backup_core::model::inventory::listing::Listing;
-use etcd_backup_core::status::{Status, assess};
+use etcd_backup_core::model::store::contents::UnreadableStore;
+use etcd_backup_core::status::{ListedStores, Status, assess, stores_to_list};
+use etcd_backup_etcd::etcd_manager::Template;
+use futures::future::join_all;
+use tokio::sync::OnceCell;
 use tokio::time::{timeout, timeout_at};
 
 use super::sink::Progress;
@@ -18,9 +23,13 @@ use crate::aws::clients::SdkConfig;
 use crate::aws::config::BackupConfig;
 use crate::aws::ec2::Ec2;
 use crate::aws::error::{AwsError, Meaning};
+use crate::aws::s3::S3;
+use crate::aws::store::place_of;
 
 /// A status is still worth having without the groups, so it does not wait long for them.
 const GROUPS_WITHIN: Duration = Duration::from_secs(5);
+/// The same holds for the stores.
+const STORES_WITHIN: Duration = Duration::from_secs(5);
 
 /// The operation, ready for its requests.
 pub(crate) struct Overview {
@@ -97,4 +106,29 @@ async fn groups(auto_scaling: &AutoScaling) -> Result<Vec<Group>, AwsError> {
     timeout(GROUPS_WITHIN, auto_scaling.groups_with_etcd())
         .await
         .unwrap_or_else(|_| Err(AwsError::no_response("DescribeAutoScalingGroups")))
+}
+
+/// Lists the control files in the stores that matter for this status.
+pub(crate) async fn list_stores(
+    sdk: &SdkConfig,
+    template: &Template,
+    status: &Status,
+) -> ListedStores {
+    // The search for the bucket's region is a call too, and counts towards the time limit.
+    let s3 = OnceCell::new();
+    let list = async |etcd_cluster: &EtcdClusterId| {
+        let s3 = s3
+            .get_or_init(|| S3::for_bucket(sdk, template.bucket()))
+            .await;
+        let location = template.of(etcd_cluster.cluster.as_str(), etcd_cluster.name.as_str());
+        Ok((place_of(&location), s3.list_control(&location).await?))
+    };
+    let list_in_time = async |etcd_cluster: EtcdClusterId| {
+        let listed = timeout(STORES_WITHIN, Box::pin(list(&etcd_cluster)))
+            .await
+            .unwrap_or_else(|_| Err(AwsError::no_response("ListObjectsV2")));
+        (etcd_cluster, listed.map_err(UnreadableStore::because))
+    };
+    let listings = join_all(stores_to_list(status).into_iter().map(list_in_time)).await;
+    listings.into_iter().collect()
 }

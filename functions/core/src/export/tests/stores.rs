@@ -13,7 +13,7 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::warning::warns;
 use crate::model::fixtures::{main_of_example, point};
 use crate::model::reading::ListedSnapshots;
-use crate::model::store::contents::{Backup, Control, Spec, Store, UnreadableStore};
+use crate::model::store::contents::{Backup, Control, Place, Spec, Store, UnreadableStore};
 
 fn at(time: &str) -> Timestamp {
     time.parse().expect("a time")
@@ -139,6 +139,7 @@ fn spec(etcd_version: &str) -> Spec<'_> {
 fn of_manager() -> Store {
     Store {
         control: Control {
+            has_spec: true,
             has_created: true,
             commands: Vec::new(),
         },
@@ -201,6 +202,7 @@ fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
         plan(
             &Store {
                 control: Control {
+                    has_spec: true,
                     has_created,
                     commands,
                 },
@@ -393,7 +395,14 @@ fn watched_all<const N: usize>(
             ..main_of_example()
         };
         let points = at("2026-11-20T00:00:00Z")..=at("2026-11-23T00:00:00Z");
-        (etcd_cluster, StoreToWatch { store, points })
+        (
+            etcd_cluster,
+            StoreToWatch {
+                place: Place::default(),
+                store,
+                points,
+            },
+        )
     });
     watch(&stores.into(), at(time), at(time))
 }

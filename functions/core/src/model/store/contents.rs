@@ -18,6 +18,15 @@ impl UnreadableStore {
     }
 }
 
+/// Where a store is.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Place {
+    /// Its folder: `s3://…`.
+    pub url: String,
+    /// Its bucket.
+    pub bucket: String,
+}
+
 /// A backup in a store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Backup {
@@ -36,6 +45,8 @@ pub struct Backup {
 /// What etcd-manager and its tools keep beside the backups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Control {
+    /// Whether the etcd cluster's spec is there.
+    pub has_spec: bool,
     /// Whether the marker of a created cluster is there and not empty. Without it, etcd-manager
     /// assumes that the store is new.
     pub has_created: bool,

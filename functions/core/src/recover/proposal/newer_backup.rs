@@ -9,14 +9,20 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::lost::is_blank;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::recovery::record::{NewerBackup, RestoredEtcdCluster};
+use crate::model::recovery::record::{Continued, NewerBackup, RestoredEtcdCluster};
 use crate::model::restore_marks::role::Role;
+use crate::model::store::version::{MinorVersion, Version};
+use crate::recover::observed::Observed;
 use crate::recover::points::Points;
 use crate::recover::timeline::Timeline;
 
 /// The clock of etcd's history ticks every few seconds, and is that of another node. A backup that
 /// is only so much later may have nothing more.
 const CLOCKS_DIFFER_BY: SignedDuration = SignedDuration::from_secs(30);
+
+/// etcd-manager makes backups for as long as etcd lists its members. An older etcd does that without
+/// a quorum too (etcd#11639).
+const BACKUP_NEEDS_QUORUM_SINCE: MinorVersion = MinorVersion { major: 3, minor: 5 };
 
 /// Notes the newer backup in what the recovery restores, and returns the warning about it. If the
 /// store cannot be listed, the warning says that.
@@ -32,6 +38,9 @@ pub(super) fn note(
     } = points;
     let name = points.name();
     let known_until = if let Some(continued) = &restored.continued {
+        if may_be_backed_up_without_quorum(continued, observed) {
+            return None;
+        }
         continued.as_of?.checked_add(CLOCKS_DIFFER_BY).ok()?
     } else {
         let is_restored = |point: &&RecoveryPoint| point.slot.time() == restored.point;
@@ -83,6 +92,15 @@ pub(super) fn note(
     };
     restored.newer_backup = Some(newer);
     Some(etcd_cluster.warning(WarningType::NewerBackup, message))
+}
+
+/// Whether a later backup may be only a copy of a survivor's own data.
+fn may_be_backed_up_without_quorum(continued: &Continued, observed: &Observed) -> bool {
+    let survivors = continued.from.values();
+    survivors
+        .filter_map(|survivor| observed.found.get(&survivor.probe)?.etcd_version.as_deref())
+        .filter_map(Version::parse)
+        .any(|version| version.minor() < BACKUP_NEEDS_QUORUM_SINCE)
 }
 
 /// The last moment from which a backup is of no use: it has no more than the point, or has data

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Part, Remedy, Step, Text, join};
+use etcd_backup_contract::advice::{Remedy, Step, Text, join};
 use etcd_backup_contract::recover::Way;
-use etcd_backup_contract::{export, objects, text, variable};
+use etcd_backup_contract::{objects, text};
 
+use super::newer_backups::restore_newer_backups;
 use super::workers::replace_workers;
-use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
@@ -221,51 +221,6 @@ fn replace_left_out_members(observed: &Observed, record: &Record) -> Vec<Step> {
             "Replace {names} of {name}, which got no volume. ",
             Text::join(how, ". ")
         ]));
-    }
-    steps
-}
-
-/// One step for each backup that has newer data than etcd has now.
-fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec<Step> {
-    let mut steps = Vec::new();
-    for (name, restored) in &record.intent.etcd {
-        let (Some(backup), Some(data_end)) = (&restored.newer_backup, restored.data_end()) else {
-            continue;
-        };
-        let plan = export::Event {
-            mode: Some(export::Mode::Restore),
-            cluster: Some(record.cluster.to_string()),
-            etcd_cluster: Some(name.to_string()),
-            backup: Some(backup.name.clone()),
-            ..export::Event::default()
-        };
-        let minutes = backup.minutes_after(data_end);
-        let mut step = text![
-            "Decide now whether etcd-manager shall restore its backup of {name}, which has \
-             {minutes} min more of writes. That drops etcd's leases and all that is written \
-             meanwhile, and cannot be undone. For the plan, "
-        ];
-        // `export` does not take the store from `KOPS_STATE_STORE`.
-        if let Some(Ok(store)) = observed.stores.get(name) {
-            let setting = Part::Setting {
-                name: variable::STORE.name.to_owned(),
-                value: store.template.clone(),
-            };
-            step.push(text![setting, " and "]);
-        }
-        step.push(Remedy::send(plan));
-        // etcd-manager's leader reads the command when it starts. The peer with the lowest name
-        // leads (`pkg/controller/controller.go`, and `privateapi/leadership.go`).
-        let live = observed.live(name);
-        if let Some(first) = live.iter().min_by_key(|live| live.member)
-            && !first.volume.attached_to.is_empty()
-        {
-            step.push(text![
-                ". When you have applied that plan, terminate the node of etcd-manager's leader: ",
-                commands::terminate(&first.volume.attached_to)
-            ]);
-        }
-        steps.push(Step::new(step));
     }
     steps
 }

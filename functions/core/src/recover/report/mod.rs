@@ -3,6 +3,7 @@
 pub(super) mod ended;
 mod follow_up;
 mod left_nodes;
+mod newer_backups;
 pub(super) mod planned;
 pub(super) mod response;
 pub(super) mod stopped;

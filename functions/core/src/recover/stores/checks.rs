@@ -1,6 +1,6 @@
 //! What in a store would make etcd-manager destroy the data on which the members start.
 
-use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{links, text};
 
@@ -8,6 +8,7 @@ use super::protokube;
 use super::versions::Versions;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::record::Record;
+use crate::model::store::hazard::{Hazard, delete_command, hazards};
 use crate::recover::observed::Observed;
 use crate::recover::observed::stores::ControlFiles;
 
@@ -40,10 +41,14 @@ fn against_any_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
                 continue;
             }
         };
-        for key in &store.control.commands {
-            refusals.push(waiting_command(store, key));
+        for hazard in hazards(&store.control) {
+            refusals.push(match hazard {
+                Hazard::WaitingCommand { key } => waiting_command(store, key),
+                Hazard::MissingMarker => missing_marker(store),
+            });
         }
-        if !store.control.has_created {
+        // This is probably the wrong store. If it is the right one, kops will write a spec into it.
+        if !store.control.has_spec && !store.control.has_created {
             refusals.push(missing_marker(store));
         }
     }
@@ -75,7 +80,7 @@ fn waiting_command(ControlFiles { place, bucket, .. }: &ControlFiles, key: &str)
     let message = text![
         "a command for etcd-manager waits in {place}. etcd-manager would carry it out when it \
          starts, and replace all data. Delete it: ",
-        Shell::new(Tool::Aws, ["s3", "rm", &format!("s3://{bucket}/{key}")]),
+        delete_command(bucket, key),
     ];
     Refusal::new(RefusalKind::CommandPending, message)
 }

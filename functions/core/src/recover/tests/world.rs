@@ -207,6 +207,7 @@ impl World {
             template: "s3://state/{cluster}/backups/etcd/{etcd_cluster}".to_owned(),
             bucket: "state".to_owned(),
             control: Control {
+                has_spec: true,
                 has_created: true,
                 commands: Vec::new(),
             },

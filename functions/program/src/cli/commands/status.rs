@@ -9,10 +9,11 @@ use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::status::{add_stores, stores_unknown};
 use jiff::Timestamp;
 
 use crate::aws::autoscaling::AutoScaling;
-use crate::aws::config::BackupConfig;
+use crate::aws::config::{BackupConfig, StoreConfig};
 use crate::aws::ec2::Ec2;
 use crate::cli::command::Command;
 use crate::cli::flags::{Only, text};
@@ -23,7 +24,7 @@ use crate::cli::screen::{Screen, Tone, age, age_text, count};
 use crate::cli::session::{Pruning, ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::lambda::read_response;
-use crate::operations::status::{Overview, observe};
+use crate::operations::status::{Overview, list_stores, observe};
 use crate::operations::{Operation, OperationError};
 
 /// More than the listing makes at once.
@@ -32,7 +33,9 @@ const CALLS_AT_ONCE: u32 = 16;
 /// Says whether each cluster is safe, and what to run if it is not
 #[derive(Debug, Args)]
 #[command(after_help = "\
-This command changes nothing. It exits with 1 if somebody has to act.
+This command changes nothing. It exits with 1 if somebody has to act. Without
+--invoke, it also checks etcd-manager's backup store, whose location it takes
+from --store, from the deployed stack, or from $KOPS_STATE_STORE.
 
 Examples:
   etcd-backup status
@@ -41,7 +44,7 @@ pub(crate) struct Status {
     #[command(flatten)]
     only: Only,
     #[command(flatten)]
-    settings: Settings<BackupConfig>,
+    settings: Settings<BackupConfig, StoreConfig>,
 }
 
 impl Command for Status {
@@ -76,6 +79,7 @@ impl Command for Status {
 }
 
 /// It lists while it fetches the settings, and so takes one round of calls, as the dashboard does.
+/// The stores come after that, because the listing names their etcd clusters.
 async fn ask(
     session: &Session,
     event: Event,
@@ -102,8 +106,9 @@ async fn ask(
     let auto_scaling = AutoScaling::new(sdk);
     let run = session.run();
     let listing = observe(&ec2, &auto_scaling, run);
-    let (config, observed) =
-        tokio::try_join!(biased; session.config("backup", Pruning::OnlyShown), listing)?;
+    let config = session.config("backup", Pruning::OnlyShown);
+    let store_config = Box::pin(async { Ok(session.config("export", Pruning::OnlyShown).await) });
+    let (config, observed, store_config) = tokio::try_join!(biased; config, listing, store_config)?;
     let overview = Overview {
         config,
         ec2,
@@ -112,7 +117,19 @@ async fn ask(
     let scope = overview
         .accept(event, run)
         .map_err(OperationError::invalid)?;
-    Ok(overview.judge(&observed, &scope).into())
+    let mut status = overview.judge(&observed, &scope);
+    match store_config {
+        Ok(StoreConfig {
+            store: Some(template),
+        }) => {
+            let stores = list_stores(sdk, &template, &status).await;
+            add_stores(&mut status, &stores);
+        }
+        Ok(StoreConfig { store: None }) => {}
+        // For example, kops may keep its state outside S3.
+        Err(invalid) => status.warnings.push(stores_unknown(invalid.message)),
+    }
+    Ok(status.into())
 }
 
 fn screen(status: &status::Status, session: &Session) -> Screen {
@@ -184,7 +201,9 @@ fn add_first_step(screen: &mut Screen, status: &status::Status, session: &Sessio
         status.warnings.iter().partition(|warning| {
             matches!(
                 warning.kind,
-                WarningType::StatusChecksUnknown | WarningType::GroupsUnknown
+                WarningType::StatusChecksUnknown
+                    | WarningType::GroupsUnknown
+                    | WarningType::StoreUnknown
             )
         });
     screen.warn(shown);
@@ -212,6 +231,7 @@ fn steps_repeat(state: &EtcdClusterStatus, warning: &Warning) -> bool {
             (state.need, warning.kind),
             (Need::Migrate, WarningType::MigrationNeeded)
                 | (Need::Compare, WarningType::DataReplaced)
+                | (_, WarningType::StoreEndangersData)
         )
 }
 
@@ -300,6 +320,9 @@ fn what_is_wrong(
         Need::Impaired => text!["{cluster} has a fault in {zones}, but still has a quorum."],
         Need::Repair => text!["{cluster} has a member of etcd that does not work."],
         Need::Rejoin => text!["{cluster} has lost a part of etcd, but still has a quorum."],
+        Need::CorrectStore => {
+            text!["etcd-manager could discard the data of {etcd_cluster} of {cluster}."]
+        }
         Need::Mend => text!["{cluster} cannot be backed up completely."],
         Need::Backup => match state.newest {
             None => text!["{cluster} has no usable recovery point of {etcd_cluster}."],

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::export::WatchResult;
 use etcd_backup_contract::metric::Metric;
@@ -16,11 +17,13 @@ use etcd_backup_etcd::etcd_manager::Name;
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
+use crate::aws::store::place_of;
 use crate::aws::time;
 use crate::operations::export::Export;
 use crate::operations::{Done, OperationError, Run};
 
-/// One check. It fails if a store could not be listed, or a backup could not be read.
+/// One check. It fails if a store endangers etcd's data or could not be listed, or if a backup
+/// could not be read.
 pub(crate) async fn watch(
     exporter: &Export,
     observed: &ListedSnapshots,
@@ -33,6 +36,7 @@ pub(crate) async fn watch(
     let age = report
         .greatest_age()
         .map(|age| (Metric::StoreBackupAge, age as f64));
+    let mut failures = report.hazards();
     let WatchReport {
         mut result,
         due,
@@ -50,11 +54,11 @@ pub(crate) async fn watch(
         result.warnings.push(warning);
     }
 
-    let failures: Vec<String> = failure.into_iter().chain(contents.failures).collect();
+    failures.extend(failure.into_iter().chain(contents.failures).map(Text::from));
     if failures.is_empty() {
         return Ok(result);
     }
-    let stopped = OperationError::failed(FailureKind::ExportIncomplete, failures.join("; "));
+    let stopped = OperationError::failed(FailureKind::ExportIncomplete, Text::join(failures, "; "));
     Err(stopped.after(Done::Watch(result)))
 }
 
@@ -71,7 +75,15 @@ async fn stores_to_watch(
     let mut stores = BTreeMap::new();
     for (etcd_cluster, store) in exporter.stores(observed.etcd_clusters(&scope)).await {
         if let Some(points) = all_points.remove(&etcd_cluster) {
-            stores.insert(etcd_cluster, StoreToWatch { store, points });
+            let place = place_of(&exporter.place(&etcd_cluster));
+            stores.insert(
+                etcd_cluster,
+                StoreToWatch {
+                    place,
+                    store,
+                    points,
+                },
+            );
         }
     }
     stores

@@ -3,14 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
-use etcd_backup_core::model::store::contents::{self, Control, UnreadableStore};
+use etcd_backup_core::model::store::contents::{self, UnreadableStore};
 use etcd_backup_core::recover::{ControlFiles, StoreSpec};
-use etcd_backup_etcd::etcd_manager::{ClusterSpec, MOST_BYTES, StoreListing, Template};
+use etcd_backup_etcd::etcd_manager::{ClusterSpec, MOST_BYTES, Template};
 use futures::future::{join_all, try_join_all};
 
 use crate::aws::clients::SdkConfig;
 use crate::aws::error::AwsError;
 use crate::aws::s3::{ObjectAddress, S3};
+use crate::aws::store;
 
 /// The store of each etcd cluster, or why it cannot be read.
 pub(super) type ReadStores = BTreeMap<EtcdCluster, Result<ControlFiles, UnreadableStore>>;
@@ -62,15 +63,6 @@ impl Stores {
     async fn read(&self, cluster: &Cluster, name: &EtcdCluster) -> Result<ControlFiles, AwsError> {
         let place = self.template.of(cluster.as_str(), name.as_str());
         let objects = self.s3.list(&place.bucket, &place.control()).await?;
-        let keys_and_sizes = objects
-            .iter()
-            .map(|object| (object.key.as_str(), object.bytes));
-        let StoreListing {
-            has_created,
-            commands,
-            ..
-        } = StoreListing::of(&place, keys_and_sizes);
-
         let spec_file = ObjectAddress {
             bucket: place.bucket.clone(),
             key: place.spec(),
@@ -83,10 +75,7 @@ impl Stores {
         Ok(ControlFiles {
             place: place.to_string(),
             template: self.template.of("{cluster}", "{etcd_cluster}").to_string(),
-            control: Control {
-                has_created,
-                commands,
-            },
+            control: store::contents(&place, &objects).control,
             spec: parse_spec(spec.as_deref()),
             spec_written: listed_spec.and_then(|object| object.written),
             bucket: place.bucket,

@@ -143,16 +143,16 @@ pub fn unrestorable(label: &str, db: Option<&str>) -> Option<String> {
 
 /// A condition that must hold so that etcd-manager can restore a backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Condition {
+pub(crate) struct Condition {
     /// The condition, as a sentence.
-    pub(super) needs: String,
+    pub(crate) needs: String,
     /// What [`command_to_check`] prints if it holds.
-    pub(super) shows: &'static str,
+    pub(crate) shows: &'static str,
 }
 
 /// The condition for a backup with this label, unless the store shows that it holds. `spec` is the
 /// version that the etcd cluster's spec in the store names.
-pub(super) fn condition(label: &str, spec: &str) -> Option<Condition> {
+pub(crate) fn condition(label: &str, spec: &str) -> Option<Condition> {
     let backup = Version::parse(label)?;
     let Restorer {
         uses,
@@ -180,7 +180,7 @@ pub(super) fn condition(label: &str, spec: &str) -> Option<Condition> {
 
 /// The command that shows on a master which etcd-manager it runs, with which versions of etcd.
 /// nodeup writes these files (`ManifestsBuilder` in kops' nodeup/pkg/model/manifests.go).
-pub(super) fn command_to_check(etcd_cluster: &EtcdCluster) -> String {
+pub(crate) fn command_to_check(etcd_cluster: &EtcdCluster) -> String {
     format!("grep -hE 'image:|reference:' /etc/kubernetes/manifests/etcd-{etcd_cluster}*")
 }
 
@@ -326,7 +326,7 @@ mod tests {
 
     #[test]
     fn the_page_about_export_has_the_same_table_and_command() {
-        let page = include_str!("../../../../docs/reference/export.md");
+        let page = include_str!("../../../../../docs/reference/export.md");
         let rows = RESTORERS.iter().map(
             |Restorer {
                  etcd: MinorVersion { major, minor },

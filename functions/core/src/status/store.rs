@@ -1,0 +1,90 @@
+//! Adds to a finished status what etcd-manager's stores would do to etcd's data.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::{Step, Text};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{printable, text};
+
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
+use crate::model::store::contents::{Control, Place, UnreadableStore};
+use crate::model::store::hazard;
+use crate::model::trial;
+
+/// How many etcd clusters a warning names.
+const MOST_NAMES: usize = 3;
+
+/// The control files of each etcd cluster's store, or why they cannot be listed.
+pub type ListedStores = BTreeMap<EtcdClusterId, Result<(Place, Control), UnreadableStore>>;
+
+/// The etcd clusters for which an etcd-manager may run.
+#[must_use]
+pub fn stores_to_list(status: &Status) -> Vec<EtcdClusterId> {
+    let all = status.etcd_clusters.iter();
+    all.filter(|state| state.need != Need::Deleted && !trial::is_cluster(&state.cluster))
+        .filter_map(id_of)
+        .collect()
+}
+
+fn id_of(state: &EtcdClusterStatus) -> Option<EtcdClusterId> {
+    Some(EtcdClusterId {
+        cluster: Cluster::parse(&state.cluster).ok()?,
+        name: EtcdCluster::parse(&state.etcd_cluster).ok()?,
+    })
+}
+
+/// Adds the stores' hazards as needs, steps and warnings. A store that cannot be listed only warns.
+pub fn add_stores(status: &mut Status, stores: &ListedStores) {
+    let mut hazards = Vec::new();
+    let mut unlisted = Vec::new();
+    for (etcd_cluster, store) in stores {
+        match store {
+            Ok((place, control)) => hazards.extend(hazard::warnings(etcd_cluster, place, control)),
+            Err(why) => unlisted.push((etcd_cluster, why)),
+        }
+    }
+    for state in &mut status.etcd_clusters {
+        add_hazards(state, &hazards);
+    }
+    status.etcd_clusters.sort_by_key(|state| state.need);
+    status.warnings.extend(hazards);
+    // The stores share a bucket, so one cause stands for all.
+    if let Some((_, why)) = unlisted.first() {
+        let names: Vec<String> = unlisted.iter().map(|(name, _)| name.to_string()).collect();
+        let names = printable::first_of(&names, MOST_NAMES, ", ");
+        status.warnings.push(stores_unknown(text![
+            "The listing failed for {names}: {why}"
+        ]));
+    }
+}
+
+/// The warning that stores were not checked.
+#[must_use]
+pub fn stores_unknown(why: Text) -> Warning {
+    let message = text![
+        "etcd-manager's store was not checked, so a restore command could wait there unnoticed. \
+         Check --store, and allow s3:ListBucket. ",
+        why
+    ];
+    Warning::new(WarningType::StoreUnknown, message)
+}
+
+fn add_hazards(state: &mut EtcdClusterStatus, hazards: &[Warning]) {
+    // The remedy for an urgent need may start a node, which runs the etcd-manager of every etcd
+    // cluster. So all stores of the cluster must be corrected first.
+    let may_start_a_node = state.need.is_urgent();
+    let mut steps = Vec::new();
+    for hazard in hazards {
+        if hazard.cluster.as_ref() != Some(&state.cluster) {
+            continue;
+        }
+        let is_own = hazard.etcd_cluster.as_ref() == Some(&state.etcd_cluster);
+        if is_own || may_start_a_node {
+            steps.push(Step::new(&hazard.message));
+            state.need = state.need.min(Need::CorrectStore);
+        }
+    }
+    steps.extend(state.next_steps.iter().cloned());
+    state.next_steps = steps.into_iter().collect();
+}
