@@ -23,6 +23,10 @@ pub struct Findings {
     pub reason: Option<String>,
     /// The version of etcd that wrote the data, as precisely as it is known, such as `3.5`.
     pub etcd_version: Option<String>,
+    /// The minor version of etcd that etcd-manager would start on this volume, according to its
+    /// file `state`. It is left out unless it differs from `etcd_version`, as during an upgrade.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version_to_start: Option<String>,
     /// The etcd cluster's own id, in hexadecimal digits, as etcd prints it.
     pub cluster_id: Option<EtcdId>,
     /// The member's own id, in hexadecimal digits.

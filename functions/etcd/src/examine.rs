@@ -45,6 +45,11 @@ pub fn judge_volume(examined: ExaminedVolume, files: &dyn Files) -> Result<Findi
     }
 
     found.quarantined = state::is_quarantined(files)?;
+    let version_to_start = state::version_to_start(files)?.map(|version| version.to_string());
+    if version_to_start != found.etcd_version {
+        found.version_to_start = version_to_start;
+    }
+
     let mut reasons = Vec::new();
     if let Some(reason) = room::lacks(files, &path)? {
         found.full = true;

@@ -5,6 +5,7 @@ use crate::blocks::Unreadable;
 use crate::error::DataError;
 use crate::files::Files;
 use crate::protobuf::{Malformed, Value, bytes, fields};
+use crate::version::EtcdVersion;
 
 /// What to do about a member that etcd-manager cannot start. If the others have gone on without
 /// it, as after a restore, its log may no longer fit theirs.
@@ -19,7 +20,8 @@ const LONGEST: u64 = 64 << 10;
 /// `etcdapi.proto`).
 const CLUSTER: u64 = 2;
 const TOKEN: u64 = 5;
-/// The field `quarantined` of `EtcdState`.
+/// The fields `etcd_version` and `quarantined` of `EtcdState`.
+const VERSION: u64 = 3;
 const QUARANTINED: u64 = 4;
 
 /// Says why etcd-manager would not start etcd from this data directory. `None` if it would.
@@ -52,13 +54,29 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
 /// Whether etcd-manager would start etcd on a port that its clients do not know
 /// (`startEtcdProcess`).
 pub(crate) fn is_quarantined(files: &dyn Files) -> Result<bool, Unreadable> {
-    let state = match read(files) {
-        Ok(state) => state,
-        Err(DataError::Unreadable(failure)) => return Err(failure),
-        Err(_) => return Ok(false),
-    };
+    let state = read_or_empty(files)?;
     let is_set = |(id, value)| id == QUARANTINED && matches!(value, Value::Number(1..));
     Ok(fields(&state).map_while(Result::ok).any(is_set))
+}
+
+/// The version of etcd that etcd-manager would start (`startEtcdProcess`). An upgrade changes it
+/// member by member, while all databases keep the old version until the last member has the new one.
+pub(crate) fn version_to_start(files: &dyn Files) -> Result<Option<EtcdVersion>, Unreadable> {
+    let state = read_or_empty(files)?;
+    let Ok(Some(version)) = last(&state, VERSION) else {
+        return Ok(None);
+    };
+    let version = String::from_utf8_lossy(version);
+    Ok(EtcdVersion::parse(version.trim_start_matches('v')))
+}
+
+/// A file that is missing or damaged counts as empty.
+fn read_or_empty(files: &dyn Files) -> Result<Vec<u8>, Unreadable> {
+    match read(files) {
+        Ok(state) => Ok(state),
+        Err(DataError::Unreadable(failure)) => Err(failure),
+        Err(_) => Ok(Vec::new()),
+    }
 }
 
 fn read(files: &dyn Files) -> Result<Vec<u8>, DataError> {

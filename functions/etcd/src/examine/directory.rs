@@ -159,6 +159,7 @@ impl ExaminedDirectory {
             verdict,
             reason,
             etcd_version,
+            version_to_start: None,
             cluster_id: identity.map(|identity| EtcdId(identity.cluster)),
             member_id: identity.map(|identity| EtcdId(identity.member)),
             revision: store.map(|store| store.revision),

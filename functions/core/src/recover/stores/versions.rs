@@ -7,6 +7,9 @@
 //!
 //! So a cluster can run with a spec that would destroy it at its next start. That is why an etcd
 //! cluster that is not restored is checked too, and so are the old volumes of an undo.
+//!
+//! In the middle of an upgrade the members differ, and a member can have two versions: that of its
+//! data, and the one that etcd-manager would start. Each version of each member must fit the spec.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -51,7 +54,7 @@ enum Data<'a> {
     Own(Vec<&'a VolumeId>),
 }
 
-/// A snapshot, and the version of etcd that was read in it.
+/// A snapshot, and a version of etcd that was read in it.
 struct Reading<'a> {
     snapshot: &'a Snapshot,
     version: &'a str,
@@ -77,8 +80,10 @@ impl<'a> Versions<'a> {
             match self.data(etcd_cluster.name) {
                 Data::Point(of_point) => snapshots.extend(of_point),
                 Data::Old(volumes) | Data::Own(volumes) => {
-                    let newest = self.readable_snapshots(&volumes).into_iter().next();
-                    snapshots.extend(newest);
+                    for volume in volumes {
+                        let newest = self.readable_snapshots(volume).into_iter().next();
+                        snapshots.extend(newest);
+                    }
                 }
             }
         }
@@ -277,8 +282,9 @@ impl<'a> Versions<'a> {
             return Vec::new();
         };
         let is_known = self
-            .newest_reading(&volumes)
-            .is_some_and(|reading| reading.is_conclusive(etcd_cluster.store));
+            .newest_readings(&volumes)
+            .iter()
+            .any(|reading| reading.is_conclusive(etcd_cluster.store));
         if is_known { Vec::new() } else { volumes }
     }
 
@@ -293,47 +299,62 @@ impl<'a> Versions<'a> {
             .find(|version| !upgrades_in_place(version, etcd_cluster.version))
     }
 
-    /// The version of etcd on these volumes, if etcd-manager would not keep data of that version.
+    /// A version of etcd on these volumes whose data etcd-manager would not keep.
     fn unfit_version_on(
         self,
         volumes: &[&VolumeId],
         etcd_cluster: &Specified<'_>,
     ) -> Option<&'a str> {
-        let reading = self.newest_reading(volumes)?;
-        let is_unfit = if reading.is_conclusive(etcd_cluster.store) {
-            !upgrades_in_place(reading.version, etcd_cluster.version)
-        } else {
+        let (conclusive, older): (Vec<_>, Vec<_>) = self
+            .newest_readings(volumes)
+            .into_iter()
+            .partition(|reading| reading.is_conclusive(etcd_cluster.store));
+        let in_spec = etcd_cluster.version;
+        let unfit = if conclusive.is_empty() {
             // An upgrade may have followed an older snapshot, so that one only shows a spec to be
             // too old.
-            is_newer_minor(reading.version, etcd_cluster.version)
+            older
+                .iter()
+                .find(|reading| is_newer_minor(reading.version, in_spec))
+        } else {
+            conclusive
+                .iter()
+                .find(|reading| !upgrades_in_place(reading.version, in_spec))
         };
-        is_unfit.then_some(reading.version)
+        unfit.map(|reading| reading.version)
     }
 
-    /// The newest snapshot of these volumes in which a version was read.
-    fn newest_reading(self, volumes: &[&VolumeId]) -> Option<Reading<'a>> {
-        self.readable_snapshots(volumes)
-            .into_iter()
-            .find_map(|snapshot| {
-                let version = self.version_in(snapshot)?;
-                Some(Reading { snapshot, version })
-            })
+    /// For each of these volumes, the versions in its newest snapshot in which any was read.
+    fn newest_readings(self, volumes: &[&VolumeId]) -> Vec<Reading<'a>> {
+        let has_version = |snapshot: &&Snapshot| self.versions_in(&[snapshot]).next().is_some();
+        let mut readings = Vec::new();
+        for volume in volumes {
+            let Some(snapshot) = self
+                .readable_snapshots(volume)
+                .into_iter()
+                .find(has_version)
+            else {
+                continue;
+            };
+            for version in self.versions_in(&[snapshot]) {
+                readings.push(Reading { snapshot, version });
+            }
+        }
+        readings
     }
 
-    /// The snapshots of these volumes that can be read, the newest first: probes, and those of
-    /// recovery points.
-    fn readable_snapshots(self, volumes: &[&VolumeId]) -> Vec<&'a Snapshot> {
+    /// The snapshots of a volume that can be read, the newest first: probes, and those of recovery
+    /// points.
+    fn readable_snapshots(self, volume: &VolumeId) -> Vec<&'a Snapshot> {
         let is_of_a_point =
-            |snapshot: &&Snapshot| volumes.contains(&&snapshot.volume) && snapshot.ours().is_some();
+            |snapshot: &&Snapshot| snapshot.volume == *volume && snapshot.ours().is_some();
         let mut snapshots: Vec<&Snapshot> = self
             .observed
             .snapshots
             .iter()
             .filter(is_of_a_point)
             .collect();
-        for volume in volumes {
-            snapshots.extend(self.probes_before_start(volume));
-        }
+        snapshots.extend(self.probes_before_start(volume));
         snapshots.retain(|snapshot| snapshot.unready().is_none());
         snapshots.sort_by_key(|snapshot| Reverse(snapshot.started));
         snapshots
@@ -353,14 +374,8 @@ impl<'a> Versions<'a> {
     fn versions_in(self, snapshots: &[&Snapshot]) -> impl Iterator<Item = &'a str> {
         snapshots
             .iter()
-            .filter_map(move |snapshot| self.version_in(snapshot))
-    }
-
-    fn version_in(self, snapshot: &Snapshot) -> Option<&'a str> {
-        self.observed
-            .found
-            .get(&snapshot.id)?
-            .etcd_version
-            .as_deref()
+            .filter_map(move |snapshot| self.observed.found.get(&snapshot.id))
+            .flat_map(|found| [&found.etcd_version, &found.version_to_start])
+            .filter_map(Option::as_deref)
     }
 }

@@ -10,7 +10,7 @@ use super::super::{Outcome, Request};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::World;
-use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 
 /// A cluster whose etcd was upgraded from 3.5 to 3.6 after its recovery point.
 fn upgraded() -> World {
@@ -126,6 +126,41 @@ fn an_etcd_cluster_that_only_starts_again_must_fit_its_spec_too() {
             "{}",
             words(&response)
         );
+    }
+}
+
+/// The controller of etcd-manager (`pkg/controller/controller.go`) compares the spec with the
+/// version in each member's `state`. One member that would have to go back is enough.
+#[test]
+fn a_point_from_the_middle_of_an_upgrade_needs_the_newer_spec() {
+    let mut world = World::of_three();
+    world.content("snap-main-b-02:00").version_to_start = Some("3.6".to_owned());
+    assert_eq!(world.recover(&roll_back()).outcome, Outcome::Refused);
+
+    world.write_spec("main", "3.6.12");
+    assert_eq!(world.recover(&roll_back()).outcome, Outcome::Recovered);
+}
+
+#[test]
+fn an_undo_needs_the_newer_spec_if_any_old_volume_was_upgraded() {
+    for member in ["a", "b", "c"] {
+        for has_a_point_since in [false, true] {
+            let mut world = World::new(&["a", "b", "c"], &["events", "main"]);
+            let volume = VolumeId::parse(&format!("vol-old-main-{member}")).unwrap();
+            world.disks.get_mut(&volume).unwrap().version_to_start = Some("3.6".to_owned());
+            world.stop_all_nodes();
+            set_back(&mut world);
+            if has_a_point_since {
+                world.pass_minutes(1);
+                world.back_up();
+            }
+            assert_eq!(world.recover(&all_back()).outcome, Outcome::Recovered);
+
+            let outcome = world.recover(&undo()).outcome;
+            assert_eq!(outcome, Outcome::Refused, "{member} {has_a_point_since}");
+            world.write_spec("main", "3.6.12");
+            assert_eq!(world.recover(&undo()).outcome, Outcome::Undone);
+        }
     }
 }
 

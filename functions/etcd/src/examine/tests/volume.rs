@@ -53,6 +53,31 @@ fn an_empty_state_holds_back_etcd_manager() {
     );
 }
 
+/// `Reconfigure` in etcd-manager v3.0.20260707 writes the new version into `state`, one member at a
+/// time. The database has the cluster's version, which stays until the last member is upgraded.
+#[test]
+fn a_member_that_was_upgraded_before_the_others_is_sound_and_has_two_versions() {
+    use crate::protobuf::testing::bytes;
+
+    let mut tree = directory(8);
+    let without_state = on_its_volume(&tree);
+    let in_data = without_state.etcd_version.as_deref().expect("a version");
+    for (in_state, expected) in [
+        (format!("{in_data}.16").as_str(), None),
+        ("3.6.12", Some("3.6")),
+        ("v3.6.12", Some("3.6")),
+        ("\u{1b}[2J", None),
+    ] {
+        let state = [bytes(2, &bytes(5, b"t")), bytes(3, in_state.as_bytes())];
+        tree.0.insert("state".to_owned(), state.concat());
+        let expected = Findings {
+            version_to_start: expected.map(str::to_owned),
+            ..without_state.clone()
+        };
+        assert_eq!(on_its_volume(&tree), expected, "{in_state:?}");
+    }
+}
+
 /// With this file empty, etcd-manager v3.0.20260707 logs "unable to parse private key", and starts
 /// no etcd.
 #[test]

@@ -208,11 +208,40 @@ fn show_findings(screen: &mut Screen, point: &VerifyResult) {
 
 fn row(report: &MemberReport) -> [String; 5] {
     let found = &report.found;
+    let version = match (&found.etcd_version, &found.version_to_start) {
+        (Some(of_data), Some(to_start)) => format!("{of_data} to {to_start}"),
+        (Some(of_data), None) => of_data.clone(),
+        (None, _) => String::new(),
+    };
     [
         report.member.clone(),
         found.verdict.to_string(),
-        text(found.etcd_version.as_ref()).unwrap_or_default(),
+        version,
         text(found.revision).unwrap_or_default(),
         report.snapshot.clone(),
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use etcd_backup_contract::findings::Findings;
+
+    use super::*;
+
+    /// docs/restore.md tells the operator to look for this.
+    #[test]
+    fn a_member_in_the_middle_of_an_upgrade_shows_both_versions() {
+        let [_, _, version, ..] = row(&MemberReport {
+            member: "a".to_owned(),
+            snapshot: "snap-a".to_owned(),
+            found: Findings {
+                etcd_version: Some("3.5".to_owned()),
+                version_to_start: Some("3.6".to_owned()),
+                ..Findings::default()
+            },
+            blocks_read: 0,
+            seconds: 0.0,
+        });
+        assert_eq!(version, "3.5 to 3.6");
+    }
 }
