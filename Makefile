@@ -29,7 +29,7 @@ QUICK := --package etcd-backup-contract --package etcd-backup-core --package etc
 
 quick: check-tools ## While you work: lints and unit tests without the AWS SDK
 	cargo fmt --all --check
-	$(LINTED) PROPTEST_CASES=16 cargo test $(QUICK) --lib --locked -- $(LONG:%=--skip %) $(TESTS)
+	$(LINTED) LIVES=2 PROPTEST_CASES=16 cargo test $(QUICK) --lib --locked -- $(LONG:%=--skip %) $(TESTS)
 
 test: check-tools ## Before a pull request: lints, docs and nearly all tests
 	@$(TOGETHER) build-tests check-without-cargo
@@ -39,7 +39,7 @@ test: check-tools ## Before a pull request: lints, docs and nearly all tests
 test-long: check-tools local-aws build-program ## The slow tests that make test leaves out
 	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at in_any_weather among_a_million hostile::
 	$(LINTED) RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
-	$(LINTED) cargo test --workspace --locked --lib
+	$(LINTED) LIVES=60 cargo test --workspace --locked --lib
 	$(LINTED) cargo build --workspace --locked --bins
 	RUSTDOCFLAGS=-Dwarnings cargo doc --workspace --locked --lib --no-deps --document-private-items
 

@@ -417,8 +417,8 @@ Resources:
         the function export has not been able to check the backups for two hours. To see which etcd cluster is affected,
         invoke the function ${Prefix}-export with the event {}. Then read etcd-manager's log on a control-plane node of
         that cluster. Check that etcd-manager has a leader, and that it may write to the bucket. This alarm is not about
-        this tool's EBS snapshots, which have the alarm recovery-point-too-old. If you have deleted the cluster, this
-        alarm ends a week after the cluster's last recovery point. In a new stack, the alarm fires until export has run.
+        this tool's EBS snapshots, which have the alarm recovery-point-too-old. If you have deleted the cluster, tell
+        the function backup so, with the field accept_deletion. In a new stack, the alarm fires until export has run.
       Metrics:
         - Id: minutes
           Expression: age / 60

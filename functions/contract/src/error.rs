@@ -136,6 +136,10 @@ explained! {
         /// on a volume.
         TooManyTags = "TooManyTags" =>
             "Remove as many custom tags from the volume as the message says",
+        /// Too many members are damaged for a quorum, and `recover` cannot prove that it would keep
+        /// every write.
+        WritesAtRisk = "WritesAtRisk" =>
+            "Choose one of the ways in the message, which says what each of them loses",
         /// Another restore or recovery of this member has begun and is not finished.
         RestoreInProgress = "RestoreInProgress" =>
             "Finish the other restore by sending its `apply` event again, or undo it. The message \

@@ -35,6 +35,9 @@ pub struct EtcdClusterStatus {
     /// The members that have a volume, but do not work, or will soon stop working.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub troubles: Vec<MemberTrouble>,
+    /// Whether somebody has confirmed with `accept_deletion` that it was deleted on purpose.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub deletion_accepted: bool,
     /// How many recovery points the etcd cluster has.
     pub points: usize,
     /// The newest complete recovery point that counts as a backup.
@@ -63,7 +66,7 @@ names! {
     pub enum TroubleKind {
         /// EC2 finds its volume or its node impaired.
         Impaired = "impaired",
-        /// No node has its volume, and an Auto Scaling group of its zone has no instance.
+        /// No node has its volume, and an Auto Scaling group of its zone is empty or gone.
         Stopped = "stopped",
         /// Its volume is full.
         Full = "full",
@@ -126,8 +129,8 @@ names! {
         Recount = "recount",
         /// Nothing needs to be done.
         Nothing = "nothing",
-        /// Nothing needs to be done: the volumes have been gone for so long that the etcd cluster
-        /// counts as deleted. Its recovery points still exist.
+        /// Nothing needs to be done: the etcd cluster counts as deleted, because its volumes have
+        /// been gone for a week, or by `accept_deletion`. Its recovery points still exist.
         Deleted = "deleted",
     }
 }
@@ -155,7 +158,7 @@ impl Need {
             Self::Correct => "Damage found",
             Self::Recount => "Snapshots do not count",
             Self::Nothing => "Backed up",
-            Self::Deleted => "No volumes for a week",
+            Self::Deleted => "Counts as deleted",
         }
     }
 

@@ -105,11 +105,15 @@ explained! {
     StatusChecksUnknown = "StatusChecksUnknown" =>
         "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus` in your IAM policy. If \
          the warning came from a Lambda function, update the stack",
-    /// A member's volume is attached to no node, and the Auto Scaling groups could not be read. So
-    /// it is not known whether that node is stopped, or is only being replaced.
+    /// A member's volume is attached to no node, and its Auto Scaling group was not found or could
+    /// not be read. So it is not known whether that node is stopped, or is only being replaced.
     GroupsUnknown = "GroupsUnknown" =>
         "Check that the control-plane nodes run. Allow `autoscaling:DescribeAutoScalingGroups` in \
          your IAM policy. If the warning came from a Lambda function, update the stack",
+    /// etcd has removed a member, and kops has left its volume. The volume still gets snapshots. A
+    /// restore omits that member, and retires the volume.
+    VolumeLeftOver = "VolumeLeftOver" =>
+        "[Delete the volume](../repairs.md#members-were-removed) when you no longer need it",
     /// A member's raft log did not grow between two recovery points, while the logs of the other
     /// members did. This means that the member's etcd is not running.
     MemberStalled = "MemberStalled" =>

@@ -21,7 +21,7 @@ const MODEL: [&str; 17] = [
     "trial",
     "recovery",
     "groups",
-    "trouble",
+    "members",
     "restores",
     "inventory",
     "reading",
@@ -40,7 +40,7 @@ fn may_name(module: &str) -> &'static [&'static str] {
 
 /// A file of the product, without its tests and comments.
 struct Source {
-    /// The path of its module, such as `["model", "point", "lost"]`.
+    /// The path of its module, such as `["model", "point", "fresh"]`.
     module: Vec<String>,
     code: String,
 }

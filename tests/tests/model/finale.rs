@@ -8,7 +8,7 @@ use proptest::prelude::TestCaseError;
 use proptest::{prop_assert, prop_assert_eq};
 
 use super::points::{Point, Points, slot_name};
-use super::retention::{Fate, fates, newest_complete};
+use super::retention::{Fate, fates, may_be_last_good, newest_complete};
 use super::world::World;
 
 const HOUR: i64 = 3600;
@@ -44,7 +44,7 @@ impl World<'_> {
                 .iter()
                 .map(|(slot, point)| (slot_name(*slot), counts(point)))
                 .collect();
-            let expected = self.expected_end(&before[etcd_cluster]);
+            let expected = self.expected_end(&before[etcd_cluster], points);
             prop_assert_eq!(
                 left,
                 expected,
@@ -77,11 +77,18 @@ impl World<'_> {
     }
 
     /// The snapshots that must remain after the last slot's run.
-    fn expected_end(&self, points: &Points) -> BTreeMap<String, Counts> {
+    fn expected_end(&self, points: &Points, after: &Points) -> BTreeMap<String, Counts> {
         let newest = newest_complete(points);
         let mut end = BTreeMap::new();
         for (slot, fate) in fates(points, &self.setup.rules, self.slot) {
             let (mut good, failed) = counts(&points[&slot]);
+            let is_spared =
+                fate == Fate::Goes && after.contains_key(&slot) && may_be_last_good(after, slot);
+            let fate = if is_spared {
+                Fate::Thins("it may be the last good point")
+            } else {
+                fate
+            };
             match fate {
                 Fate::Stays(_) => {}
                 Fate::Thins(_) => good = good.into_keys().map(|member| (member, 1)).collect(),

@@ -30,6 +30,7 @@ pub(super) struct Taken {
     pub(super) state: String,
     pub(super) started: i64,
     pub(super) pinned: bool,
+    pub(super) by_hand: bool,
     pub(super) verdict: Verdict,
 }
 
@@ -78,6 +79,7 @@ fn ours(snapshot: &Snapshot) -> Option<(EtcdCluster, i64, Taken)> {
         pinned: tags
             .get("etcd-backup/keep")
             .is_some_and(|value| value != "false"),
+        by_hand: tags.get("etcd-backup/trigger")? == "manual",
         verdict: Verdict::read(tags.get(verdicts::TAG).map(String::as_str)),
     };
     Some(((cluster.clone(), etcd.clone()), slot.as_second(), taken))
@@ -121,6 +123,10 @@ impl Point {
                 .members()
                 .iter()
                 .all(|member| self.count(member, &["completed", "pending"]) > 0)
+    }
+
+    pub(super) fn is_by_hand(&self) -> bool {
+        self.0.iter().all(|taken| taken.by_hand)
     }
 
     pub(super) fn is_pinned(&self) -> bool {

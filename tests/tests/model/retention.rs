@@ -118,6 +118,12 @@ pub(super) fn fates(points: &Points, rules: &Rules, this_run: i64) -> BTreeMap<i
         kept.entry(*slot).or_insert(VERIFIED);
     }
     let newest = newest_complete(points);
+    for (slot, point) in complete() {
+        if rules.hourly > 0 && point.is_by_hand() && newest.is_none_or(|newest| newest - slot < DAY)
+        {
+            kept.insert(slot, "it was taken by hand");
+        }
+    }
     let fate = |slot: i64, point: &Point| match as_unread.get(&slot).or_else(|| kept.get(&slot)) {
         _ if point.is_pinned() => Fate::Stays("it is pinned"),
         _ if slot == this_run => Fate::Stays("it is the run's own"),
@@ -163,5 +169,19 @@ fn kept(complete: &[(i64, &Point)], rules: &Rules) -> BTreeMap<i64, &'static str
     if let Some((slot, _)) = complete.last() {
         kept.insert(*slot, "it is the newest complete one");
     }
+    let scheduled = complete.iter().filter(|(_, point)| !point.is_by_hand());
+    for slot in rules.keep(&scheduled.map(|(slot, _)| *slot).collect::<Vec<_>>()) {
+        kept.insert(slot, "RETENTION keeps it among the scheduled points");
+    }
     kept
+}
+
+/// Whether a later point is corrupt, and none after that is verified. This one may then stay as a
+/// candidate for the last good point. No sweep reads it here, so the core's lives test that rule.
+pub(super) fn may_be_last_good(points: &Points, slot: i64) -> bool {
+    let later = points.range(slot + 1..).rev().map(|(_, point)| point);
+    let mut since_verified = later.take_while(|point| !point.is_verified() || point.is_contested());
+    points[&slot].is_complete()
+        && !points[&slot].is_flawed()
+        && since_verified.any(Point::is_corrupt)
 }

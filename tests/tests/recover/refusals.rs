@@ -213,7 +213,7 @@ async fn what_is_not_lost_is_not_restored() {
     assert!(
         refusal(&account, &shell, "", "NothingLost")
             .await
-            .ends_with("--cluster k8s.example.com --replace`")
+            .contains("--cluster k8s.example.com --replace`")
     );
     assert!(
         refusal(

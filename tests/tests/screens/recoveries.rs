@@ -68,6 +68,7 @@ async fn a_roll_back_is_interrupted_goes_on_and_is_undone() {
     let (_plane, _snapshots) = running(&account, &["events", "main"]).await;
     let mut person = Transcript::beside_groups(&account).await;
     person.run("recover").await;
+    person.decline("etcd-backup backup");
     person.run("recover --replace --at 02:15 --dry-run").await;
     person.note("She begins, and her laptop dies.");
     killed_at(&account, &person.shell, "--replace", "recover-down").await;

@@ -138,6 +138,9 @@ async fn one_member_is_lost() {
         cluster.lose("events", member).await;
     }
     assert!(!person.run("status --verbose").await.out.contains("--yes"));
+    let accept = person.suggested("--accept-deletion");
+assert_eq!(person.line(&accept).await.code, 0);
+person.follow().await;
     insta::assert_snapshot!(person.finish());
 }
 

@@ -30,7 +30,13 @@ async fn another_etcd_on_the_same_volumes_is_told_once_with_the_way_back() {
         Disk::of_set("3.5-close-0", one)
     })
     .await;
-    cluster.past_point("main", &hours_ago(8)).await;
+    let skipped = hours_ago(8);
+    put(
+        &account,
+        &cluster.past_point("main", &skipped).await,
+        |one| Disk::of_set("3.5-close-0", one),
+    )
+    .await;
     let new = |one: &str| Disk::fixture(&format!("member-{one}"));
     let first = put(&account, &cluster.past_point("main", &emptied).await, new).await;
     let second = put(&account, &cluster.past_point("main", &later).await, new).await;
@@ -60,15 +66,13 @@ async fn another_etcd_on_the_same_volumes_is_told_once_with_the_way_back() {
 
     let plan = Function::plan().account(&account).start().await;
     let latest = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": "latest", "replace": true});
-    let latest = plan.invoke(latest).await.unwrap();
+    let ask = async || plan.invoke(latest.clone()).await.unwrap();
+    let latest = ask().await;
     assert_eq!(latest["recovery_point"], later);
     assert!(warns(&latest, "DataReplaced", &[message]), "{latest:#}");
-    let event = message.split_once("`plan` function: ").unwrap().1;
-    let way_back = plan
-        .invoke(serde_json::from_str(event).unwrap())
-        .await
-        .unwrap();
-    assert_eq!(way_back["apply"]["recovery_point"], good, "{way_back:#}");
+    verify.invoke(latest["verify"].clone()).await.unwrap();
+    let way_back = plan.invoke(ask().await["plan"].clone()).await.unwrap();
+    assert_eq!(way_back["apply"]["recovery_point"], skipped, "{way_back:#}");
 }
 
 #[tokio::test]

@@ -21,6 +21,9 @@ event! {
         /// point is complete, `backup` expects only the members that are in that point, and no
         /// longer reports the removed members as missing.
         accept_members: bool = Switch(false),
+        /// Takes no backup, and instead confirms that you [deleted the cluster on
+        /// purpose](#a-deleted-cluster). It needs `cluster`, and deletes nothing.
+        accept_deletion: bool = Switch(false),
         /// Takes no backup, and instead [migrates the recovery points that version 0.1
         /// took](../upgrade.md#from-01). You need this only once.
         migrate: bool = Switch(false),

@@ -3,11 +3,14 @@
 mod event;
 
 pub use event::Event;
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::advice::as_error;
 use crate::advice::Text;
+use crate::advice::join;
 use crate::point::PointState;
 use crate::warning::Warning;
 
@@ -28,6 +31,8 @@ names! {
         Planned = "planned",
         /// Recovery points of version 0.1 were taken over.
         Migrated = "migrated",
+        /// The cluster now counts as deleted on purpose.
+        Accepted = "accepted",
         /// At least one expected member has no snapshot. The invocation fails, and its message contains this result.
         Incomplete = "incomplete",
     }
@@ -42,6 +47,8 @@ pub enum Response {
     Backup(BackupResult),
     /// The response to an event with `migrate`.
     Migration(MigrationResponse),
+    /// The response to an event with `accept_deletion`.
+    Deletion(DeletionResponse),
 }
 
 /// The response to a backup.
@@ -56,6 +63,10 @@ pub struct BackupResult {
     pub recovery_points: Vec<PointReport>,
     /// The snapshots that were deleted. In a dry run: the snapshots that would be deleted.
     pub pruned: Vec<PrunedReport>,
+    /// How many more recovery points no rule keeps. Later runs delete them, because this one has
+    /// reached `MAX_PRUNE`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pruned_later: Option<usize>,
     /// How many recovery points are there after the run.
     pub kept: usize,
     /// The recovery points and the reasons why they are kept. Only in a dry run.
@@ -87,6 +98,39 @@ pub struct MigrationResponse {
     pub recovery_points: Vec<TakenOver>,
     /// What is left out, and why.
     pub warnings: Vec<Warning>,
+}
+
+/// The response to an event with `accept_deletion`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct DeletionResponse {
+    /// `accepted`, or `planned` for a dry run.
+    pub outcome: Outcome,
+    /// The kops cluster.
+    pub cluster: String,
+    /// The last recovery point of each deleted etcd cluster, by its name.
+    pub last_points: BTreeMap<String, Timestamp>,
+    /// Whether the volumes that have this name now count as those of a new cluster.
+    pub has_new_cluster: bool,
+}
+
+impl DeletionResponse {
+    /// What has happened, or would, for people.
+    #[must_use]
+    pub fn in_words(&self) -> String {
+        let (names, cluster) = (join(self.last_points.keys()), &self.cluster);
+        let later = if self.has_new_cluster {
+            " The present volumes are those of a new cluster."
+        } else {
+            ""
+        };
+        if self.outcome == Outcome::Planned {
+            return format!(
+                "This would mark {names} of {cluster} as deleted.{later} Nothing was changed."
+            );
+        }
+        format!("Marked {names} of {cluster} as deleted.{later} No snapshot was deleted.")
+    }
 }
 
 /// A recovery point of version 0.1 that was taken over, or would be.
@@ -230,6 +274,14 @@ names! {
         /// The point was found corrupt, or has a flaw. It is kept for as long as a sound point
         /// would be, so that such a finding never causes an earlier deletion.
         WouldStayIfSound = "would-stay-if-sound",
+        /// `verify` has found damage or other data in a later point, and this may be the last good
+        /// one: it is unread, or was the last that had been read.
+        MayBeLastGood = "may-be-last-good",
+        /// A person took it less than 24 hours before the newest point, and the policy has
+        /// `keep-hourly`.
+        ByHand = "by-hand",
+        /// `accept_deletion` has marked it, and it is less than 37 days older than the newest point.
+        AcceptsDeletion = "accepts-deletion",
         /// The point that this run works on.
         ThisRun = "this-run",
         /// A restore has made volumes from it, and is not finished.

@@ -10,7 +10,7 @@ use super::plan::{BackupPlan, MemberPlan};
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::point::lost::Lost;
+use crate::model::members::lost::Lost;
 
 /// The most causes, names or recoveries that the sentence lists.
 const MOST_LISTED: usize = 3;
@@ -52,6 +52,7 @@ pub(super) fn failure(plan: &BackupPlan, points: &[PointReport]) -> Option<Text>
     sentence.push(Text::first_of(&causes, MOST_LISTED, "; "));
     sentence.push(advice_on_lost_members(plan));
     sentence.push(advice_on_recoveries(plan));
+    sentence.push(advice_on_deletions(plan));
     Some(sentence)
 }
 
@@ -142,9 +143,9 @@ impl Rank {
             MemberProblem::SharedMember { .. } | MemberProblem::LacksCluster { .. } => {
                 Self::ClaimInDoubt
             }
-            MemberProblem::Unreadable { .. } | MemberProblem::SeveralEtcdTags { .. } => {
-                Self::TagsUnclear
-            }
+            MemberProblem::ListedByLeftOver { .. }
+            | MemberProblem::Unreadable { .. }
+            | MemberProblem::SeveralEtcdTags { .. } => Self::TagsUnclear,
         }
     }
 }
@@ -216,6 +217,25 @@ fn advice_on_recoveries(plan: &BackupPlan) -> Text {
     let mut advice = Text::default();
     for recovery in recoveries.into_iter().take(MOST_LISTED) {
         advice.push(text![". ", recovery]);
+    }
+    advice
+}
+
+/// How to end the failures for clusters that may have been deleted on purpose.
+fn advice_on_deletions(plan: &BackupPlan) -> Text {
+    let vanished = plan.etcd_clusters.iter().filter(|planned| {
+        planned
+            .members
+            .iter()
+            .any(|member| member.problem.is_some())
+    });
+    let mut events: Vec<_> = vanished
+        .filter_map(|planned| planned.accept_deletion.clone())
+        .collect();
+    events.dedup();
+    let mut advice = Text::default();
+    for event in events.into_iter().take(MOST_LISTED) {
+        advice.push(text![". If you deleted it on purpose, ", event]);
     }
     advice
 }

@@ -11,7 +11,6 @@ use crate::model::inventory::member::MemberState;
 use crate::model::inventory::new_snapshot::BackupRun;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::slot_snapshots::SlotSnapshots;
-use crate::model::point::symptom::Symptom;
 use crate::model::settings::BackupSettings;
 
 /// What the plans of one etcd cluster's members depend on.
@@ -25,18 +24,13 @@ pub(super) struct MemberPlanner<'a> {
 
 impl MemberPlanner<'_> {
     pub(super) fn plan(&self, state: &MemberState<'_>, warnings: &mut Vec<Warning>) -> MemberPlan {
-        if let Some(member) = &state.member
-            && let Some(stalled @ Symptom::Stalled { .. }) = state.symptom
-        {
-            warnings.push(warnings::stalled(&self.member_ref(member), stalled));
-        }
         let mut plan = MemberPlan {
             member: state.member.clone(),
             zone: state.volume.map(|volume| volume.zone.clone()),
             volume: state.volume.map(|volume| volume.id.clone()),
             step: MemberCall::Nothing,
             known: state.is_known,
-            symptom: state.symptom,
+
             problem: state.problem.clone(),
         };
         if let Some(source) = &state.to_snapshot {

@@ -15,7 +15,6 @@ use crate::model::ec2::slot::{Period, Slot};
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::point::symptom::Symptom;
-use crate::model::raft::quorum;
 
 /// The metrics of one etcd cluster after a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,10 +110,7 @@ impl EtcdClusterMetrics {
             .filter(|(_, reported)| reported.action == Action::Failed)
             .map(|(planned, _)| planned);
         let missing = plan.members.iter().filter(|planned| is_missing(planned));
-        let stalled = plan
-            .members
-            .iter()
-            .filter(|planned| matches!(planned.symptom, Some(Symptom::Stalled { .. })));
+
         let age = |newest: Option<Slot>| {
             let since = newest.map(Slot::time).or(plan.oldest_volume)?;
             Some(now.duration_since(since).max(SignedDuration::ZERO))
@@ -132,7 +128,7 @@ impl EtcdClusterMetrics {
             pruned,
             backlog: plan.prune.backlog + plan.prune.deletions.len() - pruned,
             missing: count_members(missing),
-            stalled: count_members(stalled),
+            stalled: plan.stalled,
             not_working: plan.not_working,
             age: age(newest),
             verified_age: age(plan.newest_verified),
@@ -144,19 +140,16 @@ impl EtcdClusterMetrics {
 /// How many members have their volumes and do not work, as far as `backup` can see. Members that
 /// stand still have a metric of their own.
 pub(super) fn members_not_working(state: &EtcdClusterState<'_>) -> usize {
-    let mut all = BTreeSet::new();
     let mut not_working = BTreeSet::new();
-    for member in &state.members {
-        all.extend(&member.member);
-        if !matches!(member.symptom, None | Some(Symptom::Stalled { .. })) {
-            not_working.extend(&member.member);
+    for trouble in state.judged.troubles() {
+        if !matches!(trouble.symptom, None | Some(Symptom::Stalled { .. })) {
+            not_working.insert(&trouble.member);
         }
     }
     // `backup` does not see the Auto Scaling groups. A rolling update detaches one volume at a
     // time, and a restore stops the nodes on purpose.
-    let detached = state.detached();
-    let are_too_few_attached = all.len() - detached.len() < quorum(all.len());
-    if are_too_few_attached && !state.is_being_restored() {
+    let detached = state.judged.detached();
+    if !state.judged.can_do_without(detached.len()) && !state.is_being_restored() {
         not_working.extend(detached);
     }
     not_working.len()

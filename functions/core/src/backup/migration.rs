@@ -25,7 +25,7 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::inventory::listing::Listing;
-use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::recovery_point::{RecoveryPoint, group_as_taken};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 
@@ -100,7 +100,7 @@ pub fn plan(former: &[Snapshot], listing: &Listing, scope: &Scope) -> MigrationP
 
     let history = History::of(&afterwards, listing);
     let mut points = Vec::new();
-    for (etcd_cluster, its_points) in group(afterwards.clone()) {
+    for (etcd_cluster, its_points) in group_as_taken(afterwards.clone()) {
         if !scope.contains(&etcd_cluster) {
             continue;
         }

@@ -13,6 +13,9 @@ mod warnings;
 // Gives today's tags to the snapshots that version 0.1 took.
 pub mod migration;
 
+// Marks a cluster as deleted on purpose.
+pub mod deletion;
+
 // Says when the next calls may start, within EC2's rate limits.
 mod token_bucket;
 

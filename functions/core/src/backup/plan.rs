@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
@@ -12,8 +12,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::prune::PrunePlan;
-use crate::model::point::lost::Lost;
-use crate::model::point::symptom::Symptom;
+use crate::model::members::lost::Lost;
 use crate::model::recovery::unfinished::Unfinished;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
@@ -95,6 +94,10 @@ pub struct EtcdClusterPlan {
     pub lost: Option<Lost>,
     /// How many members have their volumes and do not work.
     pub not_working: usize,
+    /// How many members' logs stood still while the others' grew.
+    pub stalled: usize,
+    /// If all its data are gone: how to say that it was deleted on purpose.
+    pub accept_deletion: Option<Remedy>,
     /// The recovery that is restoring it.
     pub recovery: Option<Unfinished>,
     /// What is deleted after every member has its snapshot.
@@ -146,8 +149,7 @@ pub struct MemberPlan {
     pub known: bool,
     /// The call to make.
     pub step: MemberCall,
-    /// What the recovery points show to be wrong with its etcd. It is backed up all the same.
-    pub symptom: Option<Symptom>,
+
     /// What is wrong with the member. It then counts as failed.
     pub problem: Option<MemberProblem>,
 }

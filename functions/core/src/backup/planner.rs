@@ -18,6 +18,7 @@ use crate::model::inventory::listing::Listing;
 use crate::model::inventory::new_snapshot::Trigger;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::state::{EtcdClusterState, PruneConditions};
+use crate::model::members::Signs;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
 use crate::model::settings::BackupSettings;
@@ -32,7 +33,12 @@ pub fn plan(
     now: Timestamp,
 ) -> BackupPlan {
     let locks_warning = listing.locks_warning();
-    let inventory = Inventory::of(&listing.volumes, listing.snapshots, &request.scope, now);
+    let inventory = Inventory::of(
+        Signs::of(&listing.volumes),
+        listing.snapshots,
+        &request.scope,
+        now,
+    );
     let mut warnings = listing.unreadable;
     warnings.extend(warnings::about_inventory(&inventory, &request.scope));
 
@@ -115,11 +121,17 @@ impl Planner<'_> {
         warnings: &mut Vec<Warning>,
     ) -> EtcdClusterPlan {
         let etcd_cluster = &state.etcd_cluster;
-        if state.is_deleted() {
+        if state.is_deleted() && !state.is_deletion_accepted {
             warnings.push(etcd_cluster.warning(WarningType::NotFound, state.what_is_left()));
         }
         for member in &state.members {
             warnings.extend(warnings::replaced_volume(&state, member));
+        }
+        let stalled = warnings::stalled(&state);
+        warnings.extend_from_slice(&stalled);
+        warnings.extend(state.left_over_warning());
+        if state.has_shrunk && !self.request.accept_members {
+            warnings.push(warnings::paused_by_fewer_members(etcd_cluster));
         }
         let members = self.members(&state, warnings);
 
@@ -142,11 +154,13 @@ impl Planner<'_> {
             prune,
             newest_complete: state.newest_complete(),
             newest_verified: state.newest_verified(),
-            first_pending: self.first_pending(&state.points),
+            first_pending: self.first_pending(state.own_points()),
             last_taken: self.last_taken(&state.points),
             only_uncounted: state.only_uncounted(),
             not_working: members_not_working(&state),
             oldest_volume: state.oldest_volume,
+            stalled: stalled.len(),
+            accept_deletion: state.accept_deletion,
             lost: state.lost,
             recovery: state.recovery,
             etcd_cluster: state.etcd_cluster,

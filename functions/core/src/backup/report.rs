@@ -18,6 +18,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::inventory::prune::{Deletion, PlannedPoint, PruneReason};
 use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::point::recovery_point::{PointState, millis, skew};
+use crate::model::point::retention::KeepReason;
 use crate::model::snapshot::SnapshotState;
 
 /// A run's report.
@@ -46,6 +47,7 @@ pub fn report(
         slot: plan.slot.time(),
         recovery_points: Vec::new(),
         pruned: Vec::new(),
+        pruned_later: None,
         kept: 0,
         kept_points: None,
         warnings: plan.warnings.clone(),
@@ -192,6 +194,9 @@ fn add_pruning(
             continue;
         }
         result.kept += 1;
+        if point.reasons.iter().eq([&KeepReason::MaxPrune]) {
+            *result.pruned_later.get_or_insert(0) += 1;
+        }
         if let Some(kept_points) = &mut result.kept_points {
             kept_points.push(KeptPoint {
                 cluster: etcd_cluster.cluster.to_string(),

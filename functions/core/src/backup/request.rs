@@ -8,6 +8,7 @@ use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
+use super::deletion::Deleted;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::new_snapshot::{BackupRun, Trigger};
@@ -121,18 +122,24 @@ impl Request {
 
     /// Accepts an event with `migrate`, which names at most a scope.
     pub fn accept_migration(event: &Event, clusters: &ClusterSet) -> Result<Scope, Text> {
-        let only_for_backups = [
-            (field!(backup.keep), event.keep),
-            (field!(backup.prune), event.prune),
-            (field!(backup.only_prune), event.only_prune),
-            (field!(backup.accept_members), event.accept_members),
-        ];
-        for (field, value) in only_for_backups {
-            if value == Some(true) {
-                return Err(conflict(field, field!(backup.migrate), "makes no backup"));
-            }
-        }
-        clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
+        scope_without_a_backup(event, field!(backup.migrate), clusters)
+    }
+
+    /// Accepts an event with `accept_deletion`, which must name its cluster.
+    pub fn accept_deletion(event: &Event, clusters: &ClusterSet) -> Result<Deleted, Text> {
+        let scope = scope_without_a_backup(event, field!(backup.accept_deletion), clusters)?;
+        let Some(cluster) = &event.cluster else {
+            let why = text![
+                "name the deleted cluster, which ",
+                field!(backup.accept_deletion),
+                " needs"
+            ];
+            return Err(about(field!(backup.cluster), why));
+        };
+        Ok(Deleted {
+            cluster: clusters.named(cluster)?,
+            only: scope.etcd_cluster,
+        })
     }
 
     /// Accepts an event that was sent by hand.
@@ -161,6 +168,28 @@ impl Request {
             ..Self::new(id, Trigger::Manual, scope)
         })
     }
+}
+
+/// The scope of an event that has the field `instead`, and so takes no backup.
+fn scope_without_a_backup(
+    event: &Event,
+    instead: FieldName,
+    clusters: &ClusterSet,
+) -> Result<Scope, Text> {
+    let switches = [
+        (field!(backup.keep), event.keep),
+        (field!(backup.prune), event.prune),
+        (field!(backup.only_prune), event.only_prune),
+        (field!(backup.accept_members), event.accept_members),
+        (field!(backup.accept_deletion), event.accept_deletion),
+        (field!(backup.migrate), event.migrate),
+    ];
+    for (field, value) in switches {
+        if field != instead && value == Some(true) {
+            return Err(conflict(field, instead, "makes no backup"));
+        }
+    }
+    clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
 }
 
 /// The error about a field that does not go with another one, and what that other one does.

@@ -13,7 +13,7 @@ use crate::model::inventory::member::{MemberState, ReplacedVolume};
 use crate::model::inventory::new_snapshot::Prepared;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::inventory::uncounted::Existing;
-use crate::model::point::advice::verify_newest;
+use crate::model::point::advice::{accept_members, verify_newest};
 use crate::model::point::symptom::Symptom;
 use crate::model::snapshot::provenance::Doubtful;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
@@ -161,10 +161,30 @@ pub(super) fn replaced_volume(
     Some(member_ref.warning(WarningType::VolumeReplaced, message))
 }
 
-pub(super) fn stalled(member_ref: &MemberRef, symptom: Symptom) -> Warning {
-    let message =
-        format!("{member_ref}: {symptom}. `etcd-backup status --verbose` says what to do");
-    member_ref.warning(WarningType::MemberStalled, message)
+/// One warning for each member whose log stood still.
+pub(super) fn stalled(state: &EtcdClusterState<'_>) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for trouble in state.judged.troubles() {
+        if let Some(symptom @ Symptom::Stalled { .. }) = trouble.symptom {
+            let member_ref = MemberRef {
+                etcd_cluster: state.etcd_cluster.clone(),
+                member: trouble.member.clone(),
+            };
+            let message =
+                format!("{member_ref}: {symptom}. `etcd-backup status --verbose` says what to do");
+            warnings.push(member_ref.warning(WarningType::MemberStalled, message));
+        }
+    }
+    warnings
+}
+
+pub(super) fn paused_by_fewer_members(etcd_cluster: &EtcdClusterId) -> Warning {
+    let message = text![
+        "{etcd_cluster} has fewer volumes than before, so nothing is pruned for 7 days. To end \
+         that now, ",
+        accept_members(&etcd_cluster.cluster)
+    ];
+    etcd_cluster.warning(WarningType::PruningPaused, message)
 }
 
 /// The run was asked to pin its point, but another run has taken this snapshot.

@@ -1,5 +1,6 @@
 //! Says what an etcd cluster needs.
 
+use etcd_backup_contract::advice::Text;
 use maud::{Markup, html};
 
 use super::badge::Badge;
@@ -35,6 +36,9 @@ pub(crate) fn in_words(need: Need) -> Markup {
 
 /// One or two sentences that say what to do.
 pub(crate) fn advice(health: &Health) -> Markup {
+    if let Some(step) = &health.read_first {
+        return prose(step);
+    }
     match health.need {
         Need::FinishRestore if let Some(recovery) = &health.recovery => {
             html! { (prose(recovery.advice())) "." }
@@ -54,6 +58,9 @@ pub(crate) fn advice(health: &Health) -> Markup {
         Need::Restore | Need::Rejoin => html! {
             @if let Some(lost) = &health.lost {
                 "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(lost.advice(Some(&health.etcd_cluster.cluster)))) "."
+            }
+            @if let Some(event) = &health.accept_deletion {
+                " If you deleted it on purpose, " (prose(Text::from(event.clone()))) "."
             }
         },
         Need::Start

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 
 use super::list::age_seconds;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::inventory::missed::MISSED_FOR;
+use crate::model::point::deletion::MISSED_FOR;
 use crate::model::store::contents::{Backup, Place, Store, UnreadableStore};
 use crate::model::store::hazard;
 use crate::model::trial;

@@ -61,6 +61,8 @@ pub(crate) fn our_snapshot(slot: &str, member: &str, state: SnapshotState) -> Ou
         verified: None,
         request: "another".to_owned(),
         accepts_members: false,
+        by_hand: false,
+        deletion_accepted: None,
     }
 }
 
@@ -239,13 +241,14 @@ impl OurSnapshot {
             (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()),
             (etcd_cluster.owned_key(), tags::OWNED.to_owned()),
         ]);
+        let trigger = if self.by_hand { "manual" } else { "schedule" };
         let mut tags = Tags::from([
             (tags::SNAPSHOT_CLUSTER.to_owned(), cluster.to_string()),
             (tags::SNAPSHOT_ETCD_CLUSTER.to_owned(), name.to_string()),
             (tags::SNAPSHOT_MEMBER.to_owned(), membership.to_string()),
             (tags::RECOVERY_POINT.to_owned(), self.slot.to_string()),
             (tags::VOLUME.to_owned(), self.volume.to_string()),
-            (tags::TRIGGER.to_owned(), "schedule".to_owned()),
+            (tags::TRIGGER.to_owned(), trigger.to_owned()),
         ]);
         tags.extend(pack(&volume));
         let description = Description {

@@ -27,6 +27,9 @@ pub(super) enum ProbeKind {
     AfterStart,
     /// It is taken at any time before they start, and only shows the version of etcd.
     Version,
+    /// It is taken when the old nodes have ended, and shows whether a damaged member has more than
+    /// the survivors.
+    AfterStop,
 }
 
 /// The probes of one recovery, in one direction, of one kind.
@@ -56,6 +59,7 @@ impl<'a> Probes<'a> {
             ProbeKind::BeforeStart => "before",
             ProbeKind::AfterStart => "after",
             ProbeKind::Version => "version",
+            ProbeKind::AfterStop => "stopped",
         };
         format!(
             "etcd-volume-backup probe={} {kind}={}",
@@ -126,6 +130,7 @@ pub(super) fn all_of(observed: &Observed, record: &Record, way: Way) -> Vec<Snap
         ProbeKind::BeforeStart,
         ProbeKind::AfterStart,
         ProbeKind::Version,
+        ProbeKind::AfterStop,
     ] {
         let probes = Probes {
             observed,

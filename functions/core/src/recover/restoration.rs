@@ -112,7 +112,7 @@ impl Restoration<'_> {
         chosen.retain(|snapshot| restored.contains(&snapshot.member_ref.member));
         let mut sources = points.sources(point, &chosen);
         // etcd keeps the members that it has today, so the new volumes list those.
-        sources.expected = membership::listed_today(self.volumes, self.etcd_cluster);
+        sources.expected = sources.roster(self.volumes).members;
         sources.align_member_lists();
 
         let left_out = continued.left_out.clone();
@@ -135,7 +135,7 @@ impl Restoration<'_> {
         to_empty: BTreeSet<Member>,
         now: Timestamp,
     ) -> Result<(Checked, Vec<EmptiedPlan>), Refusal> {
-        let mut warnings = Vec::new();
+        let mut warnings = Vec::from_iter(membership::omitted_members(self.volumes, sources));
         let mut overrides = Overrides::default();
         if let Some(enlargement) = enlargement_if_full(sources, self.volumes) {
             overrides.size = Some(enlargement.size_gib);

@@ -76,20 +76,16 @@ pub(super) fn command_to_go_back<'n>(
     names: impl IntoIterator<Item = &'n EtcdCluster>,
 ) -> Option<Recover> {
     let records = observed.records();
-    let can_start = |point: &RecoveryPoint| {
-        let mut read = point
-            .snapshots
-            .iter()
-            .filter_map(|one| observed.found.get(&one.id));
-        point.unstartable().is_empty() && !read.any(|found| found.unstartable)
-    };
+    let snapshots = observed.with_own_verdicts();
     let mut wanted = Vec::new();
     for name in names {
-        let points = Points::of(observed, &observed.snapshots, name);
+        let points = Points::of(observed, &snapshots, name);
         let timeline = Timeline::of(&points, &records);
-        let newest = timeline
-            .points()
-            .find(|point| point.counts() && can_start(point))?;
+        let newest = timeline.points().find(|point| {
+            point.counts()
+                && point.unstartable().is_empty()
+                && point.set().contradiction().is_none()
+        })?;
         let time = newest.slot.time();
         wanted.push((points, time));
     }

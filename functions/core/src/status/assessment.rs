@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::restore::ListedPoint;
 use etcd_backup_contract::status::Status;
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
@@ -13,14 +14,16 @@ use super::report::statuses;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
-use crate::model::inventory::list::{listed_point, replaced_data_warning};
+use crate::model::inventory::list::listed_point;
 use crate::model::inventory::listing::Listing;
 use crate::model::inventory::state::{EtcdClusterState, PruneConditions};
 use crate::model::inventory::uncounted::Existing;
+use crate::model::members::Members;
 use crate::model::point::retention::KeepReason;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::etcd_cluster_digest;
 use crate::model::snapshot::provenance::Doubtful;
+use crate::model::trial;
 
 /// All etcd clusters of a scope, the most urgent first.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,9 +106,20 @@ pub fn assess(
         });
     }
     etcd_clusters.sort_by_key(|details| details.health.need);
+    let mut warnings = warnings(listing, scope, &states);
+    let seems_well = etcd_clusters
+        .iter()
+        .all(|details| !details.health.need.is_any());
+    if seems_well && listing.groups_unknown.is_none() {
+        warnings.extend(
+            states
+                .iter()
+                .find_map(|state| without_groups_warning(listing, state)),
+        );
+    }
     Assessment {
         etcd_clusters,
-        warnings: warnings(listing, scope, &states),
+        warnings,
     }
 }
 
@@ -134,7 +148,8 @@ fn warnings(listing: &Listing, scope: &Scope, states: &[EtcdClusterState<'_>]) -
     let mut warnings = listing.unreadable.clone();
     warnings.extend(Existing::of(snapshots).warnings(scope, &with_points));
     for state in states {
-        warnings.extend(replaced_data_warning(&state.etcd_cluster, &state.points));
+        warnings.extend(state.replaced_data_warning());
+        warnings.extend(state.left_over_warning());
     }
     warnings.extend(snapshots.doubtful_warnings(|etcd_cluster| scope.contains(etcd_cluster)));
     warnings.extend(listing.locks_warning());
@@ -147,14 +162,44 @@ fn warnings(listing: &Listing, scope: &Scope, states: &[EtcdClusterState<'_>]) -
 /// volume is detached.
 fn groups_warning(listing: &Listing, states: &[EtcdClusterState<'_>]) -> Option<Warning> {
     let why = listing.groups_unknown.as_ref()?;
-    let state = states.iter().find(|state| !state.detached().is_empty())?;
+    let state = states
+        .iter()
+        .find(|state| !state.judged.detached().is_empty())?;
     let message = format!(
         "no node has attached the volume of {} of {}. The Auto Scaling groups could not be read, \
          so check yourself that the control-plane nodes run. {why}",
-        join(state.detached()),
+        join(state.judged.detached()),
         state.etcd_cluster
     );
     Some(Warning::new(WarningType::GroupsUnknown, message))
+}
+
+/// The alarm of `backup` fires as soon as too few volumes are attached. Without their groups, only
+/// the verdicts of some hours show that no node comes.
+fn without_groups_warning(listing: &Listing, state: &EtcdClusterState<'_>) -> Option<Warning> {
+    let Members {
+        etcd_cluster,
+        roster,
+        ..
+    } = &state.judged;
+    let cluster = &etcd_cluster.cluster;
+    let detached = state.judged.detached();
+    let lacks_a_group = roster
+        .volumes
+        .iter()
+        .any(|(_, volume)| listing.signs().lacks_group_and_node(cluster, volume));
+    if trial::is_cluster(cluster.as_str())
+        || !lacks_a_group
+        || state.judged.can_do_without(detached.len())
+    {
+        return None;
+    }
+    let detached = join(detached);
+    let message = text![
+        "no node has attached the volume of {detached} of {etcd_cluster}, and an Auto Scaling \
+         group is missing. Check that the control-plane nodes run"
+    ];
+    Some(etcd_cluster.warning(WarningType::GroupsUnknown, message))
 }
 
 /// The doubtful snapshots whose tags or description name this etcd cluster.

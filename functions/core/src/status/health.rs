@@ -3,9 +3,10 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::Need;
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::distinct;
 use jiff::{SignedDuration, Timestamp};
 
@@ -17,27 +18,29 @@ use crate::model::ec2::slot::{Period, Slot};
 use crate::model::ec2::tags::Tags;
 use crate::model::inventory::account::Inventory;
 use crate::model::inventory::former;
-use crate::model::inventory::list::replaced_data_warning;
 use crate::model::inventory::listing::Listing;
 use crate::model::inventory::member::MemberState;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::too_many_tags;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::point::lost::Lost;
+use crate::model::members::lost::Lost;
+use crate::model::members::{Members, Quorum, Trouble};
+use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::removal;
 use crate::model::point::symptom::last_read;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restores::finished::{Finished, nodes_with_retired_volumes};
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::not_ok::NotOk;
-use crate::model::trouble::{Signs, Trouble, Troubles};
 
 /// A point that has been pending for longer may be stuck.
 const COPIED_WITHIN: SignedDuration = SignedDuration::from_hours(1);
 
 /// The health of one etcd cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
 pub struct Health {
     /// Which one.
     pub etcd_cluster: EtcdClusterId,
@@ -60,6 +63,14 @@ pub struct Health {
     pub troubles: Vec<Trouble>,
     /// What to do about them, if they are the most urgent thing.
     pub against_troubles: Vec<Text>,
+    /// How to verify a point, if no other step is safe before that.
+    pub read_first: Option<Text>,
+    /// If all its data are gone: how to say that it was deleted on purpose.
+    pub accept_deletion: Option<Remedy>,
+    /// Whether somebody has said that.
+    pub(super) is_deletion_accepted: bool,
+    /// Whether recent points have members that no tag lists any more.
+    pub(super) misses_members: bool,
     /// The recovery that is restoring it.
     pub recovery: Option<Unfinished>,
     /// Unfinished restores, except for that.
@@ -71,6 +82,8 @@ pub struct Health {
     pub(super) nodes_left_behind: BTreeSet<InstanceId>,
     /// Whether a backup would fail for one of its members.
     pub(super) has_member_problem: bool,
+    /// How many members count for its quorum.
+    pub(super) member_count: usize,
     /// How many recovery points it has.
     pub(super) point_count: usize,
     /// Whether EBS still copies the newest of them, and is not late with it.
@@ -141,26 +154,35 @@ impl<'a> Examiner<'a> {
     where
         'a: 's,
     {
-        let Listing {
-            volumes, snapshots, ..
-        } = self.listing;
-        Inventory::of(volumes, snapshots.clone(), scope, self.now).into_states(Slot::at(self.now))
+        Inventory::of(
+            self.listing.signs(),
+            self.listing.snapshots.clone(),
+            scope,
+            self.now,
+        )
+        .into_states(Slot::at(self.now))
     }
 
     pub(super) fn health(&self, state: &EtcdClusterState<'_>) -> Health {
-        let troubles = self.troubles(state);
+        let troubles: Vec<Trouble> = state.judged.troubles().cloned().collect();
         let mut members = Vec::new();
         let mut has_member_problem = false;
         for member in &state.members {
             let problem = self.problem(state, member);
             has_member_problem |= problem.is_some();
+            let is_left_over = member
+                .volume
+                .is_some_and(|volume| state.judged.roster.is_left_over(&volume.id));
+            if is_left_over && problem.is_none() {
+                continue;
+            }
             members.push(MemberHealth {
                 member: member.member.clone(),
                 volume: member.volume.map(|volume| volume.id.clone()),
                 zone: member.volume.map(|volume| volume.zone.clone()),
                 wrong: match problem {
                     Some(problem) => Some(problem.message()),
-                    None => why_not_working(member, state.lost.as_ref(), &troubles.all),
+                    None => why_not_working(member, state.lost.as_ref(), &troubles),
                 },
             });
         }
@@ -169,10 +191,9 @@ impl<'a> Examiner<'a> {
         let finished = self.restores.finished(state);
         let is_being_undone = finished.iter().any(|restore| restore.is_undo_begun);
         let migration = self.migrations.get(&state.etcd_cluster);
-        let replaced_data = replaced_data_warning(&state.etcd_cluster, &state.points);
+        let replaced_data = state.replaced_data_warning();
         let damage = damage_last_found(state);
         let symptoms = Symptoms {
-            troubles: &troubles,
             has_member_problem,
             is_being_restored: state.recovery.is_some() || !restores.is_empty() || is_being_undone,
             migration,
@@ -205,60 +226,44 @@ impl<'a> Examiner<'a> {
             explanation,
             members,
             lost: state.lost.clone(),
-            against_troubles: self.against(&troubles, need),
-            troubles: troubles.all,
+            against_troubles: self.against(&state.judged, need),
+            troubles,
+            read_first: point_to_read_first(state, need)
+                .map(|slot| read_first(&state.etcd_cluster, slot)),
+            accept_deletion: state.accept_deletion.clone(),
+            is_deletion_accepted: state.is_deletion_accepted,
+            misses_members: state
+                .members
+                .iter()
+                .any(|member| member.problem == Some(MemberProblem::MembersShrunk)),
             recovery: state.recovery.clone(),
             restores,
             finished,
             nodes_left_behind,
             has_member_problem,
+            member_count: if state.is_deleted() {
+                0
+            } else {
+                state.judged.names().len()
+            },
             point_count: state.points.len(),
             is_being_copied: self.is_being_copied(state),
             is_unsupported: newest_point(state).is_some_and(RecoveryPoint::is_unsupported),
         }
     }
 
-    fn troubles<'s>(&'s self, state: &'s EtcdClusterState<'_>) -> Troubles<'s> {
-        let signs = Signs {
-            cluster: &state.etcd_cluster.cluster,
-            volumes: &self.listing.volumes,
-            status_checks: &self.listing.status_checks,
-            groups: &self.listing.groups,
-        };
-        let lost = state.lost.as_ref();
-        let mut members = BTreeSet::new();
-        let mut all = Vec::new();
-        for member in &state.members {
-            let Some(name) = &member.member else {
-                continue;
-            };
-            members.insert(name.clone());
-            let is_lost = lost.is_some_and(|lost| lost.members.contains(name));
-            if !is_lost && let Some(volume) = member.volume {
-                all.extend(signs.trouble(name, volume, member.symptom));
-            }
-        }
-        Troubles {
-            etcd_cluster: &state.etcd_cluster,
-            members,
-            lost,
-            all,
-            volumes: &self.listing.volumes,
-        }
-    }
-
     /// What to do about the troubles. All etcd clusters of a cluster share its nodes, so nobody
     /// must start these under the restore of another.
-    fn against(&self, troubles: &Troubles<'_>, need: Need) -> Vec<Text> {
+    fn against(&self, members: &Members<'_>, need: Need) -> Vec<Text> {
         if need == Need::Start
             && let Some(other) = self
                 .awaiting_restore()
                 .iter()
-                .find(|other| other.cluster == troubles.etcd_cluster.cluster)
+                .find(|other| other.cluster == members.etcd_cluster.cluster)
         {
             return vec![format!("Start no node until {other} is restored").into()];
         }
-        troubles.steps(need)
+        members.steps(need)
     }
 
     /// It includes the etcd clusters that the scope leaves out by their names.
@@ -270,10 +275,7 @@ impl<'a> Examiner<'a> {
             };
             let mut awaiting = Vec::new();
             for state in self.states_in(&whole_clusters) {
-                let has_lost_quorum = state
-                    .lost
-                    .as_ref()
-                    .is_some_and(|lost| !lost.leaves_quorum());
+                let has_lost_quorum = !state.is_deleted() && state.judged.quorum() == Quorum::Lost;
                 if has_lost_quorum || state.is_being_restored() {
                     awaiting.push(state.etcd_cluster);
                 }
@@ -306,6 +308,37 @@ impl<'a> Examiner<'a> {
     }
 }
 
+fn read_first(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
+    text![
+        "Change nothing yet: the point of {slot} may show that members were removed, or work \
+         again. To verify it, ",
+        Remedy::send(verify_event(etcd_cluster, slot))
+    ]
+}
+
+/// See [`Health::read_first`]. `recover` reads such a point itself.
+fn point_to_read_first(state: &EtcdClusterState<'_>, need: Need) -> Option<Slot> {
+    if !matches!(
+        need,
+        Need::Start | Need::Outage | Need::Rejoin | Need::Repair
+    ) {
+        return None;
+    }
+    if let Some(point) = removal::to_read(&state.points) {
+        return Some(point.slot);
+    }
+    // Only a newer verdict ends a symptom, and `verify` reads a partial point only by its time.
+    let rests_on_verdicts = need == Need::Outage
+        && state.judged.quorum() == Quorum::Down
+        && state
+            .judged
+            .troubles()
+            .all(|trouble| trouble.symptom.is_some());
+    let newest = state.points.first()?;
+    (rests_on_verdicts && newest.state() == PointState::Partial && newest.is_unread())
+        .then_some(newest.slot)
+}
+
 fn newest_point<'s>(state: &'s EtcdClusterState<'_>) -> Option<&'s RecoveryPoint> {
     let newest = state.newest_complete()?;
     state.points.iter().find(|point| point.slot == newest)
@@ -322,9 +355,11 @@ fn findings_in_newest_point(state: &EtcdClusterState<'_>) -> Option<Text> {
 /// earlier point that was sound does not take them back. A new volume does.
 fn damage_last_found(state: &EtcdClusterState<'_>) -> Option<Text> {
     let degraded = state
-        .members
+        .judged
+        .roster
+        .volumes
         .iter()
-        .filter_map(|member| last_read(&state.points, member.member.as_ref()?, &member.volume?.id))
+        .filter_map(|(member, volume)| last_read(&state.points, member, &volume.id))
         .filter(|snapshot| snapshot.verdict() == Some(Verdict::Degraded));
     findings(&state.etcd_cluster, degraded)
 }

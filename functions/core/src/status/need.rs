@@ -6,7 +6,6 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::slot::Period;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::trouble::Troubles;
 
 /// The newest point may be this many periods old.
 const RECENT_PERIODS: i32 = 3;
@@ -17,7 +16,6 @@ const READ_WITHIN: SignedDuration = SignedDuration::from_hours(24);
 
 /// What says what has to be done, besides the etcd cluster's state.
 pub(super) struct Symptoms<'a> {
-    pub troubles: &'a Troubles<'a>,
     /// Whether a backup would fail for a member.
     pub has_member_problem: bool,
     /// Whether a recovery, a restore or an undo is not finished.
@@ -43,13 +41,7 @@ pub(super) fn need(
         Need::Recount
     } else if state.is_deleted() {
         Need::Deleted
-    } else if state
-        .lost
-        .as_ref()
-        .is_some_and(|lost| !lost.leaves_quorum())
-    {
-        Need::Restore
-    } else if let Some(need) = symptoms.troubles.need() {
+    } else if let Some(need) = state.judged.need() {
         need
     } else if symptoms.has_member_problem {
         Need::Mend

@@ -8,12 +8,16 @@ use etcd_backup_contract::{backup, printable, text};
 use super::health::Health;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::point::advice::verify_newest;
-use crate::model::point::lost::Lost;
-use crate::model::trouble::read_a_new_point;
+use crate::model::members::lost::Lost;
+use crate::model::members::read_a_new_point;
+use crate::model::point::advice::{accept_members, verify_newest};
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
-pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) -> Vec<Step> {
+pub(super) fn next_steps(health: &Health, of_cluster: &[&Health]) -> Vec<Step> {
+    let need = health.need;
+    if let Some(step) = &health.read_first {
+        return vec![Step::new(step)];
+    }
     // Members join on blank volumes, and kops makes those for all etcd clusters at once.
     if matches!(need, Need::Rejoin | Need::Repair)
         && let Some(more_urgent) = of_cluster.iter().find(|other| other.need <= Need::Outage)
@@ -60,6 +64,7 @@ pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) ->
         Need::Recount => {
             explained("Find out why its snapshots do not count, before you restore one")
         }
+        Need::Deleted if health.is_deletion_accepted => Vec::new(),
         Need::Deleted => vec![Step::new(text![
             "If the cluster was deleted on purpose, delete its snapshots by hand. Otherwise, to \
              plan the restore, ",
@@ -113,7 +118,13 @@ fn restore(health: &Health) -> Step {
          would do, and to confirm it, ",
         commands::recover(&health.etcd_cluster.cluster),
     ]);
-    step.with(text!["To restore it by hand instead, ", Remedy::send(plan)])
+    let by_hand = text!["To restore it by hand instead, ", Remedy::send(plan)];
+    let on_purpose = health
+        .accept_deletion
+        .clone()
+        .map(|event| text!["If you deleted it on purpose, ", event]);
+    // A screen must not end with that command, which silences the alarm.
+    step.with(Text::join(on_purpose.into_iter().chain([by_hand]), ". "))
 }
 
 fn replace_lost_members(health: &Health) -> Vec<Step> {
@@ -157,6 +168,12 @@ fn mend_members(health: &Health) -> Vec<Step> {
                 .map_or("(unreadable)", Member::as_str);
             steps.push(Step::new(text!["Member {name}: ", wrong]));
         }
+    }
+    if health.misses_members {
+        steps.push(Step::new(text![
+            "If you removed members on purpose, ",
+            accept_members(&health.etcd_cluster.cluster)
+        ]));
     }
     steps
 }

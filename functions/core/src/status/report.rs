@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::status::EtcdClusterStatus;
 use jiff::Timestamp;
 
 use super::health::{Examiner, Health, MemberHealth};
@@ -11,7 +11,7 @@ use crate::model::ec2::ids::Member;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::inventory::listing::Listing;
-use crate::model::trouble::Trouble;
+use crate::model::members::Trouble;
 
 /// The etcd cluster that Kubernetes cannot work without.
 const MAIN: &str = "main";
@@ -54,24 +54,12 @@ pub(super) fn statuses(mut all: Vec<Health>) -> Vec<EtcdClusterStatus> {
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
 fn status(health: &Health, of_cluster: &[&Health]) -> EtcdClusterStatus {
-    // No cluster lives on without `main`.
-    let is_missed = health.need == Need::Deleted
-        && health.etcd_cluster.name.as_str() == MAIN
-        && of_cluster.iter().any(|other| other.need != Need::Deleted);
-    let need = if is_missed {
-        Need::Restore
-    } else {
-        health.need
-    };
-
     // Several volumes may claim one member.
-    let mut members = BTreeSet::new();
     let mut with_volume = BTreeSet::new();
     for member in &health.members {
         let Some(name) = &member.member else {
             continue;
         };
-        members.insert(name);
         if has_usable_volume(health, name, member) {
             with_volume.insert(name);
         }
@@ -79,14 +67,15 @@ fn status(health: &Health, of_cluster: &[&Health]) -> EtcdClusterStatus {
     EtcdClusterStatus {
         cluster: health.etcd_cluster.cluster.to_string(),
         etcd_cluster: health.etcd_cluster.name.to_string(),
-        need,
-        members: members.len(),
+        need: health.need,
+        deletion_accepted: health.is_deletion_accepted,
+        members: health.member_count,
         volumes: with_volume.len(),
         troubles: health.troubles.iter().map(Trouble::report).collect(),
         points: health.point_count,
         newest: health.newest.map(Slot::time),
         verified: health.verified.map(Slot::time),
-        next_steps: next_steps(health, need, of_cluster).into_iter().collect(),
+        next_steps: next_steps(health, of_cluster).into_iter().collect(),
     }
 }
 
@@ -103,6 +92,9 @@ fn has_usable_volume(health: &Health, name: &Member, member: &MemberHealth) -> b
         .restores
         .iter()
         .any(|restore| restore.waiting.get(name) == Some(volume));
-    let waits_for_recovery = health.recovery.is_some() && member.wrong.is_some();
+    let waits_for_recovery = health
+        .recovery
+        .as_ref()
+        .is_some_and(|recovery| member.wrong.is_some() && !recovery.survivors.contains(volume));
     !is_lost && !waits_for_restore && !waits_for_recovery
 }

@@ -125,10 +125,16 @@ impl<'a> BatchContext<'a> {
             let ids = notified.iter().map(|ours| ours.id.to_string());
             return Err(NothingToDo::Unreadable(ids.collect()));
         };
-        let point = self.point_of(first);
         let etcd_cluster = &first.member_ref.etcd_cluster;
+        let points = self.points_of(etcd_cluster);
+        // A slot that has only left-over volumes is no point.
+        let point = points
+            .iter()
+            .find(|point| point.slot == first.slot)
+            .cloned()
+            .unwrap_or_else(|| self.point_of(first));
         let not_now = |why| NothingToDo::NotNow(first.slot, etcd_cluster.clone(), why);
-        self.check_due(&point).map_err(not_now)?;
+        self.check_due(&point, &points).map_err(not_now)?;
 
         let MemberExaminations { mut list, refusals } = member_examinations(self.observed, &point);
         // A notified snapshot is judged even if the point has a better one of its member.
@@ -157,7 +163,7 @@ impl<'a> BatchContext<'a> {
                 .is_some_and(|snapshot| !snapshot.archived)
     }
 
-    fn check_due(&self, point: &RecoveryPoint) -> Result<(), NotDue> {
+    fn check_due(&self, point: &RecoveryPoint, points: &[RecoveryPoint]) -> Result<(), NotDue> {
         let complete = point.chosen();
         let taken = point.taken();
         let pending: Vec<String> = taken
@@ -179,28 +185,21 @@ impl<'a> BatchContext<'a> {
             return Err(NotDue::BeingRead(begun));
         }
         match self.settings.reads {
-            Reads::Periodic(periodic) => self.check_due_in_period(periodic, point),
+            Reads::Periodic(periodic) => self.check_due_in_period(periodic, point, points),
             Reads::All => Ok(()),
             Reads::Off => Err(NotDue::Off),
         }
     }
 
     /// An error says that another point of the period is read, or that none is complete yet.
-    fn check_due_in_period(&self, periodic: Periodic, point: &RecoveryPoint) -> Result<(), NotDue> {
-        let etcd_cluster = point
-            .snapshots
-            .first()
-            .map(|ours| &ours.member_ref.etcd_cluster);
-        let snapshots = self
-            .ours
-            .values()
-            .filter(|ours| Some(&ours.member_ref.etcd_cluster) == etcd_cluster)
-            .cloned()
-            .collect();
-        // All are of one etcd cluster, so there is at most one group.
-        let points = group(snapshots).into_values().next().unwrap_or_default();
+    fn check_due_in_period(
+        &self,
+        periodic: Periodic,
+        point: &RecoveryPoint,
+        points: &[RecoveryPoint],
+    ) -> Result<(), NotDue> {
         let hours = periodic.every.length().as_hours();
-        match periodic.due(&points, point.slot, self.now) {
+        match periodic.due(points, point.slot, self.now) {
             Some(due) if due.slot == point.slot => Ok(()),
             Some(due) => Err(NotDue::OtherIsDue {
                 hours,
@@ -208,6 +207,16 @@ impl<'a> BatchContext<'a> {
             }),
             None => Err(NotDue::NoneIsDue { hours }),
         }
+    }
+
+    fn points_of(&self, etcd_cluster: &EtcdClusterId) -> Vec<RecoveryPoint> {
+        let own = self
+            .ours
+            .values()
+            .filter(|ours| ours.member_ref.etcd_cluster == *etcd_cluster);
+        group(own.cloned().collect())
+            .remove(etcd_cluster)
+            .unwrap_or_default()
     }
 
     /// The snapshot's point, as far as it was observed.

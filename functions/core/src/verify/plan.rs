@@ -84,8 +84,10 @@ pub struct Examination {
     pub deep: bool,
     /// The members that the etcd cluster had, each with its position if that was already known.
     pub members: BTreeMap<Member, Result<Position, PositionUnknown>>,
-    /// Whether its point has a better snapshot of the same member. Then this one is judged, but not
-    /// compared.
+    /// Those of them that remain, if their tags have dropped the others.
+    pub remaining: Option<BTreeSet<Member>>,
+    /// Whether its point has a better snapshot of the same member, or its volume is left over. Then
+    /// it is judged, but not compared.
     pub surplus: bool,
     /// Its earlier verdict, if one was seen.
     pub earlier_verdict: Option<Verdict>,

@@ -1,7 +1,7 @@
 //! Makes the plan from what was observed and the request.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
@@ -19,6 +19,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::remedy;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, group, position};
+use crate::model::point::{last_good, removal};
 use crate::model::raft::set::PositionUnknown;
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::snapshot::provenance::{Provenance, provenance};
@@ -121,7 +122,9 @@ pub(super) fn examination(point: &RecoveryPoint, snapshot: &OurSnapshot) -> Exam
         // Only a deep look replaces `corrupt`.
         deep: snapshot.has_outdated_verdict() && snapshot.verdict() == Some(Verdict::Corrupt),
         members,
-        surplus: chosen_of_member.is_some_and(|chosen| chosen.id != snapshot.id),
+        remaining: removal::remaining_members(point).cloned(),
+        surplus: point.left_over.contains(snapshot)
+            || chosen_of_member.is_some_and(|chosen| chosen.id != snapshot.id),
         earlier_verdict: snapshot.verdict(),
         is_retry: snapshot.verified.as_deref().is_some_and(verdict::is_begun),
         is_old: false,
@@ -139,13 +142,15 @@ fn plan_sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Exami
     });
     let mut list = Vec::new();
     for points in by_etcd_cluster.values() {
-        let due: BTreeSet<Slot> = due_points(points, settings.reads, now)
-            .iter()
-            .map(|point| point.slot)
-            .collect();
+        let mut due = last_good::candidates(points);
+        due.extend(
+            due_points(points, settings.reads, now)
+                .iter()
+                .map(|point| point.slot),
+        );
         for point in points {
             let is_old = now.duration_since(point.slot.time()) > UNREAD_FOR;
-            for snapshot in &point.snapshots {
+            for snapshot in point.all_snapshots() {
                 let is_due = due.contains(&point.slot) && snapshot.verdict().is_none();
                 if (is_due || snapshot.has_outdated_verdict()) && is_ready(observed, &snapshot.id) {
                     list.push(Examination {
@@ -283,6 +288,14 @@ pub(super) fn member_examinations(
             Some(refusal) => refusals.push(refusal),
             None => list.push(examination(point, snapshot)),
         }
+    }
+    // Pruning goes by their verdicts too.
+    for left_over in point
+        .left_over
+        .iter()
+        .filter(|snapshot| is_ready(observed, &snapshot.id))
+    {
+        list.push(examination(point, left_over));
     }
     MemberExaminations { list, refusals }
 }

@@ -1,5 +1,7 @@
 //! Makes the report of a run from the plan and the findings.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::findings::Findings;
 use etcd_backup_contract::notification::DetailType;
@@ -12,10 +14,12 @@ use super::comparison::{Judged, compare};
 use super::metrics::VerifyMetrics;
 use super::outcome::ExaminationOutcome;
 use super::plan::{Examination, Examinations};
+use crate::model::ec2::ids::Member;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::raft::findings::position;
-use crate::model::raft::set::Set;
+use crate::model::raft::set::{PositionUnknown, Set};
 use crate::model::raft::verdict::Verdict;
+use crate::model::raft::{Position, Voters};
 
 /// How many causes the sentence about a failure names.
 const MOST_CAUSES: usize = 3;
@@ -168,8 +172,15 @@ fn point_result(attempts: &[Attempt<'_>], plan: &Examinations) -> Option<VerifyR
     if members.is_empty() && plan.is_sweep {
         return None;
     }
-    let judged: Vec<Judged<'_>> = attempts.iter().filter_map(Attempt::to_compare).collect();
-    let set = set_of_point(first, &judged);
+    let mut judged: Vec<Judged<'_>> = attempts.iter().filter_map(Attempt::to_compare).collect();
+    let positions = positions_of_members(first, &judged);
+    judged.retain(|judged| positions.contains_key(judged.member));
+    let set = Set::of(
+        positions.len(),
+        positions
+            .iter()
+            .map(|(member, position)| (member, position.clone())),
+    );
     let comparison = compare(first, &judged, &set);
 
     let not_examined: Vec<Warning> = attempts
@@ -182,7 +193,7 @@ fn point_result(attempts: &[Attempt<'_>], plan: &Examinations) -> Option<VerifyR
     warnings.extend(not_examined);
 
     // A single one of several members cannot be compared.
-    let is_compared = first.members.len() == 1 || judged.len() > 1;
+    let is_compared = positions.len() == 1 || judged.len() > 1;
     let best_member = if is_compared {
         comparison.best_member.map(|member| member.to_string())
     } else {
@@ -201,17 +212,27 @@ fn point_result(attempts: &[Attempt<'_>], plan: &Examinations) -> Option<VerifyR
     })
 }
 
-/// The point's set, from what was known of its members before and from this run's findings.
-fn set_of_point(examination: &Examination, judged: &[Judged<'_>]) -> Set {
+/// What was known of the point's members before, with this run's findings. Those may be the first
+/// to show that etcd has removed some.
+fn positions_of_members(
+    examination: &Examination,
+    judged: &[Judged<'_>],
+) -> BTreeMap<Member, Result<Position, PositionUnknown>> {
     let mut positions = examination.members.clone();
     for Judged { member, findings } in judged {
         positions.insert((*member).clone(), position(findings));
     }
-    let positions: Vec<_> = positions
-        .iter()
-        .map(|(member, position)| (member, position.clone()))
-        .collect();
-    Set::of(examination.members.len(), positions)
+    if let Some(remaining) = &examination.remaining {
+        let known: Vec<&Position> = remaining
+            .iter()
+            .filter_map(|member| positions.get(member)?.as_ref().ok())
+            .collect();
+        let voters = Voters::of(known.iter().filter_map(|position| position.member));
+        if known.iter().any(|position| position.voters == Some(voters)) {
+            positions.retain(|member, _| remaining.contains(member));
+        }
+    }
+    positions
 }
 
 /// One examination and its result.

@@ -85,6 +85,7 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::RestoreInProgress
         | Kind::AlreadyApplied
         | Kind::NothingLost
+        | Kind::WritesAtRisk
         | Kind::ZoneImpaired
         | Kind::AlreadyExported => {
             screen.otherwise("To see how things stand", Line::status(cluster));

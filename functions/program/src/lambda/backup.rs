@@ -69,6 +69,7 @@ impl Function for Backup {
         let json = match &result {
             Response::Backup(backup) => Docs::from_env().in_json_of(|| fit(backup, MOST_RESPONSE)),
             Response::Migration(migration) => response(migration),
+            Response::Deletion(deletion) => response(deletion),
         };
         Ok(summarized(json, summary::backup::of(&result)))
     }
@@ -92,6 +93,7 @@ fn failure_after(result: Result<Response, OperationError>, ignored: &Warning) ->
     let done = match response {
         Response::Backup(result) => Done::Backup(result),
         Response::Migration(result) => Done::Migration(result),
+        Response::Deletion(result) => Done::Other(serde_json::json!(result)),
     };
     OperationError::failed(FailureKind::InvalidConfiguration, message).after(done)
 }

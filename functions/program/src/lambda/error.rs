@@ -154,6 +154,7 @@ mod tests {
             slot,
             recovery_points: Vec::new(),
             pruned: pruned.collect(),
+            pruned_later: None,
             kept: 87,
             kept_points: None,
             warnings: Vec::new(),

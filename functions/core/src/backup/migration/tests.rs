@@ -121,7 +121,7 @@ fn what_was_taken_over_counts_as_if_it_were_new() {
     }
     let sorted = observed(&snapshots).snapshots;
     assert_eq!((sorted.ours.len(), sorted.doubtful.len()), (9, 0));
-    let [.., oldest] = &group(sorted.ours)[&main_of_example()][..] else {
+    let [.., oldest] = &group_as_taken(sorted.ours)[&main_of_example()][..] else {
         panic!("no points")
     };
     assert!(oldest.counts() && oldest.is_pinned());

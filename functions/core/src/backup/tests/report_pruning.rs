@@ -2,11 +2,12 @@
 
 use super::super::{DeletionOutcome, MemberOutcome, Request};
 use super::outcomes::{carried_out, reported, reported_as_planned, untried};
-use super::plans::{SLOT, planned, scheduled, three_volumes};
+use super::plans::{SLOT, planned, planned_by, scheduled, three_volumes};
 use crate::model::ec2::warning::told;
 use crate::model::fixtures::point;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason::{KeepLast, NewestComplete, Pending as IsPending};
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
@@ -120,4 +121,19 @@ fn a_dry_run_lists_what_would_stay_and_why() {
             ("2026-11-22T21:00:00Z".to_owned(), vec![IsPending]),
         ]
     );
+}
+
+#[test]
+fn the_points_that_max_prune_leaves_to_later_runs_are_counted() {
+    let hourly = (10..15)
+        .flat_map(|hour| point(&format!("2026-11-22T{hour}:00:00Z"), &[Completed; 3]).observed());
+    let settings = BackupSettings::retention("keep-last=1").at_most(3);
+    let plan = planned_by(
+        &settings,
+        &Request::scheduled(SLOT),
+        three_volumes(),
+        hourly.collect(),
+    );
+    let result = serde_json::json!(reported_as_planned(&plan).result);
+    assert_eq!(result["pruned_later"], 3);
 }

@@ -6,6 +6,8 @@
 //! so only the longest log can win, and that is a survivor's. The survivor then sends the others
 //! what they lack. With a wrong point, etcd starts all the same and its members differ in silence.
 
+pub(crate) mod damaged;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -115,6 +117,8 @@ pub enum Unfit {
     OtherVersionThanSpec { own: String, spec: String },
     #[error("has data of etcd 2, with which continuing from a survivor has never been tested")]
     Etcd2,
+    #[error("was in the middle of an upgrade of etcd")]
+    HalfUpgraded,
     #[error("has data of another version of etcd than the survivor")]
     OtherVersion,
     #[error("has an etcd with {voters} voting members, and kops' tags list {members}")]
@@ -123,6 +127,8 @@ pub enum Unfit {
     Behind(Member),
     #[error("belongs to another etcd than member {0}")]
     OtherEtcd(Member),
+    #[error("has another etcd than the last recovery points")]
+    OtherEtcdThanThePoints,
     #[error("has been removed from etcd, or has joined with a new id since")]
     NoVoter,
     #[error("has the same id as another member")]
@@ -276,6 +282,9 @@ fn check_version(found: &Findings, spec_version: Option<&str>) -> Result<(), Unf
     {
         return Err(Unfit::Etcd2);
     }
+    if found.version_to_start.is_some() {
+        return Err(Unfit::HalfUpgraded);
+    }
     let Some(spec) = spec_version else {
         return Ok(());
     };
@@ -304,7 +313,7 @@ fn check_has_the_newest_data(leader: &Sound<'_>, evidence: &Evidence<'_>) -> Res
             continue;
         };
         if newest.cluster != leader.position.cluster {
-            return Err(Unfit::OtherEtcd(member.clone()));
+            return Err(Unfit::OtherEtcdThanThePoints);
         }
         if newest.last > leader.position.last {
             return Err(Unfit::Behind(member.clone()));

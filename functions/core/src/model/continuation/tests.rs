@@ -121,7 +121,7 @@ fn the_first_stage_is_a_bare_quorum_with_all_survivors() {
 #[test]
 fn each_fault_of_the_survivor_forbids() {
     let member = |name| Member::parse(name).unwrap();
-    let faults: [(Change, Unfit); 10] = [
+    let faults: [(Change, Unfit); 11] = [
         (|it| it.etcd_version = Some("2.2".to_owned()), Unfit::Etcd2),
         (
             |it| it.verdict = Verdict::Corrupt,
@@ -141,7 +141,11 @@ fn each_fault_of_the_survivor_forbids() {
         ),
         (
             |it| it.cluster_id = Some(EtcdId(0xc2)),
-            Unfit::OtherEtcd(member("a")),
+            Unfit::OtherEtcdThanThePoints,
+        ),
+        (
+            |it| it.version_to_start = Some("3.6".to_owned()),
+            Unfit::HalfUpgraded,
         ),
         (
             |it| it.voters = Some((0..4).map(EtcdId).collect()),

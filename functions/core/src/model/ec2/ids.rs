@@ -124,6 +124,11 @@ pub struct EtcdClusterId {
 }
 
 impl EtcdClusterId {
+    /// Whether it is the etcd cluster without which Kubernetes cannot work.
+    pub(crate) fn is_main(&self) -> bool {
+        self.name.as_str() == etcd_backup_contract::defaults::ETCD_CLUSTER
+    }
+
     /// The `Name` by which kops finds a member's volume (`pkg/model/master_volumes.go`). With `*`
     /// it matches every member's volume.
     #[must_use]

@@ -63,6 +63,8 @@ pub const TRIGGER: &str = "etcd-backup/trigger";
 pub const KEEP: &str = "etcd-backup/keep";
 /// On a snapshot: what `verify` found.
 pub const VERIFIED: &str = "etcd-backup/verified";
+/// On the last recovery point of a cluster: when somebody said that it was deleted on purpose.
+pub const DELETION_ACCEPTED: &str = "etcd-backup/deletion-accepted";
 /// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::stored). Its
 /// id follows.
 pub const RECOVERY_PREFIX: &str = "etcd-backup/recovery/";

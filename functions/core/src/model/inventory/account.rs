@@ -6,15 +6,17 @@ use jiff::Timestamp;
 
 use super::discovery::{Discovery, discover};
 use super::doubts::Doubts;
-use super::missed::is_recent;
+use super::missed::{Expectation, is_recent};
 use super::own_and_doubtful::OwnAndDoubtful;
-use super::state::{EtcdClusterState, Evidence, Surroundings};
+use super::state::{EtcdClusterState, Evidence, Points, Surroundings};
 use super::uncounted::Existing;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::point::recovery_point::group;
+use crate::model::members::Signs;
+use crate::model::point::recovery_point::group_as_taken;
+use crate::model::point::removal::removed_volumes;
 use crate::model::recovery::record::Record;
 use crate::model::recovery::unfinished::{Unfinished, unfinished};
 use crate::model::restores::under_way::{UnderWay, under_way};
@@ -40,24 +42,25 @@ pub(crate) struct Inventory<'a> {
     pub restores: Vec<UnderWay>,
     /// The records of all recoveries.
     records: Vec<Record>,
+    signs: Signs<'a>,
     scope: &'a Scope,
     now: Timestamp,
 }
 
 impl<'a> Inventory<'a> {
     pub(crate) fn of(
-        volumes: &'a [Volume],
+        signs: Signs<'a>,
         snapshots: OwnAndDoubtful,
         scope: &'a Scope,
         now: Timestamp,
     ) -> Self {
+        let volumes = signs.volumes;
         let discovery = discover(volumes, scope);
 
         let mut existing = Existing::of(&snapshots);
-        let with_volumes = volumes
-            .iter()
-            .filter_map(|volume| NamesInTags::by(&volume.tags)?.etcd_cluster());
-        existing.names.extend(with_volumes);
+        existing
+            .names
+            .extend(volumes.iter().filter_map(etcd_cluster_of));
         existing.uncounted.retain(|etcd_cluster, uncounted| {
             // If others of its cluster have volumes, nobody misses an etcd cluster that was removed
             // long ago.
@@ -93,6 +96,7 @@ impl<'a> Inventory<'a> {
             recoveries,
             restores,
             records,
+            signs,
             scope,
             now,
         }
@@ -101,7 +105,20 @@ impl<'a> Inventory<'a> {
     /// The state at this slot of each etcd cluster that has volumes or snapshots, in the order of
     /// their names. It uses up the inventory, so that no snapshot is copied.
     pub(crate) fn into_states(mut self, slot: Slot) -> Vec<EtcdClusterState<'a>> {
-        let mut points = group(self.ours);
+        let mut points: BTreeMap<EtcdClusterId, Points> = group_as_taken(self.ours)
+            .into_iter()
+            .map(|(etcd_cluster, as_taken)| (etcd_cluster, Points::of(as_taken)))
+            .collect();
+        let removed: BTreeSet<_> = points
+            .values()
+            .flat_map(|points| removed_volumes(&points.of_members))
+            .collect();
+        let with_volumes = self
+            .volumes
+            .iter()
+            .filter(|volume| !volume.is_leaving() && !removed.contains(&volume.id))
+            .filter_map(etcd_cluster_of)
+            .collect();
         let mut restores: BTreeMap<EtcdClusterId, Vec<UnderWay>> = BTreeMap::new();
         for restore in self.restores {
             let etcd_cluster = restore.etcd_cluster.clone();
@@ -116,11 +133,14 @@ impl<'a> Inventory<'a> {
             .cloned()
             .collect();
         let surroundings = Surroundings {
-            volumes: self.volumes,
+            signs: self.signs,
             records: &self.records,
-            scope: self.scope,
+            expectation: Expectation {
+                with_volumes: &with_volumes,
+                scope: self.scope,
+                now: self.now,
+            },
             slot,
-            now: self.now,
         };
 
         let mut states = Vec::new();
@@ -137,4 +157,8 @@ impl<'a> Inventory<'a> {
         }
         states
     }
+}
+
+fn etcd_cluster_of(volume: &Volume) -> Option<EtcdClusterId> {
+    NamesInTags::by(&volume.tags)?.etcd_cluster()
 }

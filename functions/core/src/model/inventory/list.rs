@@ -74,7 +74,7 @@ pub fn list_points(listing: Listing, options: ListOptions<'_>, now: Timestamp) -
 }
 
 /// The warning if the newest of these points has other data than the etcd cluster had lately.
-pub(crate) fn replaced_data_warning(
+fn replaced_data_warning(
     etcd_cluster: &EtcdClusterId,
     newest_first: &[RecoveryPoint],
 ) -> Option<Warning> {

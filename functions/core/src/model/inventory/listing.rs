@@ -9,6 +9,7 @@ use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
+use crate::model::members::Signs;
 
 /// What EC2 listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -33,6 +34,14 @@ pub struct Listing {
 }
 
 impl Listing {
+    pub(crate) fn signs(&self) -> Signs<'_> {
+        Signs {
+            volumes: &self.volumes,
+            status_checks: Some(&self.status_checks),
+            groups: &self.groups,
+        }
+    }
+
     /// The warning that the locked snapshots could not be listed. If one snapshot of a point is
     /// locked, the others must stay too.
     pub(crate) fn locks_warning(&self) -> Option<Warning> {

@@ -1,13 +1,16 @@
 //! The state of one member: what its volume's tags say, compared with the recovery points.
 
+use etcd_backup_contract::advice::join;
+
 use super::discovery::{FoundMember, MemberVolume};
 use super::problem::MemberProblem;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::point::lost::{Lost, with_data};
+use crate::model::members::Roster;
+use crate::model::members::data::with_data;
+use crate::model::members::lost::Lost;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::symptom::{Symptom, symptom};
 use crate::model::recovery::record::Record;
 use crate::model::restores::under_way::UnderWay;
 
@@ -21,8 +24,7 @@ pub(crate) struct MemberState<'a> {
     pub to_snapshot: Option<MemberVolume<'a>>,
     /// Whether a recovery point has this member. If not, only a volume's tag names it.
     pub is_known: bool,
-    /// What the recovery points show to be wrong with its etcd.
-    pub symptom: Option<Symptom>,
+
     /// What is wrong with its volume or its tags.
     pub problem: Option<MemberProblem>,
     /// The volume that it had before, unless a restore explains the new one.
@@ -45,7 +47,7 @@ impl MemberState<'_> {
             volume: None,
             to_snapshot: None,
             is_known: true,
-            symptom: None,
+
             problem: Some(MemberProblem::VolumesGone),
             replaced: None,
         }
@@ -60,6 +62,7 @@ pub(super) struct MemberHistory<'a> {
     /// The records of all recoveries.
     pub records: &'a [Record],
     pub lost: Option<&'a Lost>,
+    pub roster: &'a Roster<'a>,
 }
 
 impl MemberHistory<'_> {
@@ -69,7 +72,7 @@ impl MemberHistory<'_> {
             member: found.member,
             volume: found.volume,
             is_known: false,
-            symptom: None,
+
             problem: found.problem,
             replaced: None,
         };
@@ -84,8 +87,16 @@ impl MemberHistory<'_> {
         {
             state.problem = Some(being_restored);
         }
+        let Roster {
+            members, left_over, ..
+        } = self.roster;
+        let is_removed = !left_over.is_empty() && !members.is_empty() && !members.contains(member);
+        if state.problem == Some(MemberProblem::NoVolume) && is_removed {
+            state.problem = Some(MemberProblem::ListedByLeftOver {
+                volumes: join(left_over.iter().map(|(_, volume)| &volume.id)),
+            });
+        }
         if let Some(volume) = state.volume {
-            state.symptom = symptom(self.points, member, &volume.id);
             state.replaced = self.replaced_volume(member, volume);
         }
         state

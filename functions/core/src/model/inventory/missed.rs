@@ -1,12 +1,71 @@
-//! For how long an etcd cluster without volumes is missed.
+//! Whether an etcd cluster without volumes is missed, or counts as deleted.
 
-use jiff::{SignedDuration, Timestamp};
+use std::collections::BTreeSet;
 
-/// For this long, an etcd cluster without volumes fails the run, even if no setting names its
-/// cluster. Then it counts as deleted on purpose.
-pub(crate) const MISSED_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
+use jiff::Timestamp;
 
-/// Whether an etcd cluster that had a snapshot at this time is still missed if it has no volumes.
-pub(crate) fn is_recent(newest: Timestamp, now: Timestamp) -> bool {
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::point::deletion::{MISSED_FOR, accepted_at};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::Record;
+
+/// What decides that, besides the etcd cluster's own snapshots.
+pub(super) struct Expectation<'a> {
+    /// The etcd clusters that have volumes, also those outside the scope.
+    pub with_volumes: &'a BTreeSet<EtcdClusterId>,
+    pub scope: &'a Scope,
+    pub now: Timestamp,
+}
+
+impl Expectation<'_> {
+    /// The other etcd clusters of its cluster that have volumes.
+    pub(super) fn others(
+        &self,
+        etcd_cluster: &EtcdClusterId,
+    ) -> impl Iterator<Item = &EtcdClusterId> {
+        self.with_volumes
+            .iter()
+            .filter(move |other| other.cluster == etcd_cluster.cluster && *other != etcd_cluster)
+    }
+
+    /// Whether an etcd cluster whose newest snapshot is of this time should still have volumes.
+    pub(super) fn misses(
+        &self,
+        etcd_cluster: &EtcdClusterId,
+        newest: Option<Timestamp>,
+        deletion_accepted: Option<Timestamp>,
+    ) -> bool {
+        // No cluster lives on without `main`.
+        if etcd_cluster.is_main() && self.others(etcd_cluster).next().is_some() {
+            return true;
+        }
+        if deletion_accepted.is_some() && deletion_accepted >= newest {
+            return false;
+        }
+        // Whoever names a cluster expects it, but not an etcd cluster that it once had.
+        let is_named = matches!(self.scope.clusters, ClusterSet::Named(_));
+        let lives_on = self.others(etcd_cluster).any(EtcdClusterId::is_main);
+        (is_named && !lives_on) || newest.is_some_and(|newest| is_recent(newest, self.now))
+    }
+}
+
+pub(super) fn is_recent(newest: Timestamp, now: Timestamp) -> bool {
     now.duration_since(newest) < MISSED_FOR
+}
+
+/// When the deletion after the newest of these points was accepted. A later recovery shows that
+/// somebody wants the etcd cluster after all.
+pub(crate) fn deletion_accepted(
+    etcd_cluster: &EtcdClusterId,
+    points: &[RecoveryPoint],
+    records: &[Record],
+) -> Option<Timestamp> {
+    let accepted = accepted_at(points.first()?)?;
+    let is_recovered = records.iter().any(|record| {
+        record.cluster == etcd_cluster.cluster
+            && record.restores(&etcd_cluster.name)
+            && record.began() > accepted
+    });
+    (!is_recovered).then_some(accepted)
 }

@@ -17,6 +17,7 @@ pub(crate) mod discovery;
 pub(crate) mod member;
 pub mod missed;
 pub mod problem;
+mod shrinking;
 
 // The state of each etcd cluster.
 pub(crate) mod account;

@@ -14,6 +14,11 @@ pub enum MemberProblem {
     NoVolume,
     /// No volume's tag lists it any more.
     MembersShrunk,
+    /// etcd has removed it, and only left-over volumes still list it.
+    ListedByLeftOver {
+        /// Their ids.
+        volumes: String,
+    },
     /// An unfinished restore is making its volume.
     BeingRestored {
         /// The new volume.
@@ -80,6 +85,11 @@ impl MemberProblem {
                 switch(field!(backup.accept_members)),
                 "; otherwise this error ends 7 days after the member's last recovery point",
             ],
+            Self::ListedByLeftOver { volumes } => text![
+                "etcd has removed this member, but the left-over volumes {volumes} still list it. \
+                 Delete those too, and then back up by hand with ",
+                switch(field!(backup.accept_members))
+            ],
             Self::BeingRestored { volume, restore } => {
                 let restore = printable::value(restore);
                 text![
@@ -90,10 +100,7 @@ impl MemberProblem {
             Self::VolumesGone => {
                 text![
                     "this etcd cluster has recovery points, but no volumes. Were their tags \
-                     changed? Is this the right region? If you deleted the cluster, remove it \
-                     from CLUSTERS. If you removed only this etcd cluster, delete its recovery \
-                     points. If CLUSTERS is `*`, this error ends by itself 7 days after the last \
-                     recovery point"
+                     changed? Is this the right region?"
                 ]
             }
             Self::LacksCluster { volume, cluster } => {

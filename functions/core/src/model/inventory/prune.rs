@@ -1,14 +1,19 @@
 //! Decides what is deleted, and why the rest is kept.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use jiff::SignedDuration;
 
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::point::deletion::{MISSED_FOR, accepted_at};
 use crate::model::point::fresh::needed_for_history;
-use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::point::last_good;
+use crate::model::point::recovery_point::{
+    PointState, RecoveryPoint, SHRUNK_FOR, with_etcds_members,
+};
+use crate::model::point::replaced_data::KEPT_FOR;
 use crate::model::point::retention::{KeepReason, judge};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState;
@@ -96,24 +101,22 @@ pub(crate) struct Protections<'a> {
     pub locked: BTreeSet<&'a SnapshotId>,
 }
 
-/// Plans the pruning of one etcd cluster's points, sorted newest first. `this_run` is the slot that
-/// the run works on.
+/// Plans the pruning of one etcd cluster's points, as they were taken and sorted newest first.
+/// `this_run` is the slot that the run works on.
 pub(crate) fn plan_prune(
     points: &[RecoveryPoint],
     this_run: Slot,
     settings: &BackupSettings,
     protections: &Protections<'_>,
 ) -> PrunePlan {
-    let complete: Vec<&RecoveryPoint> = points
-        .iter()
-        .filter(|point| point.state() == PointState::Complete)
-        .collect();
+    let complete = complete_among(points);
     let newest_complete = complete
         .iter()
         .find(|point| point.counts())
         .map(|point| point.slot);
     let judgements = judge(&complete, &settings.policy);
     let for_history = needed_for_history(points);
+    let mut for_restores = kept_for_restores(points, settings);
 
     let mut plan = PrunePlan::default();
     let mut judged = Vec::new();
@@ -127,6 +130,10 @@ pub(crate) fn plan_prune(
                 .into_iter()
                 .collect(),
         };
+        reasons.extend(for_restores.remove(&point.slot).unwrap_or_default());
+        if shows_a_deletion(point, newest_complete) {
+            reasons.insert(KeepReason::AcceptsDeletion);
+        }
         if point.slot == this_run {
             reasons.insert(KeepReason::ThisRun);
         }
@@ -170,6 +177,43 @@ pub(crate) fn plan_prune(
     plan.delete_oldest_first(&mut judged, settings.max_prune);
     plan.points = judged.into_iter().map(|judged| judged.point).collect();
     plan
+}
+
+/// What a restore needs, which omits left-over volumes. It can only add reasons to keep a point.
+fn kept_for_restores(
+    as_taken: &[RecoveryPoint],
+    settings: &BackupSettings,
+) -> BTreeMap<Slot, BTreeSet<KeepReason>> {
+    let corrected = with_etcds_members(as_taken);
+    let mut kept: BTreeMap<Slot, BTreeSet<KeepReason>> = BTreeMap::new();
+    if let Some(points) = &corrected {
+        for judgement in judge(&complete_among(points), &settings.policy) {
+            kept.insert(judgement.slot, judgement.reasons);
+        }
+    }
+    let points = corrected.as_deref().unwrap_or(as_taken);
+    let mut may_be_last_good = last_good::candidates(points);
+    may_be_last_good.extend(last_good::known_before_a_loss(points));
+    for slot in may_be_last_good {
+        kept.entry(slot)
+            .or_default()
+            .insert(KeepReason::MayBeLastGood);
+    }
+    kept
+}
+
+fn complete_among(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
+    points
+        .iter()
+        .filter(|point| point.state() == PointState::Complete)
+        .collect()
+}
+
+/// Without this point, the data of a later cluster of its name would count as replaced.
+fn shows_a_deletion(point: &RecoveryPoint, newest_complete: Option<Slot>) -> bool {
+    let is_recent =
+        newest_complete.is_none_or(|newest| newest.since(point.slot) < MISSED_FOR + KEPT_FOR);
+    is_recent && accepted_at(point).is_some()
 }
 
 /// A point, and what would be deleted of it without `MAX_PRUNE`.

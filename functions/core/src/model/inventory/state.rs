@@ -2,22 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use super::discovery::{FoundEtcdCluster, FoundMember};
+use super::discovery::FoundEtcdCluster;
 use super::member::{MemberHistory, MemberState};
-use super::missed::is_recent;
-use super::problem::MemberProblem;
+use super::missed::{Expectation, deletion_accepted};
 use super::prune::{Protections, PrunePlan, plan_prune};
+use super::shrinking::Shrinking;
 use super::slot_snapshots::SlotSnapshots;
 use super::uncounted::Uncounted;
-use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::volume::Volume;
-use crate::model::point::lost::{Lost, has_data, with_data};
-use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::members::data::with_data;
+use crate::model::members::lost::Lost;
+use crate::model::members::{Members, Signs};
+use crate::model::point::advice::{accept_deletion, accept_members};
+use crate::model::point::recovery_point::{RecoveryPoint, with_etcds_members};
+use crate::model::point::replaced_data;
 use crate::model::point::retention::KeepReason;
 use crate::model::recovery::history;
 use crate::model::recovery::record::Record;
@@ -27,10 +31,13 @@ use crate::model::settings::BackupSettings;
 
 /// An etcd cluster at one slot.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
 pub(crate) struct EtcdClusterState<'a> {
     pub etcd_cluster: EtcdClusterId,
-    /// The members that it should have.
+    /// What a backup expects: all that any tag names, also the volumes that are left over.
     pub members: Vec<MemberState<'a>>,
+    /// Who is a member, and who works.
+    pub judged: Members<'a>,
     /// The members that have lost their data. `None` while it is being restored: then only that
     /// restore matters.
     pub lost: Option<Lost>,
@@ -40,6 +47,14 @@ pub(crate) struct EtcdClusterState<'a> {
     pub oldest_volume: Option<Timestamp>,
     /// The recovery that is restoring it.
     pub recovery: Option<Unfinished>,
+    /// Whether somebody has said that it was deleted on purpose after its newest point.
+    pub is_deletion_accepted: bool,
+    /// If it is missed: how to say that it was deleted on purpose.
+    pub accept_deletion: Option<Remedy>,
+    /// Whether it has lately become smaller in a way that fails no backup, and only pauses pruning.
+    pub has_shrunk: bool,
+    /// The points by their marks alone, if they differ.
+    as_taken: Option<Vec<RecoveryPoint>>,
     slot: Slot,
     restores: Vec<UnderWay>,
     /// The points that stay because of a recovery.
@@ -55,8 +70,7 @@ pub(crate) struct EtcdClusterState<'a> {
 pub(super) struct Evidence<'a> {
     /// `None` if it has no volumes.
     pub found: Option<FoundEtcdCluster<'a>>,
-    /// Newest first.
-    pub points: Vec<RecoveryPoint>,
+    pub points: Points,
     pub uncounted: Option<Uncounted>,
     pub restores: Vec<UnderWay>,
     pub recovery: Option<Unfinished>,
@@ -64,23 +78,36 @@ pub(super) struct Evidence<'a> {
     pub is_touched: bool,
 }
 
-/// What is the same for all etcd clusters.
-pub(super) struct Surroundings<'a> {
-    pub volumes: &'a [Volume],
-    /// The records of all recoveries.
-    pub records: &'a [Record],
-    pub scope: &'a Scope,
-    pub slot: Slot,
-    pub now: Timestamp,
+/// An etcd cluster's recovery points, newest first.
+#[derive(Default)]
+pub(super) struct Points {
+    pub of_members: Vec<RecoveryPoint>,
+    /// `None` if they are the same.
+    as_taken: Option<Vec<RecoveryPoint>>,
 }
 
-impl Surroundings<'_> {
-    /// Whether an etcd cluster whose newest snapshot is of this time should still have volumes. It
-    /// always should if somebody has named its cluster.
-    fn is_missed(&self, newest: Option<Timestamp>) -> bool {
-        matches!(self.scope.clusters, ClusterSet::Named(_))
-            || newest.is_some_and(|newest| is_recent(newest, self.now))
+impl Points {
+    pub(super) fn of(as_taken: Vec<RecoveryPoint>) -> Self {
+        match with_etcds_members(&as_taken) {
+            Some(of_members) => Self {
+                of_members,
+                as_taken: Some(as_taken),
+            },
+            None => Self {
+                of_members: as_taken,
+                as_taken: None,
+            },
+        }
     }
+}
+
+/// What is the same for all etcd clusters.
+pub(super) struct Surroundings<'a, 's> {
+    pub signs: Signs<'a>,
+    /// The records of all recoveries.
+    pub records: &'s [Record],
+    pub expectation: Expectation<'s>,
+    pub slot: Slot,
 }
 
 /// What pruning depends on, besides the state of the etcd cluster.
@@ -98,71 +125,121 @@ impl<'a> EtcdClusterState<'a> {
     pub(super) fn of(
         etcd_cluster: EtcdClusterId,
         evidence: Evidence<'a>,
-        surroundings: &Surroundings<'_>,
+        surroundings: &Surroundings<'a, '_>,
     ) -> Self {
+        let Points {
+            of_members: points,
+            as_taken,
+        } = evidence.points;
+        let accepted = deletion_accepted(&etcd_cluster, &points, surroundings.records);
+        let misses = |newest| {
+            surroundings
+                .expectation
+                .misses(&etcd_cluster, newest, accepted)
+        };
         let is_missed_by_uncounted = evidence
             .uncounted
             .as_ref()
-            .is_some_and(|uncounted| surroundings.is_missed(uncounted.newest));
+            .is_some_and(|uncounted| misses(uncounted.newest));
+        let is_missed = points
+            .first()
+            .is_some_and(|newest| misses(Some(newest.slot.time())));
+        let judged = Members::judge(&etcd_cluster, surroundings.signs, &points);
+        // What is left over, or is being deleted, does not keep a deleted cluster alive.
+        let is_deleted_on_purpose =
+            accepted.is_some() && !is_missed && judged.roster.volumes.is_empty();
+
         let mut state = Self {
-            recovered: history::kept(surroundings.records, &etcd_cluster, &evidence.points),
+            recovered: history::kept(
+                surroundings.records,
+                &etcd_cluster,
+                as_taken.as_ref().unwrap_or(&points),
+            ),
             etcd_cluster,
             members: Vec::new(),
+            judged,
             lost: None,
-            points: evidence.points,
+            points,
+            as_taken,
             oldest_volume: None,
             recovery: evidence.recovery,
+            is_deletion_accepted: is_deleted_on_purpose,
+            accept_deletion: None,
+            has_shrunk: false,
             slot: surroundings.slot,
             restores: evidence.restores,
             is_touched: evidence.is_touched,
             uncounted: evidence.uncounted.map(|uncounted| uncounted.told),
             is_missed_by_uncounted,
         };
+        if is_deleted_on_purpose || (evidence.found.is_none() && !is_missed) {
+            return state;
+        }
+        if !state.is_being_restored() {
+            state.lost = state.judged.lost();
+            state.accept_deletion = state.how_to_accept_deletion(&surroundings.expectation);
+        }
         match evidence.found {
-            Some(found) => state.add_members_of_volumes(found, surroundings),
-            None => state.add_members_of_newest_point(surroundings),
+            Some(found) => state.add_members_of_volumes(found, surroundings.records),
+            None => state.members = state.judged.names().iter().map(MemberState::gone).collect(),
         }
         state
     }
 
-    fn add_members_of_volumes(
-        &mut self,
-        found: FoundEtcdCluster<'a>,
-        surroundings: &Surroundings<'_>,
-    ) {
+    fn add_members_of_volumes(&mut self, mut found: FoundEtcdCluster<'a>, records: &[Record]) {
         self.oldest_volume = found.oldest_volume;
-        if !self.is_being_restored() {
-            self.lost = self.lost_among(&found.members, surroundings.volumes);
+        let own_points = self.judged.roster.own_points(&self.points);
+        if let Some(shrinking) = Shrinking::find(self.points_as_taken(), &found.members, self.slot)
+        {
+            if shrinking.is_explained(&self.judged.roster, own_points) {
+                self.has_shrunk = true;
+            } else {
+                found.members.extend(shrinking.missed_members());
+            }
         }
-        let no_longer_listed = self.no_longer_listed(&found.members);
         let history = MemberHistory {
-            points: &self.points,
+            points: own_points,
             restores: &self.restores,
-            records: surroundings.records,
+            records,
             lost: self.lost.as_ref(),
+            roster: &self.judged.roster,
         };
         self.members = found
             .members
             .into_iter()
-            .chain(no_longer_listed)
             .map(|member| history.state_of(member))
             .collect();
     }
 
-    /// Without volumes, only the newest point says which members there should be.
-    fn add_members_of_newest_point(&mut self, surroundings: &Surroundings<'_>) {
-        let Some(newest) = self.points.first() else {
-            return;
-        };
-        if !surroundings.is_missed(Some(newest.slot.time())) {
-            return;
+    /// `None` unless all its data are gone, as they are after a deletion.
+    fn how_to_accept_deletion(&self, expectation: &Expectation<'_>) -> Option<Remedy> {
+        let Members {
+            etcd_cluster,
+            roster,
+            ..
+        } = &self.judged;
+        let EtcdClusterId { cluster, name } = etcd_cluster;
+        if self.points.is_empty() {
+            return None;
         }
-        let expected = newest.expected();
-        if !self.is_being_restored() {
-            let has_data = |_: &Member| false;
-            self.lost = Lost::among(expected.iter().copied(), has_data);
+        if !roster.volumes.is_empty() {
+            let is_made_anew =
+                self.lost.is_some() && roster.is_all_blank_since(with_data(&self.points)?);
+            return is_made_anew.then(|| accept_deletion(cluster, None));
         }
-        self.members = expected.into_iter().map(MemberState::gone).collect();
+        if expectation.others(etcd_cluster).next().is_none() {
+            return Some(accept_deletion(cluster, None));
+        }
+        (!etcd_cluster.is_main()).then(|| accept_deletion(cluster, Some(name)))
+    }
+
+    fn points_as_taken(&self) -> &[RecoveryPoint] {
+        self.as_taken.as_ref().unwrap_or(&self.points)
+    }
+
+    /// Its points, without those of a deleted cluster of its name.
+    pub(crate) fn own_points(&self) -> &[RecoveryPoint] {
+        self.judged.roster.own_points(&self.points)
     }
 
     /// Whether a restore or a recovery of it is not finished.
@@ -170,67 +247,46 @@ impl<'a> EtcdClusterState<'a> {
         !self.restores.is_empty() || self.recovery.is_some()
     }
 
-    /// The members of which no volume has data. `volumes` are those of all etcd clusters.
-    fn lost_among(&self, found: &[FoundMember<'_>], volumes: &[Volume]) -> Option<Lost> {
-        let last_with_data = with_data(&self.points)
-            .map(RecoveryPoint::chosen)
-            .unwrap_or_default();
-        let member_has_data = |member: &Member| {
-            found
-                .iter()
-                .filter(|found| found.member.as_ref() == Some(member))
-                .filter_map(|found| found.volume)
-                .any(|volume| has_data(volume, last_with_data.get(member).copied()))
-        };
-        let members = found.iter().filter_map(|found| found.member.as_ref());
-        let lost = Lost::among(members, member_has_data)?;
-        Some(lost.with_leftovers(volumes, &self.etcd_cluster))
-    }
-
-    /// If the etcd cluster became smaller lately: the members of the newest complete point that no
-    /// volume's tag lists.
-    fn no_longer_listed(&self, found: &[FoundMember<'_>]) -> Vec<FoundMember<'a>> {
-        let Some(point) = self.points.iter().find(|point| is_whole(point)) else {
-            return Vec::new();
-        };
-        let before = point.expected();
-        let listed: BTreeSet<&Member> = found
-            .iter()
-            .filter_map(|found| found.member.as_ref())
-            .collect();
-        if listed.len() >= before.len() || self.slot.since(point.slot) >= SHRUNK_FOR {
-            return Vec::new();
-        }
-        before
-            .difference(&listed)
-            .map(|member| FoundMember::without_volume(member, MemberProblem::MembersShrunk))
-            .collect()
-    }
-
     /// The newest point that counts.
     pub(crate) fn newest_complete(&self) -> Option<Slot> {
-        let point = self.points.iter().find(|point| point.counts())?;
+        let point = self.own_points().iter().find(|point| point.counts())?;
         Some(point.slot)
     }
 
     /// The newest point that `verify` found sound.
     pub(crate) fn newest_verified(&self) -> Option<Slot> {
-        let point = self.points.iter().find(|point| point.is_verified())?;
+        let point = self.own_points().iter().find(|point| point.is_verified())?;
         Some(point.slot)
     }
 
-    /// The members whose volumes no node has attached.
-    pub(crate) fn detached(&self) -> BTreeSet<&Member> {
-        self.members
-            .iter()
-            .filter(|member| member.volume.is_some_and(|volume| !volume.is_attached()))
-            .filter_map(|member| member.member.as_ref())
-            .collect()
+    /// The warning that it has other data than it had lately. A restore ends that at once, and not
+    /// only with the next point.
+    pub(crate) fn replaced_data_warning(&self) -> Option<Warning> {
+        let points = self.own_points();
+        let newest = points.first()?;
+        if self.judged.roster.is_restored_since(newest) {
+            return None;
+        }
+        replaced_data::warning(&self.etcd_cluster, points, newest)
+    }
+
+    /// The warning about its left-over volumes. After a loss, nobody should delete any volume.
+    pub(crate) fn left_over_warning(&self) -> Option<Warning> {
+        if self.judged.needs_recovery() {
+            return None;
+        }
+        let remedy = text![
+            "Until you delete them, they get snapshots. When you have deleted all, ",
+            accept_members(&self.etcd_cluster.cluster)
+        ];
+        self.judged
+            .roster
+            .left_over_warning(&self.etcd_cluster, remedy)
     }
 
     /// The snapshots that its slot already has.
     pub(crate) fn slot_snapshots(&self) -> SlotSnapshots<'_> {
-        SlotSnapshots::of(self.slot, &self.points, &self.members)
+        SlotSnapshots::of(self.slot, self.points_as_taken(), &self.members)
     }
 
     /// Whether it has no volumes, and no recovery point makes anybody expect them.
@@ -267,7 +323,7 @@ impl<'a> EtcdClusterState<'a> {
         }
         if !conditions.is_on {
             Some(KeepReason::PruneOff)
-        } else if conditions.has_member_problem {
+        } else if conditions.has_member_problem || self.has_shrunk {
             Some(KeepReason::MemberFailed)
         } else if self.is_touched {
             Some(KeepReason::DoubtfulSnapshots)
@@ -291,11 +347,6 @@ impl<'a> EtcdClusterState<'a> {
             recovered: self.recovered.clone(),
             locked: locked.iter().collect(),
         };
-        plan_prune(&self.points, self.slot, settings, &protections)
+        plan_prune(self.points_as_taken(), self.slot, settings, &protections)
     }
-}
-
-/// Whether a point is complete and has no flaw. Its verdict does not matter.
-fn is_whole(point: &RecoveryPoint) -> bool {
-    point.state() == PointState::Complete && point.flaw().is_none()
 }

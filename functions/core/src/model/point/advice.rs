@@ -1,10 +1,11 @@
 //! What to do about a recovery point that cannot be restored as it is.
 
 use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::backup;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{links, text, verify};
 
-use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Agreement;
 use crate::model::raft::set::Contradiction;
@@ -81,5 +82,24 @@ pub(crate) fn verify_newest(etcd_cluster: &EtcdClusterId) -> Remedy {
         cluster: Some(etcd_cluster.cluster.to_string()),
         etcd_cluster: Some(etcd_cluster.name.to_string()),
         ..verify::Event::default()
+    })
+}
+
+/// Says that a cluster, or only one of its etcd clusters, was deleted on purpose.
+pub(crate) fn accept_deletion(cluster: &Cluster, only: Option<&EtcdCluster>) -> Remedy {
+    Remedy::send(backup::Event {
+        cluster: Some(cluster.to_string()),
+        etcd_cluster: only.map(ToString::to_string),
+        accept_deletion: Some(true),
+        ..backup::Event::default()
+    })
+}
+
+/// Says that members were removed on purpose.
+pub(crate) fn accept_members(cluster: &Cluster) -> Remedy {
+    Remedy::send(backup::Event {
+        cluster: Some(cluster.to_string()),
+        accept_members: Some(true),
+        ..backup::Event::default()
     })
 }

@@ -28,6 +28,7 @@ impl BackupFailedDetail {
             slot: slot.time(),
             recovery_points: points,
             pruned: Vec::new(),
+            pruned_later: None,
             kept: 0,
             kept_points: None,
             warnings,

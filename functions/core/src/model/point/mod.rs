@@ -3,10 +3,12 @@
 
 pub(crate) mod advice;
 pub mod at;
+pub mod deletion;
 pub mod failed_backup;
 pub mod fresh;
-pub mod lost;
+pub(crate) mod last_good;
 pub mod recovery_point;
+pub(crate) mod removal;
 pub mod replaced_data;
 pub mod retention;
 pub mod symptom;

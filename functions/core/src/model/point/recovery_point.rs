@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use etcd_backup_contract::point::PointState;
 use jiff::{SignedDuration, Timestamp};
 
+use super::deletion::begins_a_new_cluster;
+use super::removal;
 use super::usable::{Unusable, why_unusable};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -24,8 +26,10 @@ const MOST_OF_SLOT: usize = 64;
 pub struct RecoveryPoint {
     /// The point's time.
     pub slot: Slot,
-    /// All its snapshots, surplus and failed ones included.
+    /// The snapshots of its members, surplus and failed ones included.
     pub snapshots: Vec<OurSnapshot>,
+    /// The snapshots of volumes whose members etcd had [removed](super::removal) by then.
+    pub left_over: Vec<OurSnapshot>,
     /// Whether the etcd cluster had more members in a complete point less than seven days before,
     /// and nobody said that the others were removed on purpose.
     pub shrunk: bool,
@@ -45,9 +49,42 @@ pub enum Flaw {
     Crowded(usize),
 }
 
-/// Groups snapshots into recovery points, newest first.
+/// Groups snapshots into recovery points, newest first. Each has the members that etcd had.
 #[must_use]
 pub fn group(snapshots: Vec<OurSnapshot>) -> BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> {
+    let mut grouped = group_as_taken(snapshots);
+    for points in grouped.values_mut() {
+        if let Some(corrected) = with_etcds_members(points) {
+            *points = corrected;
+        }
+    }
+    grouped
+}
+
+/// The same points without left-over volumes. Nor does a point count as shrunk because of those, or
+/// because a deleted cluster of its name was larger. `None` if nothing can differ.
+pub(crate) fn with_etcds_members(as_taken: &[RecoveryPoint]) -> Option<Vec<RecoveryPoint>> {
+    if !as_taken
+        .iter()
+        .any(|point| point.shrunk || removal::lists_differ(point))
+    {
+        return None;
+    }
+    let mut points: Vec<RecoveryPoint> = as_taken.iter().rev().cloned().collect();
+    removal::set_left_over_aside(&mut points);
+    for of_one_cluster in points.chunk_by_mut(|before, point| !begins_a_new_cluster(point, before))
+    {
+        mark_shrunk(of_one_cluster);
+    }
+    points.reverse();
+    Some(points)
+}
+
+/// Groups snapshots by their marks alone, newest first. Only these points may decide that one is
+/// deleted: a control-plane node could forge what [`with_etcds_members`] goes by.
+pub(crate) fn group_as_taken(
+    snapshots: Vec<OurSnapshot>,
+) -> BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> {
     let mut by_etcd_cluster: BTreeMap<EtcdClusterId, BTreeMap<Slot, Vec<OurSnapshot>>> =
         BTreeMap::new();
     for snapshot in snapshots {
@@ -94,7 +131,7 @@ fn mark_shrunk(points: &mut [RecoveryPoint]) {
             .snapshots
             .iter()
             .any(|snapshot| snapshot.accepts_members);
-        point.shrunk = has_fewer && !is_accepted;
+        point.shrunk = has_fewer && !is_accepted && point.left_over.is_empty();
         if !point.shrunk && point.state() == PointState::Complete && point.flaw().is_none() {
             last_sound = Some(MemberCount {
                 slot: point.slot,
@@ -111,8 +148,26 @@ impl RecoveryPoint {
         Self {
             slot,
             snapshots,
+            left_over: Vec::new(),
             shrunk: false,
         }
+    }
+
+    /// Its snapshots, also those of left-over volumes.
+    pub(crate) fn all_snapshots(&self) -> impl Iterator<Item = &OurSnapshot> {
+        self.snapshots.iter().chain(&self.left_over)
+    }
+
+    /// Whether one of the snapshots that a restore would use has no verdict.
+    pub(crate) fn is_unread(&self) -> bool {
+        self.chosen()
+            .values()
+            .any(|snapshot| snapshot.verdict().is_none())
+    }
+
+    /// Whether a person took it, and not the schedule.
+    pub(crate) fn is_by_hand(&self) -> bool {
+        self.snapshots.iter().all(|snapshot| snapshot.by_hand)
     }
 
     /// The members that the etcd cluster had at the time: all members that the point's own
@@ -429,6 +484,7 @@ pub(crate) mod tests {
         let point = RecoveryPoint {
             slot: Slot::parse("2026-11-23T02:00:00Z").expect("a slot"),
             shrunk: false,
+            left_over: Vec::new(),
             snapshots: vec![
                 at("a", "snap-a1", "2026-11-23T02:00:00.000Z"),
                 at("b", "snap-b1", "2026-11-23T02:00:09.000Z"),

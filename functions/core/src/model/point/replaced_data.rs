@@ -22,6 +22,8 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 use jiff::SignedDuration;
 
+use super::advice::{accept_deletion, verify_event};
+use super::deletion::by_cluster;
 use super::recovery_point::RecoveryPoint;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -98,6 +100,23 @@ impl<'a> PointFindings<'a> {
         with_other_data * 2 > compared
     }
 
+    /// Whether a restore lies between. Members that have joined on blank volumes since then have its
+    /// data too.
+    fn is_restored_since(&self, before: &Self) -> bool {
+        let has_restored_volume = self
+            .members
+            .values()
+            .any(|member| !member.snapshot.volume.made_blank);
+        has_restored_volume && self.volumes().is_disjoint(&before.volumes())
+    }
+
+    fn volumes(&self) -> BTreeSet<&VolumeId> {
+        self.members
+            .values()
+            .map(|member| &member.snapshot.volume.id)
+            .collect()
+    }
+
     /// The member whose database goes furthest.
     fn furthest(&self) -> Option<&Position> {
         self.members
@@ -128,6 +147,10 @@ pub struct Replacement {
     pub before: Slot,
     /// The first point that it has read since. It has the new data.
     pub after: Slot,
+    /// The points between that count, and that nobody has read. The newest is first.
+    pub(crate) unread: Vec<Slot>,
+    /// Whether the new data are on other volumes, as in a cluster that was made anew.
+    is_on_new_volumes: bool,
     /// How they differ.
     what: String,
 }
@@ -136,16 +159,30 @@ pub struct Replacement {
 /// comes first.
 #[must_use]
 pub fn replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
+    by_cluster(points)
+        .rev()
+        .flat_map(replacements_in_one_cluster)
+        .collect()
+}
+
+fn replacements_in_one_cluster(points: &[RecoveryPoint]) -> Vec<Replacement> {
     let contents: Vec<PointFindings<'_>> =
         points.iter().rev().filter_map(PointFindings::of).collect();
     let mut replacements = Vec::new();
     for pair in contents.windows(2) {
         if let [before, after] = pair
             && after.replaced(before)
+            && !after.is_restored_since(before)
         {
+            let unread = points
+                .iter()
+                .filter(|point| before.slot < point.slot && point.slot < after.slot)
+                .filter(|point| point.counts() && point.is_unread());
             replacements.push(Replacement {
                 before: before.slot,
                 after: after.slot,
+                unread: unread.map(|point| point.slot).collect(),
+                is_on_new_volumes: before.volumes().is_disjoint(&after.volumes()),
                 what: differences(before, after),
             });
         }
@@ -179,7 +216,7 @@ pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<
 }
 
 /// The volumes of the set that a restore would use.
-fn volumes(point: &RecoveryPoint) -> BTreeSet<&VolumeId> {
+pub(super) fn volumes(point: &RecoveryPoint) -> BTreeSet<&VolumeId> {
     point
         .chosen()
         .into_values()
@@ -213,21 +250,43 @@ impl Replacement {
             before,
             after,
             what,
+            ..
         } = self;
+        let mut message = text![
+            "the data of {etcd_cluster} were replaced between {before} and {after}, although no \
+             restore made new volumes: {what}. "
+        ];
+        if self.is_on_new_volumes {
+            message.push(text![
+                "If you made the cluster anew, ",
+                accept_deletion(&etcd_cluster.cluster, None),
+                ". "
+            ]);
+        }
+        message.push(text![
+            "If you wanted etcd-manager to restore a backup, there is nothing to do. Otherwise \
+             data are lost: follow ",
+            links::ETCD_IS_EMPTY_OR_HAS_OLD_DATA
+        ]);
+        if let Some(&unread) = self.unread.first() {
+            return text![
+                message,
+                ". A point after {before} may still have the old data, and the hourly sweep reads \
+                 those. After that, a list names the point to restore. To read the last of them \
+                 now, ",
+                Remedy::send(verify_event(etcd_cluster, unread))
+            ];
+        }
         let plan = Event {
             recovery_point: Some(before.to_string()),
             replace: Some(true),
             ..etcd_cluster.event(Mode::Plan)
         };
         text![
-            "the data of {etcd_cluster} were replaced between {before} and {after}, although no \
-             restore made new volumes: {what}. If you made the cluster anew, or wanted \
-             etcd-manager to restore a backup, there is nothing to do. Otherwise data are lost: \
-             follow ",
-            links::ETCD_IS_EMPTY_OR_HAS_OLD_DATA,
+            message,
             ". To plan the restore of the last point before the change, which is kept for 30 \
              days, ",
-            Remedy::send(plan),
+            Remedy::send(plan)
         ]
     }
 

@@ -7,12 +7,22 @@ use jiff::SignedDuration;
 use super::recovery_point::RecoveryPoint;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::OurSnapshot;
 
 /// Two members' logs are compared only if their snapshots were taken this close together. Otherwise
 /// the others may have grown at a time that the member's snapshots do not cover.
 const TOGETHER: SignedDuration = SignedDuration::from_secs(5);
+
+/// A member has joined on its blank volume by this time, if it ever does.
+const JOINS_WITHIN: SignedDuration = SignedDuration::from_mins(30);
+
+/// No rolling update leaves a member without a node for this long.
+const LONGER_THAN_AN_UPDATE: SignedDuration = SignedDuration::from_hours(1);
+
+/// A log that nobody has seen grow must stand still for this long. Its nodes may be yet to come.
+const LONGER_THAN_A_SETUP: SignedDuration = SignedDuration::from_hours(12);
 
 /// What the newest snapshot that `verify` has read shows of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,7 +39,7 @@ pub enum Symptom {
     },
     /// etcd has raised its alarm NOSPACE, and accepts no writes.
     DatabaseFull,
-    /// It has no etcd that could start, although an earlier snapshot of the same volume had one.
+    /// It has no etcd that could start, although its volume had one, or should have by now.
     Damaged {
         /// The point of that snapshot.
         point: Slot,
@@ -69,11 +79,11 @@ impl fmt::Display for Symptom {
 pub(crate) fn symptom(
     points: &[RecoveryPoint],
     member: &Member,
-    volume: &VolumeId,
+    volume: &Volume,
 ) -> Option<Symptom> {
     let mut readings = points
         .iter()
-        .filter_map(|point| Reading::find(point, member, volume));
+        .filter_map(|point| Reading::find(point, member, &volume.id));
     let later = readings.next()?;
     if later.snapshot.was_full() {
         return Some(Symptom::Full {
@@ -88,10 +98,18 @@ pub(crate) fn symptom(
         });
     }
 
-    // A blank volume is corrupt too, until its member has joined. So it must have had an etcd.
     let earlier = readings.find(|reading| reading.snapshot.position().is_some());
-    if let Some(change) = earlier.and_then(|earlier| change_between(earlier, later)) {
-        return Some(change);
+    // A blank volume is corrupt too, until its member has joined.
+    let must_have_an_etcd = earlier.is_some()
+        || volume.snapshot.is_some()
+        || has_had_time_to_join(volume, later.snapshot);
+    if must_have_an_etcd && is_corrupt(later.snapshot) {
+        return Some(Symptom::Damaged {
+            point: later.point.slot,
+        });
+    }
+    if let Some(stalled) = earlier.and_then(|earlier| stalled_between(earlier, later)) {
+        return Some(stalled);
     }
 
     // This comes last: a member that stands still keeps an alarm that the others have cleared.
@@ -113,14 +131,50 @@ pub(crate) fn last_read<'a>(
     Some(reading.snapshot)
 }
 
-/// What has gone wrong since an earlier snapshot that had an etcd.
-fn change_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Symptom> {
-    if later.snapshot.verdict() == Some(Verdict::Corrupt) {
-        return Some(Symptom::Damaged {
-            point: later.point.slot,
-        });
-    }
+fn is_corrupt(snapshot: &OurSnapshot) -> bool {
+    snapshot.verdict() == Some(Verdict::Corrupt) && !snapshot.has_outdated_verdict()
+}
 
+/// Whether a node had had the blank volume for long enough when this snapshot was taken.
+fn has_had_time_to_join(volume: &Volume, snapshot: &OurSnapshot) -> bool {
+    volume
+        .attached_since
+        .is_some_and(|since| snapshot.started.duration_since(since) >= JOINS_WITHIN)
+}
+
+/// Whether the snapshots of this member's volume show for a long time that no etcd writes to it.
+pub(crate) fn is_idle(points: &[RecoveryPoint], member: &Member, volume: &VolumeId) -> bool {
+    let end = |snapshot: &OurSnapshot| Some(snapshot.position()?.last);
+    let mut readings = points
+        .iter()
+        .filter_map(|point| Reading::find(point, member, volume));
+    let Some(last) = readings.next() else {
+        return false;
+    };
+    // An `unsupported` log may grow unseen.
+    if end(last.snapshot).is_none() && !is_corrupt(last.snapshot) {
+        return false;
+    }
+    let unchanged = readings.take_while(|earlier| end(earlier.snapshot) == end(last.snapshot));
+    let still_for = last
+        .point
+        .slot
+        .since(unchanged.last().unwrap_or(last).point.slot);
+    let mut of_member = points
+        .iter()
+        .flat_map(|point| &point.snapshots)
+        .filter(|snapshot| snapshot.member_ref.member == *member);
+    let has_run =
+        of_member.any(|earlier| end(earlier).is_some() && end(earlier) != end(last.snapshot));
+    still_for
+        >= if has_run {
+            LONGER_THAN_AN_UPDATE
+        } else {
+            LONGER_THAN_A_SETUP
+        }
+}
+
+fn stalled_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Symptom> {
     let stood_still = later.snapshot.position()?.last == earlier.snapshot.position()?.last;
     if stood_still && another_log_grew(earlier, later) {
         return Some(Symptom::Stalled {
@@ -141,7 +195,7 @@ struct Reading<'a> {
 impl<'a> Reading<'a> {
     /// The point's snapshot of this member's volume, if it has a verdict.
     fn find(point: &'a RecoveryPoint, member: &Member, volume: &VolumeId) -> Option<Self> {
-        let snapshot = point.snapshots.iter().find(|snapshot| {
+        let snapshot = point.all_snapshots().find(|snapshot| {
             snapshot.member_ref.member == *member
                 && snapshot.volume.id == *volume
                 && snapshot.verdict().is_some()
@@ -285,7 +339,7 @@ mod tests {
             ),
         ] {
             let member = Member::parse("b").unwrap();
-            let volume = VolumeId::parse("vol-b").unwrap();
+            let volume = Volume::of_member("b");
             assert_eq!(symptom(&points, &member, &volume), expected, "{what}");
         }
     }

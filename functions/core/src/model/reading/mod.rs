@@ -29,8 +29,10 @@ pub use self::points::{PointDate, ReadablePoints};
 use crate::model::ec2::fields::WhichPoint;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::inventory::missed::deletion_accepted;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::remedy;
+use crate::model::point::recovery_point::group;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Provenance, provenance};
 
@@ -69,6 +71,19 @@ impl ListedSnapshots {
             }
         }
         etcd_clusters
+    }
+
+    /// The etcd clusters that were deleted on purpose after their newest points.
+    #[must_use]
+    pub fn deleted_on_purpose(&self) -> Vec<EtcdClusterId> {
+        let OwnAndDoubtful {
+            ours, recoveries, ..
+        } = self.snapshots.iter().collect();
+        let mut points = group(ours);
+        points.retain(|etcd_cluster, points| {
+            deletion_accepted(etcd_cluster, points, &recoveries).is_some()
+        });
+        points.into_keys().collect()
     }
 
     /// The times of the oldest and of the newest point of each etcd cluster.

@@ -67,7 +67,11 @@ pub(crate) struct RestoredEtcdCluster {
     /// The members that get new volumes.
     pub members: BTreeMap<Member, MemberIntent>,
     /// `None` if all members go back to the point.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        alias = "continued_past_damage"
+    )]
     pub continued: Option<Continued>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newer_backup: Option<NewerBackup>,
@@ -84,6 +88,9 @@ pub(crate) struct Continued {
     /// The lost members that get no volume, and have to join empty.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub left_out: BTreeSet<Member>,
+    /// The volumes of members that count as lost, although they might run with the survivors.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub damaged: BTreeMap<Member, VolumeId>,
 }
 
 /// A member that keeps its volume.
@@ -113,6 +120,13 @@ impl RestoredEtcdCluster {
     /// The members that keep their volumes.
     pub(crate) fn kept(&self) -> impl Iterator<Item = (&Member, &Survivor)> {
         self.continued.iter().flat_map(|continued| &continued.from)
+    }
+
+    /// See [`Continued::damaged`].
+    pub(crate) fn damaged(&self) -> impl Iterator<Item = (&Member, &VolumeId)> {
+        self.continued
+            .iter()
+            .flat_map(|continued| &continued.damaged)
     }
 
     /// The members that get no volume.

@@ -18,6 +18,9 @@
 //!   Their undo spares an old volume. Their recovery stops if a member has its new volume before
 //!   the milestone `recover-cut`.
 //! - That milestone is called `continue-cut`, so they never see it.
+//!
+//! Version 0.6 would not compare the logs of damaged members once the nodes have stopped. If there
+//! are any, the field `continued` has another name, so that 0.6 treats the record as 0.5 does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,6 +43,8 @@ const INTENT: &str = "intent/";
 const VOLUMES: &str = "volumes/";
 const UNDO: &str = "undo/";
 const SURVIVOR: &str = "survivor";
+const CONTINUED: &str = "continued";
+const CONTINUED_PAST_DAMAGE: &str = "continued_past_damage";
 const CUT_BESIDE_SURVIVORS: &str = "continue-cut";
 
 /// As long as the id of a real volume.
@@ -157,7 +162,21 @@ impl Record {
 
     /// The tags with which the record begins to exist.
     pub(crate) fn intent_tags(&self) -> RecordTags {
-        self.json_tags(INTENT, &self.intent_with_survivors_as_members())
+        let mut intent = json!(self.intent_with_survivors_as_members());
+        let has_damaged = self
+            .intent
+            .etcd
+            .values()
+            .any(|restored| restored.damaged().next().is_some());
+        for name in self.intent.etcd.keys() {
+            if has_damaged
+                && let Some(restored) = intent["etcd"][name.as_str()].as_object_mut()
+                && let Some(continued) = restored.remove(CONTINUED)
+            {
+                restored.insert(CONTINUED_PAST_DAMAGE.to_owned(), continued);
+            }
+        }
+        self.json_tags(INTENT, &intent)
     }
 
     /// The tags that name the new volumes. These must be in the order of [`Self::members`].

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use super::history;
 use super::record::Record;
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::{Cluster, EtcdClusterId};
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 
@@ -26,6 +26,10 @@ pub struct Unfinished {
     /// If only an undo can end it: why.
     why_stuck: Option<String>,
     may_keep_api_down: bool,
+    /// Whether an undo would bring an etcd back.
+    has_old_quorum: bool,
+    /// The volumes from which etcd continues.
+    pub(crate) survivors: Vec<VolumeId>,
 }
 
 /// The recoveries that are under way, for each etcd cluster that they restore.
@@ -63,6 +67,8 @@ impl Unfinished {
             began: record.began(),
             why_stuck: record.why_stuck(volumes),
             may_keep_api_down: record.may_keep_api_down(),
+            has_old_quorum: record.has_old_quorum(volumes),
+            survivors: record.kept_volumes().cloned().collect(),
         }
     }
 
@@ -84,7 +90,7 @@ impl Unfinished {
         let mut advice = text!["{what} began at {began}, and is not finished. "];
         if self.may_keep_api_down {
             advice.push("It stops the control-plane nodes, so the Kubernetes API may be down. ");
-            if self.way == Way::Forward {
+            if self.way == Way::Forward && self.has_old_quorum {
                 let undo = commands::go_on(&self.cluster, Way::Back);
                 advice.push(text!["To take it back, ", undo, ". "]);
             }

@@ -155,14 +155,19 @@ fn members_before_restore(
     let etcd_cluster = &sources.etcd_cluster;
     let mut members = Vec::new();
     let mut has_retired = false;
-    for volume in volumes {
+    let of_members = || {
+        volumes
+            .iter()
+            .filter(|volume| volume.is_attached() || !sources.removed.contains(&volume.id))
+    };
+    for volume in of_members() {
         if let Some(tags) = tags_before_retirement(volume, id) {
             has_retired = true;
             members.extend(PlacedMember::read(&tags, &volume.zone, etcd_cluster));
         }
     }
     if !has_retired {
-        for (volume, _) in live(volumes, etcd_cluster) {
+        for (volume, _) in live(of_members(), etcd_cluster) {
             members.extend(PlacedMember::read(&volume.tags, &volume.zone, etcd_cluster));
         }
     }

@@ -9,10 +9,11 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Text, join, valued};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{field, links, printable, text};
 
 use super::source::Sources;
-use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::{is_among, listed, live, members};
@@ -54,12 +55,15 @@ pub(crate) fn unknown_members(
     &with_a_volume - &sources.expected
 }
 
-/// The members that any live volume lists. Acceptance deals with unreadable tags.
-pub(crate) fn listed_today(volumes: &[Volume], etcd_cluster: &EtcdClusterId) -> BTreeSet<Member> {
-    live(volumes, etcd_cluster)
-        .filter_map(|(volume, _)| listed(&volume.tags, etcd_cluster))
-        .flatten()
-        .collect()
+/// The warning that names the left-over volumes of members that the restored etcd does not know.
+pub(crate) fn omitted_members(volumes: &[Volume], sources: &Sources<'_>) -> Option<Warning> {
+    let mut roster = sources.roster(volumes);
+    roster
+        .left_over
+        .retain(|(member, _)| !sources.expected.contains(member));
+    let consequence =
+        "The restore omits them, and retires their volumes, so that no node attaches one";
+    roster.left_over_warning(&sources.etcd_cluster, consequence)
 }
 
 /// Whether the volume's etcd tag lists other members than the restored etcd knows.
@@ -107,19 +111,21 @@ fn only_some_go_back(sources: &Sources<'_>) -> Text {
 /// The hazard that the live volumes, taken together, list other members than the snapshots.
 fn former_members_come_back(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
     let etcd_cluster = &sources.etcd_cluster;
-    let today = listed_today(volumes, etcd_cluster);
-    if today == sources.expected {
+    let roster = sources.roster(volumes);
+    let today = &roster.members;
+    if *today == sources.expected {
         return None;
     }
-    let (example, _) =
-        live(volumes, etcd_cluster).find(|(volume, _)| lists_other_members(volume, sources))?;
+    let (example, _) = live(volumes, etcd_cluster).find(|(volume, _)| {
+        !roster.is_left_over(&volume.id) && lists_other_members(volume, sources)
+    })?;
     Some(Text::from(format!(
         "{etcd_cluster} had the members {} at this point, but the tags of its live volumes (for \
          example {}) list {}. The restore would bring the former members back, and retire the \
          volumes of all others",
         join(&sources.expected),
         example.id,
-        join(&today)
+        join(today)
     )))
 }
 

@@ -10,8 +10,9 @@ use etcd_backup_contract::text;
 use super::source::{Source, Sources};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
-use crate::model::point::lost::with_data;
+use crate::model::members::data::with_data;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::removal::removed_volumes;
 use crate::model::raft::verdict::Verified;
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 
@@ -67,6 +68,7 @@ impl<'a> RecoveryPoints<'a> {
             .collect();
         Sources {
             with_data: self.snapshots_with_data(),
+            removed: removed_volumes(&self.newest_first),
             full: chosen
                 .iter()
                 .find_map(|ours| self.found_full_instead_of(ours)),

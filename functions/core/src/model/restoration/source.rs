@@ -5,9 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::advice::join;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
-use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::tags::{self, Membership, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::members::Roster;
 use crate::model::raft::verdict::Verified;
 use crate::model::snapshot::marks::unpack;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
@@ -81,8 +83,10 @@ pub(crate) struct Sources<'a> {
     /// The members that are restored.
     pub members: Vec<Source<'a>>,
     /// The members' snapshots in the newest point that [shows which volumes had
-    /// data](crate::model::point::lost::with_data).
+    /// data](crate::model::members::data::with_data).
     pub with_data: BTreeMap<Member, OurSnapshot>,
+    /// The volumes whose members etcd has removed.
+    pub removed: BTreeSet<VolumeId>,
     /// If nobody has read a chosen snapshot: another one of the same volume, which `verify` found
     /// full.
     pub full: Option<SnapshotId>,
@@ -101,8 +105,14 @@ impl<'a> Sources<'a> {
             emptied: BTreeSet::new(),
             members,
             with_data: BTreeMap::new(),
+            removed: BTreeSet::new(),
             full: None,
         }
+    }
+
+    /// Who is a member today.
+    pub(crate) fn roster<'v>(&self, volumes: &'v [Volume]) -> Roster<'v> {
+        Roster::of(&self.etcd_cluster, volumes, &self.removed)
     }
 
     /// Whether each member is restored or joins empty.

@@ -40,6 +40,10 @@ pub struct OurSnapshot {
     pub request: String,
     /// Whether the event of that run said that the etcd cluster has fewer members on purpose.
     pub accepts_members: bool,
+    /// Whether a person took it, and not the schedule.
+    pub by_hand: bool,
+    /// When somebody said that its cluster was deleted on purpose after it.
+    pub deletion_accepted: Option<Timestamp>,
 }
 
 impl OurSnapshot {
@@ -69,6 +73,11 @@ impl OurSnapshot {
         } else {
             None
         }
+    }
+
+    /// When `verify` gave its verdict.
+    pub(crate) fn verified_at(&self) -> Option<Timestamp> {
+        self.found()?.at
     }
 
     /// Whether `verify` found its volume full.

@@ -280,6 +280,11 @@ fn read_ours(snapshot: &Snapshot, description: Option<&Description>) -> Result<O
         verified: snapshot.tags.get(tags::VERIFIED).cloned(),
         request: description.request.clone(),
         accepts_members: description.accepts_members,
+        by_hand: marks.by_hand,
+        deletion_accepted: snapshot
+            .tags
+            .get(tags::DELETION_ACCEPTED)
+            .and_then(|time| time.parse().ok()),
     })
 }
 

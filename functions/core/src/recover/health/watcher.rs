@@ -66,7 +66,7 @@ impl<'a> Watcher<'a> {
         if self.starts_from_the_point(name) {
             return Vec::new();
         }
-        self.observed.live_volumes(name)
+        self.observed.volumes_of_members(name)
     }
 
     fn starts_from_the_point(self, name: &EtcdCluster) -> bool {
@@ -198,7 +198,7 @@ impl<'a> Watcher<'a> {
     fn member_names(self, name: &EtcdCluster) -> BTreeSet<Member> {
         match self.record.intent.etcd.get(name) {
             Some(restored) => restored.all_members(),
-            None => self.observed.members(name),
+            None => self.observed.roster(name).members,
         }
     }
 

@@ -91,7 +91,7 @@ impl ControlPlane<'_> {
     }
 
     /// Names the zones that have more members than the groups there start nodes.
-    fn too_few_nodes(self, zones: &[Zone]) -> Option<Text> {
+    pub(crate) fn too_few_nodes(self, zones: &[Zone]) -> Option<Text> {
         let mut members_by_zone: BTreeMap<&Zone, usize> = BTreeMap::new();
         for zone in zones {
             *members_by_zone.entry(zone).or_default() += 1;

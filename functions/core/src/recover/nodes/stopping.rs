@@ -115,7 +115,7 @@ impl<'a> ControlPlane<'a> {
         self.observed
             .live_etcd_clusters()
             .iter()
-            .any(|name| self.observed.has_quorum(name, is_served))
+            .any(|name| self.observed.judge(name).has_quorum_on(is_served))
     }
 
     /// A group may have launched an instance a moment ago. One on standby was launched long before:

@@ -1,6 +1,7 @@
 //! What AWS shows of a cluster, as far as a recovery needs it.
 
 pub(super) mod instances;
+mod members;
 pub(super) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,13 +13,13 @@ use jiff::Timestamp;
 use self::instances::Instance;
 use self::stores::ControlFiles;
 use crate::model::continuation::Comparison;
-use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, SnapshotId, VolumeId};
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::{Group, Launch};
-use crate::model::kops::discovery::{listed, live};
-use crate::model::raft::{Position, findings, quorum};
+use crate::model::kops::discovery::live;
+use crate::model::raft::{Position, findings};
 use crate::model::recovery::record::Record;
 use crate::model::restoration::encryption::DefaultEncryption;
 use crate::model::settings::{BackupSettings, RestoreSettings};
@@ -252,25 +253,11 @@ impl Observed {
             .collect()
     }
 
-    /// The members of an etcd cluster, as its live volumes list them.
-    pub(super) fn members(&self, name: &EtcdCluster) -> BTreeSet<Member> {
-        let etcd_cluster = self.id_of(name);
-        self.live_volumes(name)
-            .into_iter()
-            .filter_map(|volume| listed(&volume.tags, &etcd_cluster))
-            .flatten()
-            .collect()
-    }
-
-    /// Whether the live volumes that pass this test are a quorum of the etcd cluster.
-    pub(super) fn has_quorum(&self, name: &EtcdCluster, counts: impl Fn(&Volume) -> bool) -> bool {
-        // A member with two volumes counts once.
-        let counted: BTreeSet<&str> = self
-            .live(name)
-            .into_iter()
-            .filter(|live| counts(live.volume))
-            .map(|live| live.member)
-            .collect();
-        counted.len() >= quorum(self.members(name).len())
+    /// The live volumes without those that are left over.
+    pub(super) fn volumes_of_members(&self, name: &EtcdCluster) -> Vec<&Volume> {
+        let roster = self.roster(name);
+        let mut volumes = self.live_volumes(name);
+        volumes.retain(|volume| !roster.is_left_over(&volume.id));
+        volumes
     }
 }

@@ -21,10 +21,9 @@ pub fn by_hand(record: &Record) -> Text {
             cluster: record.cluster.clone(),
             name: name.clone(),
         };
-        sentences.push(restore_by_hand(
-            &etcd_cluster,
-            Some(Slot::at(restored.point)),
-        ));
+        // The point of members that join survivors need not be complete.
+        let point = record.takes_back(name).then(|| Slot::at(restored.point));
+        sentences.push(restore_by_hand(&etcd_cluster, point));
     }
     Text::join(sentences, ". ")
 }

@@ -31,7 +31,10 @@ impl<'a> Candidates<'a> {
             let (Ok(member), volume) = (Member::parse(live.member), live.volume) else {
                 continue;
             };
-            if !target.loss.with_data.contains(&volume.id) && !may_have_joined(volume, target) {
+            if target.members.roster.is_left_over(&volume.id) {
+                continue;
+            }
+            if !target.members.with_data.contains(&volume.id) && !may_have_joined(volume, target) {
                 continue;
             }
             if is_discarded(volume, target, records)
@@ -64,19 +67,19 @@ impl<'a> Candidates<'a> {
 /// Whether a member may have joined on this blank volume since the last recovery point. That takes
 /// a quorum of members whose volumes kops did not replace at the same time.
 fn may_have_joined(volume: &Volume, target: &Target<'_>) -> bool {
-    let Target { points, loss } = target;
+    let members = &target.members;
     let is_blank = |volume: &Volume| {
-        volume.state != VolumeState::Error && !loss.with_data.contains(&volume.id)
+        volume.state != VolumeState::Error && !members.with_data.contains(&volume.id)
     };
-    let made_together = points
-        .observed
-        .live_volumes(points.name())
-        .into_iter()
+    let made_together = members
+        .roster
+        .volumes
+        .iter()
+        .map(|(_, volume)| volume)
         .filter(|other| is_blank(other))
         .filter(|other| other.created.duration_since(volume.created).abs() < MADE_TOGETHER)
         .count();
-    let members = points.observed.members(points.name()).len();
-    is_blank(volume) && members.saturating_sub(made_together) >= quorum(members)
+    is_blank(volume) && members.can_do_without(made_together)
 }
 
 /// Whether the last recovery that had to do with the volume has left it retired. Terraform gives

@@ -15,7 +15,7 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{restore_unsupported, verify_event};
-use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::raft::findings::verified;
 use crate::model::raft::quorum;
 use crate::model::snapshot::not_ok::NotOk;
@@ -75,6 +75,22 @@ impl Points<'_> {
             ids.filter(|id| !self.observed.found.contains_key(id))
                 .collect(),
         )
+    }
+
+    /// Has the newest point read, also a partial one. `verify` may not have done that.
+    pub(super) fn read_the_newest(&self) -> Result<(), NoProposal> {
+        let newest = self
+            .all
+            .iter()
+            .find(|point| point.state() != PointState::Pending);
+        newest.map_or(Ok(()), |point| self.read_if_possible(point))
+    }
+
+    pub(super) fn read_if_possible(&self, point: &RecoveryPoint) -> Result<(), NoProposal> {
+        if self.is_archived(point) {
+            return Ok(());
+        }
+        self.read(point)
     }
 
     /// Whether one of its snapshots is in the archive tier, where it can neither be read nor

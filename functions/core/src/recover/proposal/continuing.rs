@@ -1,7 +1,7 @@
 //! Tries to let an etcd cluster continue from its survivors. It gathers what the
 //! [conditions](crate::model::continuation) depend on, for one recovery point after the other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
@@ -11,12 +11,13 @@ use super::candidates::Candidates;
 use super::proposed::{NoProposal, Reading, read_if_any};
 use super::proposer::Proposer;
 use super::targets::Target;
+use super::{damaged, troubles};
 use crate::model::continuation::{
     Continuation, Evidence, Examined, NoContinuation, Reasons, Unfit, continuation, may_be_restored,
 };
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::model::point::lost::Lost;
+use crate::model::members::{Members, Quorum, read_a_new_point};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
 use crate::model::raft::verdict::Verdict;
@@ -60,6 +61,7 @@ struct Search<'a> {
     timeline: &'a Timeline<'a>,
     candidates: Candidates<'a>,
     members: Vec<Member>,
+    judged: &'a Members<'a>,
 }
 
 pub(super) fn attempt<'a>(
@@ -75,7 +77,11 @@ pub(super) fn attempt<'a>(
         }
         return Ok(Attempt::Fails(candidates.passed_over.join(", and ")));
     }
+    let is_damaged = target.members.quorum() == Quorum::Damaged;
     let has_all_probes = candidates.volumes.values().all(|volume| {
+        if is_damaged {
+            return probing::pair(observed, &volume.id, proposer.now).is_some();
+        }
         probing::of(observed, &volume.id, proposer.now)
             .is_some_and(|probe| probe.state == SnapshotState::Completed)
     });
@@ -84,21 +90,37 @@ pub(super) fn attempt<'a>(
         points: &target.points,
         timeline,
         candidates,
-        members: Vec::from_iter(observed.members(target.points.name())),
+        members: Vec::from_iter(target.members.names()),
+        judged: &target.members,
     };
-    if has_all_probes || observed.has_waited_for_survivors {
-        search.judge()
-    } else {
-        search.assume(&target.loss.with_data)
+    if !has_all_probes && !observed.has_waited_for_survivors {
+        return search.assume();
     }
+    if !is_damaged {
+        return search.judge();
+    }
+    // The second probes are read in depth before anything else looks at them.
+    search.probes()?;
+    let logs = damaged::logs_at_rest(proposer, &target.members, &search.candidates)?;
+    let mut attempt = search.judge()?;
+    if let Attempt::Continues(continuing) = &mut attempt {
+        continuing.continued.damaged = damaged::to_give_up(
+            &target.members,
+            &search.candidates,
+            &logs,
+            &continuing.continued,
+        )?;
+    }
+    Ok(attempt)
 }
 
 impl<'a> Search<'a> {
     /// What would happen if the survivors passed. That is enough for all other checks.
-    fn assume(self, with_data: &[VolumeId]) -> Result<Attempt<'a>, NoProposal> {
+    fn assume(&self) -> Result<Attempt<'a>, NoProposal> {
         let quorum = quorum(self.members.len());
         let mut kept: Vec<&Member> = self.candidates.volumes.keys().collect();
-        let has_data = |member: &&Member| with_data.contains(&self.candidates.volumes[*member].id);
+        let survivors = self.judged.survivors();
+        let has_data = |member: &&Member| survivors.contains(*member);
         // A member may have joined on a blank volume, but most blank volumes are empty.
         if kept.iter().any(has_data) {
             kept.retain(has_data);
@@ -142,7 +164,7 @@ impl<'a> Search<'a> {
     }
 
     /// Takes the newest point that will do for all lost members, or else for most.
-    fn judge(self) -> Result<Attempt<'a>, NoProposal> {
+    fn judge(&self) -> Result<Attempt<'a>, NoProposal> {
         let (survivors, mut passed_over) = self.probes()?;
         passed_over.extend(self.candidates.passed_over.clone());
         let mut evidence = Evidence {
@@ -240,10 +262,9 @@ impl<'a> Search<'a> {
             "{etcd_cluster} has not lost its quorum: new snapshots show that {names} have etcd's \
              data"
         ];
-        let lost = Lost::among(&self.members, |member| with_data.contains(member));
-        if let Some(lost) = lost.filter(Lost::leaves_quorum) {
-            let lost = lost.with_leftovers(&self.proposer.observed.volumes, etcd_cluster);
-            message.push(text![". So ", lost.advice(Some(&etcd_cluster.cluster))]);
+        match troubles::remedy(&self.judged.clone().with_sound(with_data)) {
+            Some((_, remedy)) => message.push(text![". ", remedy]),
+            None => message.push(text![". ", read_a_new_point(etcd_cluster)]),
         }
         Refusal::new(RefusalKind::NothingLost, message)
     }
@@ -296,15 +317,25 @@ impl<'a> Search<'a> {
     /// The points to try, the newest first. The newest one has the least to catch up with, so its
     /// logs decide even if it seems to be of another timeline.
     fn usable_points(&self) -> impl Iterator<Item = &'a RecoveryPoint> {
-        let is_lost = |member: &&Member| !self.candidates.volumes.contains_key(*member);
-        let has_a_lost_member = move |point: &&RecoveryPoint| {
-            point.counts() || (point.flaw().is_none() && point.chosen().keys().any(is_lost))
-        };
-        let newest = self.points.all.iter().find(has_a_lost_member);
-        let older = self.timeline.points().filter(has_a_lost_member);
+        let may_do = |point: &&RecoveryPoint| point.counts() || self.may_complete_a_quorum(point);
+        let newest = self.points.all.iter().find(may_do);
+        let older = self.timeline.points().filter(may_do);
         let older =
             older.filter(move |point| newest.is_some_and(|newest| point.slot < newest.slot));
         newest.into_iter().chain(older).take(MOST_TRIED)
+    }
+
+    /// After days of damage, many points have too few sound snapshots of lost members to be worth a
+    /// try.
+    fn may_complete_a_quorum(&self, point: &'a RecoveryPoint) -> bool {
+        let survivors = self.judged.survivors();
+        let mut with_data: BTreeSet<&Member> = self.candidates.volumes.keys().collect();
+        // A member may have joined on a blank volume, but most blank volumes are empty.
+        if !survivors.is_empty() {
+            with_data.retain(|member| survivors.contains(*member));
+        }
+        with_data.extend(self.sound_snapshots(point).into_keys());
+        point.flaw().is_none() && with_data.len() >= quorum(self.members.len())
     }
 
     fn examined(

@@ -16,11 +16,12 @@ mod anchor;
 mod candidates;
 mod choice;
 mod continuing;
-mod loss;
+mod damaged;
 mod newer_backup;
 mod other_data;
 mod planning;
 mod targets;
+mod untagged;
 
 // The checks that all of them end with.
 mod readiness;

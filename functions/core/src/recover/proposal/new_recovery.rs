@@ -11,6 +11,7 @@ use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::targets::{Target, Targets, targets};
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::members::Quorum;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Intent, Milestone};
 use crate::recover::action::AwsCall;
@@ -36,7 +37,7 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
     for target in &restored {
         all_planned.insert(target.points.name().clone(), plan(proposer, target)?);
     }
-    let unjudged = unjudged(proposer, &all_planned);
+    let unjudged = unjudged(proposer, &restored, &all_planned);
 
     let mut etcd = BTreeMap::new();
     let mut warnings = Vec::new();
@@ -89,7 +90,11 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
 }
 
 /// The survivors that need a probe, if there are any.
-fn unjudged(proposer: &Proposer<'_>, planned: &BTreeMap<EtcdCluster, Planned>) -> Option<Unjudged> {
+fn unjudged(
+    proposer: &Proposer<'_>,
+    targets: &[Target<'_>],
+    planned: &BTreeMap<EtcdCluster, Planned>,
+) -> Option<Unjudged> {
     let mut volumes = BTreeMap::new();
     for (name, planned) in planned {
         if !planned.unjudged.is_empty() {
@@ -101,8 +106,12 @@ fn unjudged(proposer: &Proposer<'_>, planned: &BTreeMap<EtcdCluster, Planned>) -
     }
     let mut going_back: Vec<EtcdCluster> = planned.keys().cloned().collect();
     going_back.retain(|name| planned[name].restored.continued.is_none());
+    let damaged = targets
+        .iter()
+        .filter(|target| target.members.quorum() == Quorum::Damaged);
     Some(Unjudged {
         volumes,
+        damaged: damaged.map(|target| target.points.name().clone()).collect(),
         going_back,
         initialization_rate: proposer.request.initialization_rate,
     })

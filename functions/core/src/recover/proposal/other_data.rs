@@ -8,6 +8,7 @@ use jiff::Timestamp;
 
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
+use super::targets::Target;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
@@ -16,6 +17,18 @@ use crate::model::point::replaced_data::{self, KEPT_FOR};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::model::snapshot::OurSnapshot;
 use crate::recover::points::Points;
+
+/// Refuses if the data on the members' volumes have replaced others.
+pub(super) fn refuse_if_it_runs_on_other_data(
+    Target { points, members }: &Target<'_>,
+) -> Result<(), NoProposal> {
+    match points.newest_restorable(None)? {
+        Some(newest) if !members.roster.is_restored_since(newest) => {
+            refuse_if_data_were_replaced(points, newest)
+        }
+        _ => Ok(()),
+    }
+}
 
 /// Refuses a point that has other data than the points shortly before it.
 pub(super) fn refuse_if_data_were_replaced(
@@ -29,6 +42,14 @@ pub(super) fn refuse_if_data_were_replaced(
     let Some(replacement) = replaced_data::recent(&points.all, point) else {
         return Ok(());
     };
+    // One of these may be the last point before the change.
+    for between in points
+        .all
+        .iter()
+        .filter(|point| replacement.unread.contains(&point.slot))
+    {
+        points.read_if_possible(between)?;
+    }
     let EtcdClusterId { cluster, name } = &points.etcd_cluster;
     let roll_back_to = |slot: Slot| Recover {
         etcd_cluster: Some(name.to_string()),
@@ -138,4 +159,28 @@ fn kept_instead_of(
             is_discarded.then_some(restored)
         }
     }
+}
+
+/// Without `--replace`, no cluster gets the data of a deleted one of its name.
+pub(super) fn refuse_if_of_a_deleted_cluster(
+    Target { points, members }: &Target<'_>,
+    point: &RecoveryPoint,
+) -> Result<(), Refusal> {
+    let own_points = members.roster.own_points(&points.all);
+    if own_points.iter().any(|own| own.slot == point.slot) {
+        return Ok(());
+    }
+    let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
+    let replace = Recover {
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        at: Some(slot.time()),
+        replace: true,
+        ..commands::recover(&etcd_cluster.cluster)
+    };
+    let message = text![
+        "the point of {slot} is of a deleted cluster, and {etcd_cluster} was made anew since. To \
+         give it the data of the deleted cluster, ",
+        replace
+    ];
+    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
 }

@@ -10,15 +10,21 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::by_hand::restore_by_hand;
 use super::continuing::{Attempt, Continuing, attempt};
+use super::damaged;
 use super::newer_backup;
-use super::other_data::{refuse_if_data_were_discarded, refuse_if_data_were_replaced};
+use super::other_data::{
+    refuse_if_data_were_discarded, refuse_if_data_were_replaced, refuse_if_it_runs_on_other_data,
+    refuse_if_of_a_deleted_cluster,
+};
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
 use super::targets::Target;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::members::Quorum;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::{MemberIntent, Record, RestoredEtcdCluster};
 use crate::model::restore_marks::retirement::TagChange;
@@ -41,15 +47,24 @@ pub(super) fn plan(proposer: &Proposer<'_>, target: &Target<'_>) -> Result<Plann
         return go_back(proposer, target, None);
     }
     let points = &target.points;
-    if let Some(newest) = points.newest_restorable(None)? {
-        refuse_if_data_were_replaced(points, newest)?;
-    }
+    refuse_if_it_runs_on_other_data(target)?;
     let timeline = Timeline::of(points, &proposer.records);
+    let is_damaged = target.members.quorum() == Quorum::Damaged;
     let mut planned = match attempt(proposer, target, &timeline)? {
         Attempt::Continues(continuing) => continue_from_survivors(proposer, target, continuing)?,
+        Attempt::NoSurvivor if is_damaged => {
+            return Err(damaged::cannot_continue(
+                &target.members,
+                "no node would find the volume of a survivor",
+            )
+            .into());
+        }
         Attempt::NoSurvivor => go_back(proposer, target, None)?,
         Attempt::Fails(why) => {
             let why = format!("{} cannot continue from a survivor: {why}", points.name());
+            if is_damaged {
+                return Err(damaged::cannot_continue(&target.members, &why).into());
+            }
             go_back(proposer, target, Some(&why)).map_err(|none| with_reason(none, &why))?
         }
     };
@@ -95,7 +110,7 @@ fn continue_from_survivors(
     if !unjudged.is_empty() {
         warnings.push(what_happens_otherwise(proposer, target)?);
     }
-    let mut survivors = target.loss.with_data.clone();
+    let mut survivors = target.members.with_data.clone();
     survivors.extend(continued.from.values().map(|kept| kept.volume.clone()));
     survivors.sort();
     survivors.dedup();
@@ -123,6 +138,7 @@ fn what_happens_otherwise(
     let etcd_cluster = &target.points.etcd_cluster;
     let name = &etcd_cluster.name;
     let otherwise = match go_back(proposer, target, None) {
+        Ok(_) if target.members.quorum() == Quorum::Damaged => text!["the recovery is refused"],
         Ok(planned) => {
             let point = Slot::at(planned.restored.point);
             text!["it goes back to the recovery point of {point}, and all writes since are lost"]
@@ -151,9 +167,12 @@ fn go_back(
     why: Option<&str>,
 ) -> Result<Planned, NoProposal> {
     let request = proposer.request;
-    let Target { points, loss } = target;
+    let Target { points, members } = target;
     let etcd_cluster = &points.etcd_cluster;
     let point = points.choose(request)?;
+    if !request.replace {
+        refuse_if_of_a_deleted_cluster(target, point)?;
+    }
     if request.at.is_none() {
         refuse_if_data_were_replaced(points, point)?;
         refuse_if_data_were_discarded(proposer, points, point)?;
@@ -170,13 +189,25 @@ fn go_back(
              retired with their data"
         );
         warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
-    } else if loss.has_lost_quorum() && !loss.with_data.is_empty() {
-        warnings.push(warning_of_survivors(etcd_cluster, point, &loss.with_data));
+    } else if members.quorum() == Quorum::Lost && !members.with_data.is_empty() {
+        warnings.push(warning_of_survivors(
+            etcd_cluster,
+            point,
+            &members.with_data,
+        ));
+    } else if members.quorum() == Quorum::Damaged && !members.survivors().is_empty() {
+        let (name, survivors) = (&etcd_cluster.name, join(&members.survivors()));
+        let message = text![
+            "this discards the newer data of {name} on member {survivors}. To continue from them \
+             instead, ",
+            commands::recover(&etcd_cluster.cluster)
+        ];
+        warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     }
 
     let restored = RestoredEtcdCluster {
         point: point.slot.time(),
-        survivors: loss.has_lost_quorum().then(|| loss.with_data.clone()),
+        survivors: (members.quorum() == Quorum::Lost).then(|| members.with_data.clone()),
         size: checked.size,
         members: intents(checked.members),
         continued: None,

@@ -11,9 +11,11 @@ use super::proposed::{NoProposal, Proposed};
 use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::request::Request;
+use super::targets::judge_all;
 use super::undo::undo;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::point::removal;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record};
 use crate::model::recovery::unfinished::Unfinished;
@@ -31,12 +33,22 @@ pub fn propose(
     id: &RestoreId,
 ) -> Proposed {
     let proposer = Proposer::new(observed, request, settings, id);
-    let result = if request.undo {
-        undo(&proposer)
+    decide(&proposer).unwrap_or_else(Proposed::from)
+}
+
+fn decide(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
+    // All else depends on who is a member.
+    for name in proposer.observed.live_etcd_clusters() {
+        let points = proposer.points(&name);
+        if let Some(point) = removal::to_read(&points.all) {
+            points.read_if_possible(point)?;
+        }
+    }
+    if proposer.request.undo {
+        undo(proposer)
     } else {
-        recovery(&proposer)
-    };
-    result.unwrap_or_else(Proposed::from)
+        recovery(proposer)
+    }
 }
 
 /// The record is read before the loss is judged: once the first stage is tagged, nothing looks
@@ -160,9 +172,8 @@ fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
         .collect();
     let points = join(&points);
     let mut message = text!["this cluster already has a recovery of {points}. "];
-    // While the API may be down, the advice itself names the undo.
-    if record.way() == Way::Forward && record.can_be_undone(volumes) && !record.may_keep_api_down()
-    {
+    let advice_names_the_undo = record.may_keep_api_down() && record.has_old_quorum(volumes);
+    if record.way() == Way::Forward && record.can_be_undone(volumes) && !advice_names_the_undo {
         message.push(text![
             "To take it back, ",
             commands::go_on(&record.cluster, Way::Back),
@@ -181,36 +192,31 @@ fn just_after(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoPr
     let is_repeated = fits(proposer, record)
         && request.replace == intent.replace
         && request.at.is_some() == intent.at.is_some();
-    let report = Proposed::Ended(Box::new(record.clone()));
-
-    if !request.replace {
-        // If the volumes were lost once more, the same command is a new recovery.
-        let anew = new_recovery(proposer);
-        if is_repeated && finds_nothing_lost(&anew) {
-            return Ok(report);
-        }
-        return anew;
-    }
 
     // A roll-back that names no etcd cluster means `main` alone.
     let was_of_main = intent.etcd.keys().map(EtcdCluster::as_str).eq([MAIN]);
-    if is_repeated && (was_of_main || !request.etcd_clusters.is_empty()) {
-        return Ok(report);
+    let names_the_same = !request.replace || was_of_main || !request.etcd_clusters.is_empty();
+    if is_repeated && names_the_same && is_all_well(proposer)? {
+        return Ok(Proposed::Ended(Box::new(record.clone())));
+    }
+    if !request.replace {
+        // If the volumes were lost once more, the same command is a new recovery.
+        return new_recovery(proposer);
     }
     let message = text![
         "a recovery of this cluster has ended less than an ",
         Text::age("hour ago"),
-        ". If etcd must go back in time once more, ",
+        ". `etcd-backup status` says whether all is well. If etcd must go back in time once more, ",
         Remedy::Again(switch(flag::AGAIN))
     ];
     Err(Refusal::new(RefusalKind::AlreadyApplied, message).into())
 }
 
-fn finds_nothing_lost(proposed: &Result<Proposed, NoProposal>) -> bool {
-    let Err(NoProposal::Refused(refusals)) = proposed else {
-        return false;
-    };
-    refusals
-        .iter()
-        .all(|refusal| refusal.kind == RefusalKind::NothingLost)
+/// Whether no member of any etcd cluster is known to be lost, or in trouble.
+fn is_all_well(proposer: &Proposer<'_>) -> Result<bool, NoProposal> {
+    let all = judge_all(proposer)?;
+    for target in &all {
+        target.points.read_the_newest()?;
+    }
+    Ok(all.iter().all(|target| target.members.need().is_none()))
 }

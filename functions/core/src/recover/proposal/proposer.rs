@@ -4,9 +4,6 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::request::Request;
 use crate::model::ec2::ids::EtcdCluster;
-use crate::model::ec2::tags;
-use crate::model::raft::findings::verified;
-use crate::model::raft::verdict::{self, Verdict};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::snapshot::Snapshot;
@@ -46,7 +43,7 @@ impl<'a> Proposer<'a> {
             id,
             now,
             records: observed.records(),
-            snapshots: with_own_verdicts(observed, now),
+            snapshots: observed.with_own_verdicts(),
         }
     }
 
@@ -60,32 +57,4 @@ impl<'a> Proposer<'a> {
         let ended = record.when(record.way(), Milestone::Ended);
         ended.is_some_and(|at| self.now.duration_since(at) < REPORTED_FOR)
     }
-}
-
-/// The snapshots as if `verify` had tagged them with what this run has read. The run tags none,
-/// because a stack's function would then skip them, and raise no alarm.
-fn with_own_verdicts(observed: &Observed, now: Timestamp) -> Vec<Snapshot> {
-    let mut snapshots = observed.snapshots.clone();
-    for snapshot in &mut snapshots {
-        // This run reads each snapshot before it restores it, which corrects such a verdict.
-        let stored = snapshot.tags.get(tags::VERIFIED);
-        if stored.is_some_and(|stored| verdict::is_outdated(stored)) {
-            snapshot.tags.remove(tags::VERIFIED);
-        }
-        let Some(findings) = observed.found.get(&snapshot.id) else {
-            continue;
-        };
-        // `verify` may have read deeper than this run, so what it found corrupt stays so.
-        let tagged = snapshot
-            .tags
-            .get(tags::VERIFIED)
-            .and_then(|value| verdict::read(value));
-        if tagged != Some(Verdict::Corrupt) {
-            snapshot.tags.insert(
-                tags::VERIFIED.to_owned(),
-                verified(findings, now).to_string(),
-            );
-        }
-    }
-    snapshots
 }

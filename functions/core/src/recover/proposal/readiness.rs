@@ -214,12 +214,29 @@ fn with_node_refusals(mut refusals: Vec<Refusal>, control_plane: ControlPlane<'_
     let not_replaceable = |why| Refusal::new(RefusalKind::NodesNotReplaceable, why);
     refusals.extend(control_plane.why_it_cannot_stop().map(not_replaceable));
 
-    let mut cannot_start = control_plane.why_it_cannot_start(&member_zones(observed, record));
+    let zones = member_zones(observed, record);
+    let mut cannot_start = control_plane.why_it_cannot_start(&zones);
     // If the groups are unfit, and nothing has happened yet, `plan` and `apply` can still restore
     // the volumes. The last refusal ends the screen, so it says how.
     let is_untouched = record.way() == Way::Forward && !record.has_come_to_the_nodes();
     if is_untouched && let Some(last) = cannot_start.last_mut() {
         last.push(text![". ", by_hand(record)]);
+        // With its marker in the store, etcd-manager starts no etcd on blank volumes.
+        let are_blank_volumes_harmless = refusals.is_empty()
+            && !observed.stores.is_empty()
+            && !protokube::runs_etcd(observed, record);
+        if record.continues()
+            && are_blank_volumes_harmless
+            && control_plane.too_few_nodes(&zones).is_some()
+        {
+            last.push(text![
+                ". That loses the newer data of the survivors. To keep them, let kops make the \
+                 groups again. The blank volumes that it also makes do no harm here: ",
+                commands::kops("update", &record.cluster, &["--yes"]),
+                ". Then ",
+                Remedy::again()
+            ]);
+        }
     }
     refusals.extend(cannot_start.into_iter().map(not_replaceable));
     refusals

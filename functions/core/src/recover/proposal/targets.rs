@@ -3,29 +3,70 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, join};
+use etcd_backup_contract::backup;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{links, text};
 
 use super::by_hand::plan_of_a_quorum;
-use super::loss::Loss;
-use super::other_data::refuse_if_data_were_replaced;
+use super::other_data::refuse_if_it_runs_on_other_data;
 use super::proposed::{NoProposal, refuse_if_any};
 use super::proposer::Proposer;
 use super::request::Request;
 use super::troubles::refuse_if_in_trouble;
+use super::untagged;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
-use crate::model::inventory::missed::MISSED_FOR;
+use crate::model::inventory::missed::deletion_accepted;
+use crate::model::members::data::is_blank;
+use crate::model::members::{Members, Quorum};
+use crate::model::point::deletion::MISSED_FOR;
 use crate::model::raft::quorum;
 use crate::recover::outage::Outage;
 use crate::recover::points::{MAIN, Points};
 
-/// An etcd cluster, with its recovery points and what it has lost.
+/// An etcd cluster, with its recovery points and its members.
 pub(super) struct Target<'a> {
     pub points: Points<'a>,
-    pub loss: Loss,
+    pub members: Members<'a>,
+}
+
+impl<'a> Target<'a> {
+    /// Has the points read without which a loss would be hidden, and then judges the members.
+    fn judge(points: Points<'a>) -> Result<Self, NoProposal> {
+        let observed = points.observed;
+        // A backup of blank volumes counts until somebody reads it.
+        if let Some(oldest) = points.all.last()
+            && observed
+                .live_volumes(points.name())
+                .iter()
+                .any(|volume| is_blank(volume, oldest.slot.time()))
+        {
+            points.newest_restorable(None)?;
+        }
+        let members = Members::judge(&points.etcd_cluster, observed.signs(), &points.all);
+        Ok(Self { points, members })
+    }
+
+    /// Damaged members count as lost only to continue from a survivor. Going back needs `--replace`.
+    fn is_lost(&self, request: &Request) -> bool {
+        match self.members.quorum() {
+            Quorum::Lost => true,
+            Quorum::Damaged => {
+                request.wants_the_newest_data() && !self.members.survivors().is_empty()
+            }
+            Quorum::Down | Quorum::Works => false,
+        }
+    }
+}
+
+/// All etcd clusters that the cluster still has.
+pub(super) fn judge_all<'a>(proposer: &Proposer<'a>) -> Result<Vec<Target<'a>>, NoProposal> {
+    etcd_clusters(proposer)?
+        .into_iter()
+        .map(Target::judge)
+        .collect()
 }
 
 /// The etcd clusters that a new recovery has to do with.
@@ -43,16 +84,15 @@ pub(super) fn targets<'a>(proposer: &Proposer<'a>) -> Result<Targets<'a>, NoProp
     // This comes before the loss is judged: a member in a zone that is down has its volume, and
     // still does not count.
     if let Some(outage) = Outage::find(proposer.observed) {
-        return Err(refusal_of_outage(proposer, &outage).into());
+        return Err(refusal_of_outage(proposer, &outage, &all).into());
     }
 
     let mut restored = Vec::new();
     let mut sound = Vec::new();
     let mut left_lost = Vec::new();
     for points in all {
-        let loss = Loss::of(&points)?;
-        let is_lost = loss.has_lost_quorum();
-        let target = Target { points, loss };
+        let target = Target::judge(points)?;
+        let is_lost = target.is_lost(request);
         if !request.is_about(target.points.name()) {
             if is_lost {
                 left_lost.push(target);
@@ -71,12 +111,7 @@ pub(super) fn targets<'a>(proposer: &Proposer<'a>) -> Result<Targets<'a>, NoProp
     } else {
         &restored
     };
-    refuse_if_any(
-        of_interest
-            .iter()
-            .flat_map(|target| target.loss.only_untagged.clone())
-            .collect(),
-    )?;
+    refuse_if_any(of_interest.iter().flat_map(untagged::refusals).collect())?;
 
     let names_a_sound_one = !request.etcd_clusters.is_empty() && !sound.is_empty();
     if restored.is_empty() || names_a_sound_one {
@@ -101,10 +136,17 @@ fn etcd_clusters<'a>(proposer: &Proposer<'a>) -> Result<Vec<Points<'a>>, Refusal
         (Some(of_all), Some(own)) => of_all.since(own) < MISSED_FOR,
         _ => false,
     };
+    let is_deleted = |points: &Points<'_>| {
+        deletion_accepted(&points.etcd_cluster, &points.all, &proposer.records).is_some()
+    };
+    // If the whole cluster was deleted, all of it comes back.
+    let is_main_deleted = all
+        .iter()
+        .any(|points| points.etcd_cluster.is_main() && is_deleted(points));
     let live = proposer.observed.live_etcd_clusters();
     all.retain(|points| {
         let name = points.name();
-        is_backed_up_lately(points)
+        (is_backed_up_lately(points) && (is_main_deleted || !is_deleted(points)))
             || name.as_str() == MAIN
             || live.contains(name)
             || proposer.request.etcd_clusters.contains(name)
@@ -140,25 +182,8 @@ fn refuse_unknown_names(
 fn nothing_lost(proposer: &Proposer<'_>, sound: &[Target<'_>]) -> Result<Refusal, NoProposal> {
     let request = proposer.request;
     let cluster = &proposer.observed.cluster;
-    for Target { points, loss } in sound {
-        if let Some(lost) = &loss.lost {
-            let message = text![
-                format!(
-                    "{} has lost only {}. So ",
-                    points.etcd_cluster,
-                    join(&lost.members)
-                ),
-                lost.advice(Some(cluster))
-            ];
-            return Ok(Refusal::new(RefusalKind::NothingLost, message));
-        }
-    }
     // All volumes are there, but they may be blank ones on which a new etcd runs.
-    for Target { points, .. } in sound {
-        if let Some(newest) = points.newest_restorable(None)? {
-            refuse_if_data_were_replaced(points, newest)?;
-        }
-    }
+    sound.iter().try_for_each(refuse_if_it_runs_on_other_data)?;
 
     let mut roll_back = Recover {
         at: request.at,
@@ -178,12 +203,34 @@ fn nothing_lost(proposer: &Proposer<'_>, sound: &[Target<'_>]) -> Result<Refusal
         "{cluster} has all volumes of {names}. If etcd must go back in time, ",
         roll_back
     ];
+    if request.at.is_some() {
+        return Ok(Refusal::new(RefusalKind::NothingLost, message));
+    }
+    // A roll-back would discard a sound member beside damaged ones.
+    let take_a_point = backup::Event {
+        cluster: Some(cluster.to_string()),
+        ..backup::Event::default()
+    };
+    let message = text![
+        message,
+        ". If etcd is down, first let this command look for damage in a new recovery point. To \
+         take one, ",
+        Remedy::send(take_a_point)
+    ];
     Ok(Refusal::new(RefusalKind::NothingLost, message))
 }
 
 /// The refusal while a zone may be down. For a roll-back, it has the way by hand.
-fn refusal_of_outage(proposer: &Proposer<'_>, outage: &Outage<'_>) -> Refusal {
+fn refusal_of_outage(proposer: &Proposer<'_>, outage: &Outage<'_>, all: &[Points<'_>]) -> Refusal {
+    let has_quorum =
+        |points: &Points<'_>| proposer.observed.judge(points.name()).quorum() == Quorum::Works;
+    let verdict = if proposer.request.wants_the_newest_data() && all.iter().all(has_quorum) {
+        "etcd still has a quorum, so restore nothing. "
+    } else {
+        ""
+    };
     let mut message = text![
+        verdict,
         outage.message(),
         ". If the zone is down, read ",
         links::A_ZONE_IS_LOST

@@ -1,7 +1,7 @@
-//! Refuses with the remedy if etcd has its volumes and does not work. Going back in time would
-//! lose data then, and seldom help.
+//! Refuses with the remedy if etcd has the volumes of a quorum, and not all is well. Going back in
+//! time would lose data then, and seldom help.
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
@@ -9,72 +9,47 @@ use etcd_backup_contract::text;
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
 use super::targets::Target;
-use crate::model::point::symptom::symptom;
-use crate::model::trouble::{Signs, Trouble, Troubles};
+use crate::model::members::{Members, read_a_new_point};
 
-/// Says what `status` says about the most urgent of these etcd clusters, which all have the volumes
-/// of a quorum.
+/// Says what `status` says about the most urgent of these etcd clusters.
 pub(super) fn refuse_if_in_trouble(
     proposer: &Proposer<'_>,
     sound: &[Target<'_>],
 ) -> Result<(), NoProposal> {
-    // Whoever names a time wants to go back to it, and may have stopped the nodes for that.
-    if proposer.request.at.is_some() {
-        return Ok(());
-    }
-    let mut needs = Vec::new();
-    for target in sound {
-        if target.loss.lost.is_none() {
-            // This has the newest point read, which `verify` may not have done.
-            target.points.newest_restorable(None)?;
+    let mut remedies = Vec::new();
+    for Target { points, members } in sound {
+        // Whoever names a time wants to go back to it, and may have stopped the nodes for that.
+        if proposer.request.at.is_some() && members.need() != Some(Need::Rejoin) {
+            continue;
         }
-        let troubles = troubles_of(target);
-        if let Some(need) = troubles.need() {
-            needs.push((need, troubles));
-        }
+        points.read_the_newest()?;
+        remedies.extend(remedy(members));
     }
-    let Some((need, troubles)) = needs.into_iter().min_by_key(|(need, _)| *need) else {
-        return Ok(());
-    };
-    // A lost member has a refusal of its own.
-    if need == Need::Rejoin {
-        return Ok(());
+    match remedies.into_iter().min_by_key(|(need, _)| *need) {
+        Some((_, message)) => Err(Refusal::new(RefusalKind::NothingLost, message).into()),
+        None => Ok(()),
     }
-    let etcd_cluster = troubles.etcd_cluster;
-    let message = text![
-        "{etcd_cluster} has the volumes of a quorum. ",
-        Text::join(troubles.steps(need), ". ")
-    ];
-    Err(Refusal::new(RefusalKind::NothingLost, message).into())
 }
 
-fn troubles_of<'a>(target: &'a Target<'_>) -> Troubles<'a> {
-    let Target { points, loss } = target;
-    let observed = points.observed;
-    let signs = Signs {
-        cluster: &observed.cluster,
-        volumes: &observed.volumes,
-        status_checks: &observed.status_checks,
-        groups: &observed.groups,
-    };
-    let members = observed.members(points.name());
-    let mut all: Vec<Trouble> = Vec::new();
-    for live in observed.live(points.name()) {
-        let member = members.iter().find(|member| member.as_str() == live.member);
-        if let Some(member) = member
-            && loss.with_data.contains(&live.volume.id)
-        {
-            let symptom = symptom(&points.all, member, &live.volume.id);
-            all.extend(signs.trouble(member, live.volume, symptom));
-        }
+/// `None` if all members work.
+pub(super) fn remedy(members: &Members<'_>) -> Option<(Need, Text)> {
+    let etcd_cluster = &members.etcd_cluster;
+    let need = members.need()?;
+    if need == Need::Rejoin
+        && let Some(lost) = members.lost()
+    {
+        let names = join(&lost.members);
+        let advice = lost
+            .advice(Some(&etcd_cluster.cluster))
+            .and(Some(read_a_new_point(etcd_cluster)));
+        return Some((
+            need,
+            text!["{etcd_cluster} has lost only {names}. So ", advice],
+        ));
     }
-    // EC2 lists volumes in any order.
-    all.sort_by(|a, b| a.member.cmp(&b.member));
-    Troubles {
-        etcd_cluster: &points.etcd_cluster,
-        members,
-        lost: loss.lost.as_ref(),
-        all,
-        volumes: &observed.volumes,
-    }
+    let steps = Text::join(members.steps(need), ". ");
+    Some((
+        need,
+        text!["{etcd_cluster} has the volumes of a quorum. ", steps],
+    ))
 }

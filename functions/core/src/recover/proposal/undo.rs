@@ -112,7 +112,7 @@ fn too_few_old_volumes(observed: &Observed, record: &Record) -> NoProposal {
 /// it.
 fn refuse_if_members_were_added(observed: &Observed, record: &Record) -> Result<(), Refusal> {
     for (name, restored) in &record.intent.etcd {
-        let members = observed.members(name);
+        let members = observed.roster(name).members;
         if members
             .iter()
             .any(|member| !restored.members.contains_key(member))

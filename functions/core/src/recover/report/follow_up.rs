@@ -13,7 +13,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
 use crate::model::kops::spec::larger_in_spec;
 use crate::model::kops::terraform;
-use crate::model::point::lost::{Leftovers, join_empty};
+use crate::model::members::lost::{Remains, join_empty};
 use crate::model::recovery::record::{Record, RecordedMember};
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
@@ -186,7 +186,7 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
             continue;
         }
         let members = [member.clone()].into();
-        let leftovers = Leftovers::of(
+        let remains = Remains::of(
             &observed.volumes,
             &member_ref.etcd_cluster,
             &members,
@@ -196,7 +196,7 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
             "Replace member {member} of {name}, which cannot start. Do not repair its files: its \
              log may no longer fit the logs of the other members. ",
             Text::join(
-                join_empty(members.len(), &leftovers, Some(&record.cluster)),
+                join_empty(members.len(), &remains, Some(&record.cluster)),
                 ". "
             ),
         ]));
@@ -213,10 +213,10 @@ fn replace_left_out_members(observed: &Observed, record: &Record) -> Vec<Step> {
             continue;
         }
         let names = join(&members);
-        let leftovers = Leftovers::of(&observed.volumes, &observed.id_of(name), &members, |_| {
+        let remains = Remains::of(&observed.volumes, &observed.id_of(name), &members, |_| {
             false
         });
-        let how = join_empty(members.len(), &leftovers, Some(&record.cluster));
+        let how = join_empty(members.len(), &remains, Some(&record.cluster));
         steps.push(Step::new(text![
             "Replace {names} of {name}, which got no volume. ",
             Text::join(how, ". ")

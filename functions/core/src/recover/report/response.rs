@@ -103,8 +103,8 @@ fn etcd_cluster_report(
         continued_from: Vec::new(),
         as_of: None,
         newer_backup: None,
-        members: observed.members(name).len(),
-        volumes: observed.live(name).len(),
+        members: observed.roster(name).members.len(),
+        volumes: observed.volumes_of_members(name).len(),
         has_old_quorum: true,
         unproven,
         new_volumes: Vec::new(),
@@ -117,7 +117,10 @@ fn etcd_cluster_report(
     let has_old_volume =
         |member: &&RecordedMember<'_>| member.old.iter().any(|id| observed.volume(id).is_some());
     let (change, volumes) = match &restored.survivors {
-        Some(survivors) => (Change::Restore, survivors.len()),
+        Some(survivors) => (
+            Change::Restore,
+            survivors.len().saturating_sub(restored.damaged().count()),
+        ),
         None => (
             Change::RollBack,
             members.iter().filter(has_old_volume).count(),

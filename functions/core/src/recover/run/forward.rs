@@ -1,6 +1,7 @@
 //! The way of a recovery, until its nodes run and all members have their new volumes.
 
 use super::context::Run;
+use super::damaged::compare_logs_again;
 use crate::model::recovery::record::{FIRST_STAGE, Milestone, SECOND_STAGE};
 use crate::recover::action::{Action, Due};
 use crate::recover::outage::Outage;
@@ -21,6 +22,7 @@ pub(super) fn forward(run: Run<'_>) -> Due {
     let nodes_may_run =
         record.has(Milestone::Started) || (record.has(Milestone::Cut) && volumes.is_cut_over());
     if !nodes_may_run {
+        compare_logs_again(run)?;
         run.keep_nodes_stopped()?;
         volumes.snapshot_kept_survivors()?;
         volumes.retire_all_but_the_new()?;

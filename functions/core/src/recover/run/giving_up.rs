@@ -13,7 +13,7 @@ use super::context::Run;
 use super::job::Job;
 use super::next::{all_steps, into_next};
 use crate::model::ec2::ids::EtcdCluster;
-use crate::model::ec2::volume::VolumeState;
+use crate::model::members::Quorum;
 use crate::model::recovery::consistency::Contradiction;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record, SECOND_STAGE};
@@ -98,7 +98,7 @@ fn etcd_cluster_without_quorum(run: Run<'_>) -> Option<EtcdCluster> {
     observed
         .live_etcd_clusters()
         .into_iter()
-        .find(|name| !observed.has_quorum(name, |volume| volume.state != VolumeState::Error))
+        .find(|name| observed.judge(name).quorum() == Quorum::Lost)
 }
 
 /// An undo before the cut takes only seconds. A run that did not see it in time may have set the

@@ -6,6 +6,7 @@
 
 mod begin_undo;
 pub(super) mod context;
+mod damaged;
 mod forward;
 pub(super) mod giving_up;
 pub(super) mod job;

@@ -249,7 +249,7 @@ impl<'a> Versions<'a> {
         let Self { observed, record } = self;
         let members = record.members_of(name);
         if members.is_empty() {
-            let volumes = observed.live_volumes(name);
+            let volumes = observed.volumes_of_members(name);
             return Data::Own(volumes.into_iter().map(|volume| &volume.id).collect());
         }
         if record.way() == Way::Forward {

@@ -25,10 +25,19 @@ const TAG_VALUE: &str = "survivor";
 /// For this long, a probe stands for its volume. Without a quorum, etcd's data do not change.
 const HOLDS_FOR: SignedDuration = SignedDuration::from_hours(1);
 
+/// The least time between the two probes that show whether etcd takes writes. The control plane
+/// renews its Leases every two seconds, and EC2 takes one snapshot of a volume in 15.
+const APART: SignedDuration = SignedDuration::from_secs(16);
+
+/// A run knows EC2's time only from responses, in whole seconds.
+const CLOCK_IS_OFF_BY: SignedDuration = SignedDuration::from_secs(2);
+
 /// The survivors that a proposal has only assumed to be fit. It must not begin.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unjudged {
     pub(crate) volumes: BTreeMap<EtcdCluster, Vec<VolumeId>>,
+    /// Those of these etcd clusters whose damaged members may still run. Each volume gets two probes.
+    pub(crate) damaged: Vec<EtcdCluster>,
     /// The etcd clusters that go back to a point in any case.
     pub(crate) going_back: Vec<EtcdCluster>,
     /// As the operator has asked for it.
@@ -41,6 +50,13 @@ impl Unjudged {
     pub fn notice(&self, observed: &Observed) -> Text {
         let volumes = join(self.volumes.values().flatten());
         let minutes = PATIENCE.as_mins();
+        if !self.damaged.is_empty() {
+            return text![
+                "A damaged member may still run, or have the newest writes. To check that, this \
+                 command takes two probes (temporary snapshots) of each of {volumes} now, and \
+                 waits up to {minutes} minutes for them"
+            ];
+        }
         let notice = text![
             "etcd may be able to continue from {volumes}. To judge that, this command takes a \
              probe (a temporary snapshot) now, and waits up to {minutes} minutes for it"
@@ -54,6 +70,10 @@ impl Unjudged {
         observed: &Observed,
         names: impl Iterator<Item = &'n EtcdCluster>,
     ) -> Option<Text> {
+        // That command would be refused for members that still have their volumes.
+        if !self.damaged.is_empty() {
+            return None;
+        }
         way_back(
             observed,
             names.chain(&self.going_back),
@@ -88,7 +108,8 @@ pub fn await_probes(
     now: Timestamp,
 ) -> Next {
     let due = take_probes(unjudged, observed, job, settings, now)
-        .and_then(|()| wait_for_probes(unjudged, observed, job, now));
+        .and_then(|()| wait_for_probes(unjudged, observed, job, now))
+        .and_then(|()| probe_again(unjudged, observed, job, settings, now));
     Next {
         phase: Phase::Judge,
         action: due.err().unwrap_or(Action::Done),
@@ -138,6 +159,68 @@ fn wait_for_probes(unjudged: &Unjudged, observed: &Observed, job: &Job, now: Tim
     ))
 }
 
+/// Takes the second probes, and waits for them. The first ones have ended.
+fn probe_again(
+    unjudged: &Unjudged,
+    observed: &Observed,
+    job: &Job,
+    settings: &Settings,
+    now: Timestamp,
+) -> Due {
+    if job.is_overdue(Phase::Judge, now) {
+        return Ok(());
+    }
+    let mut to_take = Vec::new();
+    let mut awaited = None;
+    for volume in unjudged
+        .damaged
+        .iter()
+        .filter_map(|name| unjudged.volumes.get(name))
+        .flatten()
+    {
+        let Some(last) = current(observed, volume, now).max_by_key(|probe| probe.started) else {
+            continue;
+        };
+        let has_failed =
+            !last.state.is_good() && job.since.duration_since(last.started) <= RECORD_AHEAD_BY;
+        if has_failed
+            || observed.not_snapshotted.contains(volume)
+            || pair(observed, volume, now).is_some()
+        {
+            continue;
+        }
+        if last.state == SnapshotState::Pending
+            || now.duration_since(last.started) <= APART + CLOCK_IS_OFF_BY
+        {
+            awaited = Some(volume);
+        } else {
+            to_take.push(new_probe(observed, volume, settings));
+        }
+    }
+    try_all(to_take)?;
+    match awaited {
+        Some(volume) => Err(Action::wait(text!["{volume} needs a second probe"])),
+        None => Ok(()),
+    }
+}
+
+/// A volume's newest completed probe, after one that is long enough before it.
+pub(crate) fn pair<'a>(
+    observed: &'a Observed,
+    volume: &VolumeId,
+    now: Timestamp,
+) -> Option<[&'a Snapshot; 2]> {
+    let mut completed: Vec<&Snapshot> = current(observed, volume, now)
+        .filter(|probe| probe.state == SnapshotState::Completed)
+        .collect();
+    completed.sort_by_key(|probe| probe.started);
+    let second = completed.pop()?;
+    let first = completed
+        .into_iter()
+        .rfind(|first| second.started.duration_since(first.started) >= APART)?;
+    Some([first, second])
+}
+
 /// The snapshot to take for a probe of this volume.
 pub(crate) fn new_probe(
     observed: &Observed,
@@ -158,8 +241,20 @@ pub(crate) fn of<'a>(
     volume: &VolumeId,
     now: Timestamp,
 ) -> Option<&'a Snapshot> {
+    current(observed, volume, now).max_by_key(|probe| {
+        let is_completed = probe.state == SnapshotState::Completed;
+        (is_completed, probe.state.is_good(), probe.started)
+    })
+}
+
+/// The probes of a volume that are not out of date.
+fn current<'a>(
+    observed: &'a Observed,
+    volume: &VolumeId,
+    now: Timestamp,
+) -> impl Iterator<Item = &'a Snapshot> {
     let last_quorum = last_sign_of_a_quorum(observed, volume);
-    let is_current = |probe: &&Snapshot| {
+    let is_current = move |probe: &&Snapshot| {
         now.duration_since(probe.started) <= HOLDS_FOR
             && last_quorum.is_none_or(|time| time.duration_since(probe.started) <= RECORD_AHEAD_BY)
     };
@@ -168,10 +263,6 @@ pub(crate) fn of<'a>(
         .iter()
         .filter(|snapshot| snapshot.volume == *volume && probes::is_probe(snapshot, DESCRIPTION))
         .filter(is_current)
-        .max_by_key(|probe| {
-            let is_completed = probe.state == SnapshotState::Completed;
-            (is_completed, probe.state.is_good(), probe.started)
-        })
 }
 
 /// When a recovery last started etcd, or the volume's etcd cluster got a complete recovery point.

@@ -7,6 +7,7 @@ mod world;
 mod actions;
 mod bad_days;
 mod groups;
+mod life;
 mod newer_backups;
 mod outages;
 mod proof;

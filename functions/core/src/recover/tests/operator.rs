@@ -18,7 +18,7 @@ const MOST_ACTIONS: usize = 2000;
 
 type Decide<'a> = &'a dyn Fn(&Observed, &Job, &Settings, Timestamp) -> Next;
 
-fn settings() -> Settings {
+pub(super) fn settings() -> Settings {
     let restore = RestoreSettings {
         clusters: ClusterSet::All,
         max_skew: SignedDuration::from_secs(5),
@@ -107,10 +107,14 @@ impl World {
 
     pub(super) fn begin(&mut self, request: &Request) -> Run {
         let proposal = self.proposal(request);
+        self.confirm(&proposal)
+    }
+
+    pub(super) fn confirm(&mut self, proposal: &Proposal) -> Run {
         for call in &proposal.begin {
             self.make(call);
         }
-        Run::of(&proposal, self.now)
+        Run::of(proposal, self.now)
     }
 
     /// Runs the whole command, and returns its result.

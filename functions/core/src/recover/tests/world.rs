@@ -17,6 +17,7 @@ use super::super::{
     AwsCall, ControlFiles, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch,
     Lifecycle, NewSnapshot, Observed, Reading,
 };
+use super::life::Etcds;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -79,7 +80,11 @@ pub(super) struct World {
     pub last_write: Option<Timestamp>,
     /// How many probes were taken.
     pub probes: usize,
-    members: Vec<&'static str>,
+    /// The members in the cluster's spec.
+    pub members: Vec<&'static str>,
+    /// Etcds that also take writes, and change their members. Without them, there are only
+    /// elections.
+    pub etcds: Option<Etcds>,
     /// When a node that shuts down has ended.
     ends: BTreeMap<InstanceId, Timestamp>,
     /// When the hook of a node that leaves its group has ended.
@@ -131,6 +136,7 @@ impl World {
             last_write: None,
             probes: 0,
             members: members.to_vec(),
+            etcds: None,
             ends: BTreeMap::new(),
             leaves: BTreeMap::new(),
             running: BTreeSet::new(),
@@ -147,7 +153,7 @@ impl World {
         world
     }
 
-    fn add_group(&mut self, member: &str) {
+    pub(super) fn add_group(&mut self, member: &str) {
         let name = format!("{member}.masters.{CLUSTER}");
         let tags = [(tags::CLUSTER, CLUSTER), (tags::ROLE_MASTER, tags::ROLE)];
         self.aws
@@ -168,23 +174,31 @@ impl World {
         });
     }
 
+    /// A volume as kops makes it. Its id is like `vol-<generation>-main-a`.
+    pub(super) fn volume_of_kops(&self, generation: &str, etcd: &str, member: &str) -> Volume {
+        let id = etcd_cluster(CLUSTER, etcd);
+        let mut volume =
+            Volume::of_member(member).named(&format!("vol-{generation}-{etcd}-{member}"));
+        volume.state = VolumeState::Available;
+        volume.tags = Tags::from([
+            (tags::NAME.to_owned(), id.volume_name(member)),
+            (tags::CLUSTER.to_owned(), CLUSTER.to_owned()),
+            (
+                id.etcd_key(),
+                format!("{member}/{}", self.members.join(",")),
+            ),
+            (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
+            (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()),
+            (id.owned_key(), tags::OWNED.to_owned()),
+        ]);
+        volume
+    }
+
     fn add_etcd_cluster(&mut self, etcd: &str) {
         let id = etcd_cluster(CLUSTER, etcd);
         let voters: Vec<EtcdId> = (0..self.members.len() as u64).map(EtcdId).collect();
         for (member, member_id) in self.members.iter().zip(&voters) {
-            let mut volume = Volume::of_member(member).named(&format!("vol-old-{etcd}-{member}"));
-            volume.state = VolumeState::Available;
-            volume.tags = Tags::from([
-                (tags::NAME.to_owned(), id.volume_name(member)),
-                (tags::CLUSTER.to_owned(), CLUSTER.to_owned()),
-                (
-                    id.etcd_key(),
-                    format!("{member}/{}", self.members.join(",")),
-                ),
-                (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
-                (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()),
-                (id.owned_key(), tags::OWNED.to_owned()),
-            ]);
+            let volume = self.volume_of_kops("old", etcd, member);
             let index = Some(100 + 10 * member_id.0);
             let disk = Findings {
                 verdict: Verdict::Ok,
@@ -405,7 +419,13 @@ impl World {
                 }
                 Reading::Ancestry(comparison) => {
                     let known = self.ancestries.get(comparison.earlier.as_str());
-                    let ancestry = known.copied().unwrap_or(Ancestry::Ancestor);
+                    let ancestry = match &self.etcds {
+                        Some(etcds) => etcds.ancestry(
+                            &self.contents[&comparison.earlier],
+                            &self.contents[&comparison.later],
+                        ),
+                        None => known.copied().unwrap_or(Ancestry::Ancestor),
+                    };
                     self.aws.ancestries.insert(comparison, ancestry);
                 }
             }
@@ -472,10 +492,8 @@ impl World {
                 .insert(new.snapshot.clone(), made.id.clone());
             return;
         }
-        let earlier = of_member
-            .iter()
-            .filter(|volume| volume.snapshot.is_some())
-            .count();
+        let is_earlier = |id: &&VolumeId| id.as_str().ends_with(&format!("new-{member_ref}"));
+        let earlier = self.disks.keys().filter(is_earlier).count();
         let id = format!("vol-{}{member_ref}", "new-".repeat(earlier + 1));
         let volume = Volume {
             state: VolumeState::Creating,
@@ -541,7 +559,12 @@ impl World {
             self.scale(nth);
         }
         self.attach_volumes();
-        self.run_members();
+        let Some(mut etcds) = self.etcds.take() else {
+            self.run_members();
+            return;
+        };
+        etcds.run(self);
+        self.etcds = Some(etcds);
     }
 
     fn settle_storage(&mut self) {
@@ -745,7 +768,7 @@ impl World {
         self.running = running;
     }
 
-    fn runs_etcd(&self, volume: &Volume) -> bool {
+    pub(super) fn runs_etcd(&self, volume: &Volume) -> bool {
         let has_started = volume
             .attached_since
             .is_some_and(|since| self.now >= since + seconds(self.pace.etcd));
@@ -779,7 +802,7 @@ impl World {
 
 /// The name of the etcd cluster in a volume's id. Its tags say nothing while it waits or is
 /// retired.
-fn etcd_of(volume: &Volume) -> &str {
+pub(super) fn etcd_of(volume: &Volume) -> &str {
     volume.id.as_str().rsplit('-').nth(1).unwrap()
 }
 

@@ -9,6 +9,7 @@ use super::retiring::{Retiree, write_first};
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::is_among;
 use crate::model::recovery::record::Milestone;
 use crate::model::restore_marks::retirement::{TagChange, discovery, give_back};
 use crate::recover::action::{Action, AwsCall, Due, call_all};
@@ -30,10 +31,7 @@ impl<'a> Volumes<'a> {
         self.with_restored_data()
             .iter()
             .all(|volume| discovery(&volume.tags).is_empty())
-            && self
-                .old_volumes()
-                .iter()
-                .all(|old| !old.volume.is_retired())
+            && self.to_give_back().is_empty()
     }
 
     /// Gives the members their old volumes back.
@@ -61,8 +59,16 @@ impl<'a> Volumes<'a> {
             .filter_map(|id| observed.volume(id))
             .collect();
         if record.had_going_forward(Milestone::Cut) {
-            for name in record.intent.etcd.keys() {
-                volumes.extend(observed.live_volumes(name));
+            for (name, restored) in &record.intent.etcd {
+                let members = restored.all_members();
+                let of_members = observed
+                    .live(name)
+                    .into_iter()
+                    .filter(|live| is_among(&members, live.member));
+                volumes.extend(of_members.map(|live| live.volume));
+                // Volumes of other members are left over, unless they are younger than the recovery.
+                let live = observed.live_volumes(name).into_iter();
+                volumes.extend(live.filter(|volume| volume.created > record.id.planned()));
             }
         }
         let each_once: BTreeMap<&VolumeId, &Volume> = volumes
@@ -77,14 +83,29 @@ impl<'a> Volumes<'a> {
             .collect()
     }
 
+    /// The old volumes and the left-over ones that are still retired.
+    fn to_give_back(self) -> Vec<&'a Volume> {
+        let Self {
+            observed, record, ..
+        } = self;
+        let is_left_over = |volume: &Volume| {
+            volume
+                .role()
+                .replaced_in(record.id.as_str())
+                .is_some_and(|marks| marks.joins_empty)
+        };
+        observed
+            .volumes
+            .iter()
+            .filter(|volume| volume.is_retired() && !volume.is_leaving())
+            .filter(|volume| record.is_old_volume(&volume.id) || is_left_over(volume))
+            .collect()
+    }
+
     /// What is left to do to give the retired old volumes their tags back.
     fn give_backs(self) -> Due<Vec<TagChange>> {
         let mut changes = Vec::new();
-        for old in self.old_volumes() {
-            let volume = old.volume;
-            if !volume.is_retired() {
-                continue;
-            }
+        for volume in self.to_give_back() {
             let Some(mut change) = give_back(volume) else {
                 let id = &volume.id;
                 return Err(Action::stop(text![

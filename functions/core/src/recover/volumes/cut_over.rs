@@ -53,15 +53,20 @@ impl Volumes<'_> {
             observed, record, ..
         } = self;
         let mut retirees: BTreeMap<&VolumeId, Retiree<'_>> = BTreeMap::new();
-        for name in record.intent.etcd.keys() {
+        for (name, restored) in &record.intent.etcd {
             let members = record.members_of(name);
             for live in observed.live(name) {
-                // The volume of a member that the restored etcd does not know names the first
-                // member's new volume.
-                let own = members
+                // An undo gives back each volume that names a new one. So one that is left over names the
+                // first member's, and a blank one that kops has made since names none.
+                let is_of_a_member = restored
+                    .all_members()
                     .iter()
-                    .find(|member| member.member_ref.member.as_str() == live.member);
-                let replaced_by = own.or(members.first()).and_then(|member| member.new);
+                    .any(|member| member.as_str() == live.member);
+                let replaced_by = if is_of_a_member {
+                    None
+                } else {
+                    members.first().and_then(|member| member.new)
+                };
                 retirees.insert(
                     &live.volume.id,
                     Retiree {

@@ -5,7 +5,7 @@ use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::recovery::record::Record;
-use crate::model::restore_marks::retirement::{TagChange, discovery, retire};
+use crate::model::restore_marks::retirement::{TagChange, discovery, retire, retire_emptied};
 use crate::recover::action::{Action, AwsCall, Due, call_all};
 
 /// A volume that no member may find.
@@ -58,8 +58,14 @@ impl Volumes<'_> {
         } = *retiree;
         // Only a volume that is replaced names the recovery that has done it.
         let recovery = replaced_by.is_some().then_some(&self.record.id);
-        retire(volume, recovery, replaced_by, self.now)
-            .map_err(|why| Action::stop(format!("{} cannot be retired: {why}", volume.id)))
+        let change = match recovery {
+            // It names another member's volume, which an undo by hand must know.
+            Some(recovery) if !self.record.is_old_volume(&volume.id) => {
+                retire_emptied(volume, recovery, replaced_by, self.now)
+            }
+            _ => retire(volume, recovery, replaced_by, self.now),
+        };
+        change.map_err(|why| Action::stop(format!("{} cannot be retired: {why}", volume.id)))
     }
 }
 

@@ -11,11 +11,12 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::kops::discovery::claimants;
-use crate::model::point::lost::{Lost, is_blank};
+use crate::model::members::data::is_blank;
+use crate::model::members::lost::Lost;
 use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::member_plan::MemberPlans;
 use crate::model::restoration::membership::{
-    left_live, listed_today, rollback_hazard, rollback_refusal,
+    left_live, omitted_members, rollback_hazard, rollback_refusal,
 };
 use crate::model::restoration::warnings::{
     changed_encryption, changes_since_the_backup, differences_from_the_backup,
@@ -56,6 +57,7 @@ pub(super) fn warnings(situation: &Situation<'_>, plans: &MemberPlans) -> Vec<Wa
         return warnings;
     }
     warnings.extend(newer_data_of_survivors(situation));
+    warnings.extend(omitted_members(volumes, sources));
     if let Some(changed) = ChangedMembers::find(volumes, &request.id, sources) {
         warnings.push(changed.warning());
     }
@@ -86,10 +88,10 @@ pub(super) fn warnings(situation: &Situation<'_>, plans: &MemberPlans) -> Vec<Wa
 
 /// The warning that members have survived the loss of the quorum.
 fn newer_data_of_survivors(situation: &Situation<'_>) -> Option<Warning> {
-    let lost = situation.lost.as_ref()?;
+    let members = situation.members.as_ref()?;
     let etcd_cluster = &situation.sources.etcd_cluster;
-    let survivors = &listed_today(situation.volumes, etcd_cluster) - &lost.members;
-    if lost.leaves_quorum() || survivors.is_empty() {
+    let survivors = members.survivors();
+    if !members.needs_recovery() || survivors.is_empty() {
         return None;
     }
     let survivors = join(&survivors);
@@ -105,7 +107,7 @@ fn newer_data_of_survivors(situation: &Situation<'_>) -> Option<Warning> {
 /// Warnings about blank volumes that restored members have got since their snapshots.
 fn blank_volumes(situation: &Situation<'_>) -> Vec<Warning> {
     // In a living etcd cluster, a member on a blank volume has joined the others.
-    if situation.lost.as_ref().is_some_and(Lost::leaves_quorum) {
+    if situation.lost().as_ref().is_some_and(Lost::leaves_quorum) {
         return Vec::new();
     }
     let mut blank = SharedWarnings::new();

@@ -8,6 +8,7 @@ use super::progress::{Progress, is_younger_than_plan, progress};
 use super::situation::Situation;
 use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::members::Members;
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState};
 use crate::model::restoration::membership::unknown_members;
 use crate::model::restoration::obstacles;
@@ -213,9 +214,9 @@ fn already_has_a_volume(
     volume: &Volume,
 ) -> Refusal {
     let has_lost_quorum = situation
-        .lost
+        .members
         .as_ref()
-        .is_some_and(|lost| !lost.leaves_quorum());
+        .is_some_and(Members::needs_recovery);
     let replace = text![
         Remedy::PlanAgain(switch(field!(restore.replace))),
         ", which retires this volume"

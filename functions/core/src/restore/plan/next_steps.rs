@@ -4,7 +4,7 @@ use etcd_backup_contract::advice::{Remedy, Step, Steps, Text};
 use etcd_backup_contract::text;
 
 use super::restore_plan::RestorePlan;
-use crate::model::point::lost::Lost;
+use crate::model::members::lost::Lost;
 use crate::model::restoration::member_plan::NewVolumes;
 use crate::restore::steps::planned::PlannedStep;
 

@@ -96,7 +96,7 @@ pub fn plan(
         stages: staging.stages.0,
         stage: request.apply.as_ref().map_or(1, |apply| apply.stage),
         set: selection.set.clone(),
-        lost: situation.lost,
+        lost: situation.lost(),
         refusals,
         warnings,
         forecast,

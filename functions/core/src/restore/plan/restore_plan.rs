@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::kops::acceptance::Expected;
-use crate::model::point::lost::Lost;
+use crate::model::members::lost::Lost;
 use crate::model::raft::set::Set;
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes};
 use crate::model::restore_marks::id::RestoreId;

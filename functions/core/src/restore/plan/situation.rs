@@ -2,11 +2,10 @@
 
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::Member;
 use crate::model::ec2::volume::Volume;
-use crate::model::kops::discovery::claimants;
-use crate::model::point::lost::{Lost, has_data};
-use crate::model::restoration::membership::listed_today;
+use crate::model::members::lost::Lost;
+use crate::model::members::{Members, Signs};
+use crate::model::restoration::point::RecoveryPoints;
 use crate::model::restoration::source::Sources;
 use crate::model::restores::under_way::under_way;
 use crate::model::snapshot::Snapshot;
@@ -19,8 +18,8 @@ pub(super) struct Situation<'a> {
     pub sources: &'a Sources<'a>,
     pub volumes: &'a [Volume],
     pub snapshots: &'a [Snapshot],
-    /// The members that have lost their data, of those that the live volumes list.
-    pub lost: Option<Lost>,
+    /// How the members stand today. `None` if a restore has begun: then only that matters.
+    pub members: Option<Members<'a>>,
     pub now: Timestamp,
 }
 
@@ -36,18 +35,22 @@ impl<'a> Situation<'a> {
             sources,
             volumes: &observed.volumes,
             snapshots: &observed.snapshots,
-            lost: lost_members(&observed.volumes, request, sources),
+            members: judge_members(observed, request, sources),
             now,
         }
     }
+
+    pub(super) fn lost(&self) -> Option<Lost> {
+        self.members.as_ref()?.lost()
+    }
 }
 
-/// See [`Situation::lost`]. If a restore has begun, only that restore matters.
-fn lost_members(
-    volumes: &[Volume],
+fn judge_members<'a>(
+    observed: &'a Observed,
     request: &RestoreRequest,
     sources: &Sources<'_>,
-) -> Option<Lost> {
+) -> Option<Members<'a>> {
+    let volumes = &observed.volumes;
     let etcd_cluster = &sources.etcd_cluster;
     let has_begun = request.apply.is_some()
         || under_way(volumes)
@@ -56,10 +59,10 @@ fn lost_members(
     if !request.cut_over || has_begun {
         return None;
     }
-    let still_has_data = |member: &Member| {
-        let snapshot = sources.with_data.get(member);
-        claimants(volumes, &sources.member_ref(member)).any(|volume| has_data(volume, snapshot))
-    };
-    let lost = Lost::among(&listed_today(volumes, etcd_cluster), still_has_data)?;
-    Some(lost.with_leftovers(volumes, etcd_cluster))
+    let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
+    Some(Members::judge(
+        etcd_cluster,
+        Signs::of(volumes),
+        &points.newest_first,
+    ))
 }

@@ -49,6 +49,13 @@ pub(super) fn select_point<'a>(
         point,
     ));
 
+    // Whoever names a removed member gets the point as it was taken.
+    let as_taken = RecoveryPoint::new(point.slot, point.all_snapshots().cloned().collect());
+    let point = if names_a_removed_member(request, point, named) {
+        &as_taken
+    } else {
+        point
+    };
     let mut selection = select_members(request, &points, point, named)?;
     if matches!(which, WhichPoint::Latest { .. }) {
         warnings.extend(newer_uncounted(etcd_cluster, &sorted, point));
@@ -56,6 +63,24 @@ pub(super) fn select_point<'a>(
     }
     selection.warnings = warnings;
     Ok(selection)
+}
+
+fn names_a_removed_member(
+    request: &RestoreRequest,
+    point: &RecoveryPoint,
+    named: Option<&BTreeSet<Member>>,
+) -> bool {
+    let pinned = request
+        .apply
+        .iter()
+        .flat_map(|apply| apply.pins.snapshots.keys());
+    let mut all_named = named.into_iter().flatten().chain(pinned);
+    all_named.any(|member| {
+        point
+            .left_over
+            .iter()
+            .any(|snapshot| snapshot.member_ref.member == *member)
+    })
 }
 
 /// Selects a snapshot of the point for each wanted member that has one.

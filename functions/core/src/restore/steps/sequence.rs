@@ -15,8 +15,8 @@ use super::terraform::Terraform;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::members::lost;
 use crate::model::point::advice::verify_event;
-use crate::model::point::lost;
 use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::member_plan::MemberPlans;
 use crate::model::restoration::stages::Stages;
@@ -296,7 +296,7 @@ fn check_etcd(etcd_cluster: &EtcdClusterId) -> Step {
 /// How the members whose volumes were retired join again.
 fn join_empty(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
     let names = join(emptied);
-    let how = lost::join_empty(emptied.len(), &lost::Leftovers::default(), Some(cluster));
+    let how = lost::join_empty(emptied.len(), &lost::Remains::default(), Some(cluster));
     Step::new(text![
         "When the others are healthy, replace {names}. ",
         Text::join(how, ". ")

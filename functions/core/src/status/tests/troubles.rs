@@ -27,7 +27,7 @@ fn running(members: &[&str]) -> Listing {
             volumes,
             ..Listing::default()
         },
-        &complete(SLOT).verified(),
+        &complete(SLOT).holding("c1", 150),
     )
 }
 

@@ -6,7 +6,8 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_contract::advice::{Remedy, Text, switch};
 use etcd_backup_contract::backup::{
-    Action, BackupResult, Event, MigrationResponse, Outcome, PointReport, Response,
+    Action, BackupResult, DeletionResponse, Event, MigrationResponse, Outcome, PointReport,
+    Response,
 };
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -60,6 +61,10 @@ pub(crate) struct Backup {
     /// Confirms that you removed members from an etcd cluster on purpose
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     accept_members: Option<bool>,
+    /// Confirms that you deleted the cluster on purpose, and takes no backup. It needs --cluster
+    #[arg(long, help_heading = RARE, hide_short_help = true)]
+    accept_deletion: Option<bool>,
+
     /// Migrates the recovery points that version 0.1 took, and takes no backup
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     migrate: Option<bool>,
@@ -90,6 +95,7 @@ impl Command for Backup {
             prune,
             only_prune,
             accept_members,
+            accept_deletion,
             migrate,
             exit_code,
             ..
@@ -102,6 +108,7 @@ impl Command for Backup {
             prune,
             only_prune,
             accept_members,
+            accept_deletion,
             migrate,
             dry_run,
         };
@@ -124,6 +131,7 @@ impl Command for Backup {
         });
         let (screen, is_trouble) = match &response {
             Response::Migration(result) => (migrated(result, for_real), false),
+            Response::Deletion(result) => (deletion_accepted(result, for_real), false),
             Response::Backup(result) => {
                 // A script must not go on after a mistyped name.
                 if event.cluster.is_some()
@@ -244,6 +252,12 @@ fn pruned_points(screen: &mut Screen, result: &BackupResult, now: Timestamp) {
         "Deleted:"
     };
     screen.table(Some(title.to_owned()), POINT_COLUMNS, rows);
+    if let Some(points) = result.pruned_later {
+        let points = count(points, "more recovery point");
+        screen.say(format!(
+            "No rule keeps {points} either, which later runs delete"
+        ));
+    }
 }
 
 fn kept_points(screen: &mut Screen, result: &BackupResult, now: Timestamp) {
@@ -372,6 +386,21 @@ fn migrated(result: &MigrationResponse, for_real: Line) -> Screen {
     screen.table(None, ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE"], rows);
     screen.warn(&result.warnings);
     if is_dry {
+        screen.command("To do it", for_real);
+    } else {
+        screen.command("To see how things stand", status_after(&for_real));
+    }
+    screen
+}
+
+fn deletion_accepted(result: &DeletionResponse, for_real: Line) -> Screen {
+    let mut screen = Screen::new(Tone::Good, result.in_words());
+    let rows = result
+        .last_points
+        .iter()
+        .map(|(name, point)| [name.clone(), point.to_string(), age(*point, time::now())]);
+    screen.table(None, ["ETCD", "LAST POINT", "AGE"], rows);
+    if result.outcome == Outcome::Planned {
         screen.command("To do it", for_real);
     } else {
         screen.command("To see how things stand", status_after(&for_real));

@@ -65,10 +65,14 @@ impl Command for Status {
         };
         session.related.asked = Line::new("status").with(&fields(&event));
         let ResponseWithJson { response, json } = ask(session, event).await?;
-        let is_trouble = response
+        let mut expected = response
             .etcd_clusters
-            .first()
-            .is_none_or(|first| first.need.is_any() || first.need == Need::Deleted)
+            .iter()
+            .filter(|state| !state.deletion_accepted);
+        let is_trouble = response.etcd_clusters.is_empty()
+            || expected
+                .next()
+                .is_some_and(|first| first.need.is_any() || first.need == Need::Deleted)
             || not_found(&response.warnings).is_some();
         Ok(Shown::Result {
             screen: screen(&response, session),
@@ -359,9 +363,17 @@ fn impaired_zones(state: &EtcdClusterStatus) -> String {
 /// The screen if every etcd cluster is backed up, or was deleted long ago.
 fn nothing_to_do(all: &[EtcdClusterStatus]) -> Screen {
     const WITHOUT_VOLUMES: &str = "an etcd without volumes, whose last backup is over a week old";
+    let mut all = all.to_vec();
+    all.retain(|state| !state.deletion_accepted);
+    if all.is_empty() {
+        return Screen::new(
+            Tone::Good,
+            "There is nothing to back up: all was deleted on purpose.",
+        );
+    }
 
     let (gone, well): (Vec<&str>, Vec<&str>) = {
-        let with_deleted = clusters_that(all, |need| need == Need::Deleted);
+        let with_deleted = clusters_that(&all, |need| need == Need::Deleted);
         let names: BTreeSet<&str> = all.iter().map(|state| state.cluster.as_str()).collect();
         names
             .into_iter()

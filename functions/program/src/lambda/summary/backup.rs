@@ -9,6 +9,7 @@ pub(in crate::lambda) fn of(response: &Response) -> Summary {
         Response::Backup(result) if result.outcome == Outcome::Planned => dry_run(result),
         Response::Backup(result) => backed_up(result),
         Response::Migration(result) => migrated(result),
+        Response::Deletion(result) => Summary::new(result.in_words()),
     }
 }
 
@@ -40,7 +41,12 @@ fn dry_run(result: &BackupResult) -> Summary {
         let deleted = result.pruned.len();
         format!("A backup would take {taken}, and delete {deleted}.")
     };
-    Summary::new(verdict).and("Nothing was changed.")
+    let mut summary = Summary::new(verdict);
+    if let Some(points) = result.pruned_later {
+        let points = count(points, "more recovery point");
+        summary = summary.and(&format!("Later runs would delete {points}."));
+    }
+    summary.and("Nothing was changed.")
 }
 
 fn migrated(result: &MigrationResponse) -> Summary {

@@ -27,6 +27,13 @@ fn with_way_to_replaced_data<'a>(
 ) -> Option<Summary> {
     let mut warnings = warnings.into_iter();
     let replaced = warnings.find(|warning| warning.kind == WarningType::DataReplaced)?;
+    if let Some(unread) = events::suggested_verify([&replaced.message]) {
+        let summary = summary.clone().and(
+            "But etcd's data were replaced before that time, so it may be empty. To find the last \
+             point before, send the event under `verify` to the function verify, and ask again.",
+        );
+        return Some(summary.with_verify(unread));
+    }
     let last_point_before = events::suggested_restore([&replaced.message], Mode::Plan)?;
     let summary = summary.clone().and(
         "But etcd's data were replaced before that time, so it may be empty. To get the earlier \

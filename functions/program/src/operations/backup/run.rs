@@ -5,11 +5,13 @@ use etcd_backup_contract::backup::{Event, Response};
 use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::notification::DetailType;
 use etcd_backup_contract::text;
+use etcd_backup_core::backup::deletion::Deleted;
 use etcd_backup_core::backup::{self, Report, Request};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Listing;
 use tokio::time::{Instant, timeout_at};
 
+use super::deletion;
 use super::execute::{self, ec2_backoff, gives_up_early, pause};
 use super::migrate::migrate;
 use super::{fit, log, metrics};
@@ -36,6 +38,11 @@ pub(crate) enum Asked {
     /// To take over the recovery points of version 0.1.
     Migration {
         scope: Scope,
+        dry_run: bool,
+    },
+    /// To mark a cluster as deleted on purpose.
+    Deletion {
+        deleted: Deleted,
         dry_run: bool,
     },
 }
@@ -65,6 +72,12 @@ impl Operation for Backup {
                 dry_run: event.dry_run == Some(true),
             });
         }
+        if event.accept_deletion == Some(true) {
+            return Ok(Asked::Deletion {
+                deleted: Request::accept_deletion(&event, clusters)?,
+                dry_run: event.dry_run == Some(true),
+            });
+        }
         Request::accept(&event, run.id, clusters).map(Asked::Backup)
     }
 
@@ -78,6 +91,18 @@ impl Operation for Backup {
                 return migrate(&self.ec2, observe(&self.ec2, run), &scope, dry_run, run)
                     .await
                     .map(Response::Migration);
+            }
+            Asked::Deletion { deleted, dry_run } => {
+                let listing = observe(&self.ec2, run)
+                    .await
+                    .map_err(OperationError::outside)?;
+                let acceptance = backup::deletion::plan(listing, &deleted, self.ec2.now())?;
+                if dry_run {
+                    return Ok(Response::Deletion(acceptance.response));
+                }
+                return deletion::accept(&self.ec2, acceptance, run)
+                    .await
+                    .map(Response::Deletion);
             }
         };
         let mut report = self.report(&request, run).await;

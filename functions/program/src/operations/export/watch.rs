@@ -62,7 +62,7 @@ pub(crate) async fn watch(
     Err(stopped.after(Done::Watch(result)))
 }
 
-/// Lists the store of each etcd cluster that has recovery points.
+/// Lists the store of each etcd cluster that has recovery points, and was not deleted on purpose.
 async fn stores_to_watch(
     exporter: &Export,
     observed: &ListedSnapshots,
@@ -72,6 +72,9 @@ async fn stores_to_watch(
         etcd_cluster: None,
     };
     let mut all_points = observed.points();
+    for deleted in observed.deleted_on_purpose() {
+        all_points.remove(&deleted);
+    }
     let mut stores = BTreeMap::new();
     for (etcd_cluster, store) in exporter.stores(observed.etcd_clusters(&scope)).await {
         if let Some(points) = all_points.remove(&etcd_cluster) {

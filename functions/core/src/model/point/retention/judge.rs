@@ -3,12 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::backup::KeepReason;
+use jiff::SignedDuration;
 
-use super::policy::{COUNTED, Policy};
+use super::policy::{COUNTED, Policy, is_rule};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::replaced_data::{KEPT_FOR, PointFindings};
+
+const BY_HAND_KEPT_FOR: SignedDuration = SignedDuration::from_hours(24);
 
 /// The policy's judgement of one complete recovery point. The point is deleted if there is no
 /// reason to keep it.
@@ -31,7 +34,11 @@ pub struct RetentionJudgement {
 /// deletion, even if there are flaws as well.
 #[must_use]
 pub fn judge(complete: &[&RecoveryPoint], policy: &Policy) -> Vec<RetentionJudgement> {
-    let judged = judge_with_verdicts(complete, policy);
+    let mut judged = judge_with_verdicts(complete, policy);
+    if complete.iter().any(|point| point.is_by_hand()) {
+        keep_scheduled(&mut judged, policy);
+        keep_by_hand(&mut judged, policy);
+    }
     judged
         .into_iter()
         .map(|judged| RetentionJudgement {
@@ -39,6 +46,35 @@ pub fn judge(complete: &[&RecoveryPoint], policy: &Policy) -> Vec<RetentionJudge
             reasons: judged.reasons,
         })
         .collect()
+}
+
+/// Also keeps what the policy would keep of the scheduled points alone. Otherwise a point that
+/// somebody takes after an accident would take the place of the one before it.
+fn keep_scheduled(judged: &mut [Judged<'_>], policy: &Policy) {
+    let mut scheduled: Vec<&RecoveryPoint> =
+        judged.iter().map(|candidate| candidate.point).collect();
+    scheduled.retain(|point| !point.is_by_hand());
+    let mut alone = judge_with_verdicts(&scheduled, policy);
+    for candidate in &mut alone {
+        candidate
+            .reasons
+            .retain(|reason| is_rule(*reason) || *reason == KeepReason::WouldStayIfSound);
+    }
+    merge(judged, alone);
+}
+
+/// `keep-hourly` keeps only the last point of an hour. But a person takes one before a risky change.
+fn keep_by_hand(judged: &mut [Judged<'_>], policy: &Policy) {
+    let newest = judged
+        .iter()
+        .find(|candidate| candidate.point.counts())
+        .map(|newest| newest.point.slot);
+    for Judged { point, reasons, .. } in judged {
+        let is_recent = newest.is_none_or(|newest| newest.since(point.slot) < BY_HAND_KEPT_FOR);
+        if policy.keeps_hourly() && point.is_by_hand() && is_recent {
+            reasons.insert(KeepReason::ByHand);
+        }
+    }
 }
 
 /// A point while it is judged.

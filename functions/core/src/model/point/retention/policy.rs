@@ -44,7 +44,17 @@ pub enum InvalidPolicy {
     KeepsNothing,
 }
 
+/// Whether the reason is one of a policy's rules.
+pub(super) fn is_rule(reason: KeepReason) -> bool {
+    reason == KeepReason::KeepWithin || COUNTED.iter().any(|(rule, _)| *rule == reason)
+}
+
 impl Policy {
+    pub(super) fn keeps_hourly(&self) -> bool {
+        let mut rules = COUNTED.iter().zip(self.counts);
+        rules.any(|((rule, _), count)| *rule == KeepReason::KeepHourly && count > 0)
+    }
+
     /// Reads `keep-last=3,keep-hourly=24,keep-within=7d`.
     pub fn parse(text: &str) -> Result<Self, InvalidPolicy> {
         let mut policy = Self::default();

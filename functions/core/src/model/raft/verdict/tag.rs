@@ -92,10 +92,15 @@ impl Verified {
     pub fn parse(value: &str) -> Option<Self> {
         let verdict = super::read(value)?;
         let (words, reason) = split_reason(value);
-        let word = |key: &str| {
-            words
-                .split_whitespace()
-                .find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
+        let pairs: Vec<(&str, &str)> = words
+            .split_whitespace()
+            .filter_map(|word| word.split_once('='))
+            .collect();
+        let word = |wanted: &str| {
+            pairs
+                .iter()
+                .find(|(key, _)| *key == wanted)
+                .map(|(_, value)| *value)
         };
         Some(Self {
             verdict,

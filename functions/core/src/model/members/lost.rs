@@ -8,16 +8,12 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Shell, Text, Tool};
 use etcd_backup_contract::{links, text};
-use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::recovery_point::RecoveryPoint;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::tags::{self, Membership};
-use crate::model::ec2::volume::{Volume, VolumeState};
-use crate::model::raft::quorum;
-use crate::model::snapshot::OurSnapshot;
+use crate::model::ec2::volume::Volume;
 
 const NOTHING: &str = "restore nothing, because the members that still have their volumes are a \
                        quorum, with newer data than any snapshot";
@@ -49,26 +45,23 @@ const FIND_OLD_ID: &str = "If you have not noted the old id, it follows `member=
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets the new members join one after the other";
 
 const RESTORE: &str = "restore the whole etcd cluster, because the members that still have their \
-                       volumes are too few for a quorum. Until then, run neither `kops update \
+                       data are too few for a quorum. Until then, run neither `kops update \
                        cluster` nor `kops reconcile cluster`: they would make blank ones";
-
-/// If `verify` has read nothing for so long, it does not tell whether a volume has data.
-const READ_WITHIN: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// The members of an etcd cluster that have lost their data, as far as volumes show it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lost {
     /// These members.
     pub members: BTreeSet<Member>,
-    /// How many members the etcd cluster has, with these.
-    cluster_size: usize,
+    /// See [`Self::leaves_quorum`].
+    pub(super) leaves_quorum: bool,
     /// What stands in the way of their blank volumes.
-    leftovers: Leftovers,
+    pub(super) remains: Remains,
 }
 
 /// What is left of members that are to be replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Leftovers {
+pub(crate) struct Remains {
     /// Their useless volumes that still have kops' tags. kops finds a volume by its tags in any
     /// state, and then makes no blank one (`EBSVolume.Find`).
     volumes: Vec<TaggedVolume>,
@@ -83,14 +76,14 @@ pub(crate) struct Leftovers {
 
 /// A volume that kops still finds.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct TaggedVolume {
+pub(super) struct TaggedVolume {
     id: VolumeId,
     /// The keys of the tags by which kops finds it.
     keys: Vec<String>,
 }
 
 impl TaggedVolume {
-    fn of(volume: &Volume) -> Self {
+    pub(super) fn of(volume: &Volume) -> Self {
         let keys = volume.tags.keys().filter(|key| tags::is_discovery(key));
         Self {
             id: volume.id.clone(),
@@ -99,7 +92,7 @@ impl TaggedVolume {
     }
 
     /// The command that removes these tags.
-    fn untag(&self) -> Shell {
+    pub(super) fn untag(&self) -> Shell {
         let keys: Value = self.keys.iter().map(|key| json!({"Key": key})).collect();
         Shell::new(
             Tool::Aws,
@@ -115,7 +108,7 @@ impl TaggedVolume {
     }
 }
 
-impl Leftovers {
+impl Remains {
     /// `volumes` are those of all etcd clusters. `is_useless` says which of the members' own have
     /// to go.
     pub(crate) fn of(
@@ -124,7 +117,7 @@ impl Leftovers {
         members: &BTreeSet<Member>,
         is_useless: impl Fn(&Volume) -> bool,
     ) -> Self {
-        let mut leftovers = Self::default();
+        let mut remains = Self::default();
         let mut have_a_usable_volume = BTreeSet::new();
         let mut with_blank_volume = BTreeSet::new();
         let mut with_attached_blank_volume = BTreeSet::new();
@@ -144,10 +137,10 @@ impl Leftovers {
                 if is_of_lost_member {
                     // If the member's volume is gone, its node is known by the volumes of its other
                     // etcd clusters.
-                    leftovers.nodes.extend(volume.attached_to.iter().cloned());
+                    remains.nodes.extend(volume.attached_to.iter().cloned());
                 }
                 if is_of_etcd_cluster && is_of_lost_member && is_useless(volume) {
-                    leftovers.volumes.push(TaggedVolume::of(volume));
+                    remains.volumes.push(TaggedVolume::of(volume));
                 } else if is_of_etcd_cluster {
                     have_a_usable_volume.extend(&volume.attached_to);
                     with_blank_volume.extend(lost_member);
@@ -157,13 +150,13 @@ impl Leftovers {
                 }
             }
         }
-        leftovers.are_blank_volumes_made = with_blank_volume.len() == members.len();
-        leftovers.are_blank_volumes_attached = with_attached_blank_volume.len() == members.len();
+        remains.are_blank_volumes_made = with_blank_volume.len() == members.len();
+        remains.are_blank_volumes_attached = with_attached_blank_volume.len() == members.len();
         // A node that has a usable volume of this etcd cluster need not be terminated.
-        leftovers
+        remains
             .nodes
             .retain(|node| !have_a_usable_volume.contains(node));
-        leftovers
+        remains
     }
 
     /// The step that takes kops' tags from the old volumes. `None` if there are no such volumes.
@@ -186,49 +179,18 @@ impl Leftovers {
 }
 
 impl Lost {
-    /// `None` if every member has its data.
-    pub(crate) fn among<'m>(
-        members: impl IntoIterator<Item = &'m Member>,
-        has_data: impl Fn(&Member) -> bool,
-    ) -> Option<Self> {
-        let all: BTreeSet<&Member> = members.into_iter().collect();
-        let lost: BTreeSet<Member> = all
-            .iter()
-            .copied()
-            .filter(|member| !has_data(member))
-            .cloned()
-            .collect();
-        if lost.is_empty() {
-            return None;
-        }
-        Some(Self {
-            members: lost,
-            cluster_size: all.len(),
-            leftovers: Leftovers::default(),
-        })
-    }
-
-    /// The same, with advice that names what is left of the lost members among these volumes.
-    pub(crate) fn with_leftovers(self, volumes: &[Volume], etcd_cluster: &EtcdClusterId) -> Self {
-        let has_failed = |volume: &Volume| volume.state == VolumeState::Error;
-        Self {
-            leftovers: Leftovers::of(volumes, etcd_cluster, &self.members, has_failed),
-            ..self
-        }
-    }
-
     /// Whether the other members are a quorum. Then the lost ones join empty, and nothing is
     /// restored.
     #[must_use]
     pub fn leaves_quorum(&self) -> bool {
-        self.cluster_size - self.members.len() >= quorum(self.cluster_size)
+        self.leaves_quorum
     }
 
     /// Whether the lost members run on blank volumes beside a quorum. Only `verify` can tell
     /// whether they have joined, so nobody must be told to replace them once more.
     #[must_use]
     pub fn may_have_joined(&self) -> bool {
-        self.leaves_quorum() && self.leftovers.are_blank_volumes_attached
+        self.leaves_quorum() && self.remains.are_blank_volumes_attached
     }
 
     /// What to do, in order. The first step goes on a sentence. `cluster` is `None` if the advice
@@ -237,7 +199,7 @@ impl Lost {
     pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
         if self.may_have_joined() {
             let mut steps = vec![Text::from(NOTHING)];
-            steps.extend(self.leftovers.untag());
+            steps.extend(self.remains.untag());
             steps.extend([CHECK_JOINED, REMOVE_OLD_ID, FIND_OLD_ID].map(Text::from));
             steps.push(with_legacy_etcd());
             return steps;
@@ -250,7 +212,7 @@ impl Lost {
                 "). If all members are healthy, no data is lost",
             ];
             let mut steps = vec![NOTHING.into(), check_health];
-            steps.extend(join_empty(self.members.len(), &self.leftovers, cluster));
+            steps.extend(join_empty(self.members.len(), &self.remains, cluster));
             return steps;
         }
         let recover = cluster.map(commands::recover).unwrap_or_default();
@@ -277,15 +239,20 @@ impl Lost {
 /// How this many members join empty while the others are a healthy quorum.
 pub(crate) fn join_empty(
     members: usize,
-    leftovers: &Leftovers,
+    remains: &Remains,
     cluster: Option<&Cluster>,
 ) -> Vec<Text> {
     let update: Text = match cluster {
         Some(cluster) => commands::kops("update", cluster, &["--yes"]).into(),
         None => "`kops update cluster --name <cluster> --yes`".into(),
     };
-    let blank = text![
-        "When no other etcd cluster of this kops cluster waits for a restore, make blank volumes: ",
+    let purpose = if remains.are_blank_volumes_made {
+        "let kops start the nodes that are missing"
+    } else {
+        "make blank volumes"
+    };
+    let update = text![
+        "When no other etcd cluster of this kops cluster waits for a restore, {purpose}: ",
         update
     ];
     let mut steps = Vec::new();
@@ -294,13 +261,11 @@ pub(crate) fn join_empty(
     } else {
         steps.push(NOTE_OLD_ID.into());
     }
-    if let Some(untag) = leftovers.untag() {
+    if let Some(untag) = remains.untag() {
         steps.push(untag);
     }
-    if !leftovers.are_blank_volumes_made {
-        steps.push(blank);
-    }
-    steps.push(leftovers.terminate());
+    steps.push(update);
+    steps.push(remains.terminate());
     if members > 1 {
         steps.push(JOIN_IN_TURN.into());
     } else {
@@ -317,59 +282,29 @@ fn with_legacy_etcd() -> Text {
     ]
 }
 
-/// The newest point that shows which volumes had data: the newest one in which `verify` found an
-/// etcd on each volume. A backup of blank volumes counts too until it is read, and must not hide
-/// the loss. `points` are sorted newest first.
-pub(crate) fn with_data(points: &[RecoveryPoint]) -> Option<&RecoveryPoint> {
-    let newest = points.iter().find(|point| point.counts())?;
-    for point in points {
-        if newest.slot.since(point.slot) >= READ_WITHIN {
-            break;
-        }
-        if point.counts() && has_etcd_on_each_volume(point) {
-            return Some(point);
-        }
-    }
-    Some(newest)
-}
-
-fn has_etcd_on_each_volume(point: &RecoveryPoint) -> bool {
-    point
-        .chosen()
-        .values()
-        .all(|snapshot| snapshot.position().is_some())
-}
-
-/// Whether a member's volume can have its data. `before`: the member's snapshot in the point
-/// [`with_data`].
-pub(crate) fn has_data(volume: &Volume, before: Option<&OurSnapshot>) -> bool {
-    if volume.is_leaving() || volume.state == VolumeState::Error {
-        return false;
-    }
-    let Some(before) = before else {
-        return true;
-    };
-    let is_blank_replacement = before.volume.id != volume.id && is_blank(volume, before.started);
-    !is_blank_replacement
-}
-
-/// Whether the volume was made blank after this moment. kops does that when it finds no volume for
-/// a member.
-pub(crate) fn is_blank(volume: &Volume, after: Timestamp) -> bool {
-    volume.snapshot.is_none() && volume.created > after
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::ec2::volume::VolumeState;
     use crate::model::fixtures::main_of_example;
+    use crate::model::members::{Members, Signs};
 
     /// The first ones of `of` members are lost.
     fn lost(members: usize, of: usize) -> Lost {
-        let all: Vec<Member> = ["a", "b", "c", "d", "e"]
-            .map(|name| Member::parse(name).expect("a member"))
-            .to_vec();
-        Lost::among(&all[..of], |member| !all[..members].contains(member)).expect("some are lost")
+        let all = &["a", "b", "c", "d", "e"][..of];
+        let volume = |(place, member): (usize, &&str)| {
+            let state = if place < members {
+                VolumeState::Deleting
+            } else {
+                VolumeState::InUse
+            };
+            Volume::of_member(member)
+                .tagged("k8s.io/etcd/main", &format!("{member}/{}", all.join(",")))
+                .in_state(state)
+        };
+        let volumes: Vec<Volume> = all.iter().enumerate().map(volume).collect();
+        let judged = Members::judge(&main_of_example(), Signs::of(&volumes), &[]);
+        judged.lost().expect("some are lost")
     }
 
     const LEGACY: &str = "With legacy etcd, see docs/repairs.md#one-of-three-members-is-lost";
@@ -470,9 +405,8 @@ mod tests {
             (lost(2, 5), vec![blank("a", true), blank("b", true)], true),
             (lost(2, 5), vec![blank("a", true), blank("b", false)], false),
         ] {
-            let advice = lost
-                .with_leftovers(&volumes, &main_of_example())
-                .advice(None);
+            let remains = Remains::of(&volumes, &main_of_example(), &lost.members, |_| false);
+            let advice = Lost { remains, ..lost }.advice(None);
             assert_eq!(advice.contains(START), !may_have_joined, "{advice:?}");
             if may_have_joined {
                 assert!(
@@ -483,11 +417,6 @@ mod tests {
                 );
             }
         }
-    }
-
-    #[test]
-    fn while_nobody_has_lost_anything_there_is_no_advice() {
-        assert_eq!(Lost::among(&lost(3, 3).members, |_| true), None);
     }
 
     /// The runbook has each step for a lost minority in the same words, but it links to the other

@@ -3,35 +3,34 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, join};
-use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{backup, links, text};
 
-use super::Troubles;
-use super::member::{Cause, Trouble};
+use super::judgement::Members;
+use super::lost::{Remains, join_empty};
+use super::trouble::{Cause, Trouble};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
 use crate::model::point::advice::verify_newest;
-use crate::model::point::lost::{Leftovers, Lost, join_empty};
 use crate::model::point::symptom::Symptom;
 
 /// etcd-manager does not sync these files, so they reach the disk late (`writeState`).
 const IF_FIRST_MINUTE: &str = "If all members are healthy, skip to the last step: a snapshot from \
                                a member's first minute can have empty files";
 
-impl Troubles<'_> {
+impl Members<'_> {
     /// What to do about the troubles that are the reason of this need. The first step says what was
     /// seen.
     pub(crate) fn steps(&self, need: Need) -> Vec<Text> {
         use TroubleKind::{Damaged, DatabaseFull, Full, Impaired, Stalled, Stopped, Unstartable};
 
-        let etcd_cluster = self.etcd_cluster;
+        let etcd_cluster = &self.etcd_cluster;
         match need {
-            Need::Start => to_start(&self.of_kinds(&[Stopped])),
-            Need::Outage => in_an_outage(etcd_cluster, self.lost, &self.out_of_order()),
+            Need::Start => to_start(etcd_cluster, &self.of_kinds(&[Stopped])),
+            Need::Outage => self.in_an_outage(),
             Need::Enlarge => to_enlarge(etcd_cluster, &self.of_kinds(&[Full])),
             Need::Compact => to_compact(etcd_cluster, &self.of_kinds(&[DatabaseFull])),
             Need::Impaired => while_impaired(&self.of_kinds(&[Impaired])),
@@ -45,7 +44,7 @@ impl Troubles<'_> {
 }
 
 /// One step, so that a short screen has the commands too.
-fn to_start(troubles: &[&Trouble]) -> Vec<Text> {
+fn to_start(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
     // Members that share a zone have the same groups.
     let mut groups: BTreeMap<&str, &Group> = BTreeMap::new();
     for trouble in troubles {
@@ -73,6 +72,13 @@ fn to_start(troubles: &[&Trouble]) -> Vec<Text> {
         sentences.push(text![
             "See why Auto Scaling has launched no node: ",
             Text::join(not_launching.into_iter().map(list_activities), ", "),
+        ]);
+    }
+    let has_no_group = |trouble: &&Trouble| trouble.cause == Cause::Stopped(Vec::new());
+    if troubles.iter().any(has_no_group) {
+        sentences.push(text![
+            "If an Auto Scaling group of the control plane is gone, let kops make it again: ",
+            commands::kops("update", &etcd_cluster.cluster, &["--yes"])
         ]);
     }
     vec![Text::join(sentences, ". ")]
@@ -109,67 +115,12 @@ fn list_activities(group: &Group) -> Shell {
     Shell::new(Tool::Aws, arguments)
 }
 
-fn in_an_outage(
-    etcd_cluster: &EtcdClusterId,
-    lost: Option<&Lost>,
-    troubles: &[&Trouble],
-) -> Vec<Text> {
-    if troubles.iter().copied().all(is_unstartable) {
-        return to_repair_files(etcd_cluster, troubles);
-    }
-    let mut first = observations(troubles);
-    if let Some(lost) = lost {
-        first.push(format!(
-            ". Also, the data of {} are lost",
-            join(&lost.members)
-        ));
-    }
-    first.push(
-        ". etcd will have its quorum again, with all its data, when enough of these members come \
-         back. Replace no member until then",
-    );
-    let mut steps = vec![first];
-    steps.extend(troubles.iter().copied().filter_map(against_impairment));
-    if troubles
-        .iter()
-        .any(|trouble| trouble.kind() != TroubleKind::Impaired)
-    {
-        steps.push(look_at_etcd());
-    }
-    if troubles.iter().copied().any(is_unstartable) {
-        steps.push(repair_files());
-    }
-
-    // `recover` refuses while a zone may be down.
-    let zone_may_be_down = troubles
-        .iter()
-        .any(|trouble| matches!(trouble.cause, Cause::Impaired(Impairment::VolumeAndHost(_))));
-    if zone_may_be_down {
-        steps.push(text![
-            "If you cannot wait for the zone, restore etcd without it (",
-            links::A_ZONE_IS_LOST,
-            ")"
-        ]);
-    } else {
-        let roll_back = Recover {
-            etcd_cluster: Some(etcd_cluster.name.to_string()),
-            replace: true,
-            ..commands::recover(&etcd_cluster.cluster)
-        };
-        steps.push(text![
-            "If they do not come back, go back to a recovery point. To see what that would do, ",
-            roll_back
-        ]);
-    }
-    steps
-}
-
-fn is_unstartable(trouble: &Trouble) -> bool {
+pub(super) fn is_unstartable(trouble: &Trouble) -> bool {
     trouble.kind() == TroubleKind::Unstartable
 }
 
 /// Without these members there is no quorum, so none of them can be replaced.
-fn to_repair_files(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
+pub(super) fn to_repair_files(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
     let members = join(troubles.iter().map(|trouble| &trouble.member));
     vec![
         text![
@@ -183,7 +134,7 @@ fn to_repair_files(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<T
     ]
 }
 
-fn repair_files() -> Text {
+pub(super) fn repair_files() -> Text {
     text![
         "On the node of each member that cannot start, repair `state` and the keys (",
         links::ETCD_MANAGER_DOES_NOT_START_ETCD,
@@ -219,7 +170,7 @@ fn while_impaired(troubles: &[&Trouble]) -> Vec<Text> {
 }
 
 /// What may bring an impaired member back with its data.
-fn against_impairment(trouble: &Trouble) -> Option<Text> {
+pub(super) fn against_impairment(trouble: &Trouble) -> Option<Text> {
     let Cause::Impaired(impairment) = &trouble.cause else {
         return None;
     };
@@ -344,10 +295,10 @@ fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Vol
         text![look_at_etcd(), ". ", when_to_replace],
     ];
     let is_useless = |_: &Volume| true;
-    let leftovers = Leftovers::of(volumes, etcd_cluster, &members, is_useless);
+    let remains = Remains::of(volumes, etcd_cluster, &members, is_useless);
     steps.extend(join_empty(
         members.len(),
-        &leftovers,
+        &remains,
         Some(&etcd_cluster.cluster),
     ));
     steps.push(read_a_new_point(etcd_cluster));
@@ -355,7 +306,7 @@ fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Vol
 }
 
 /// What was seen of each member.
-fn observations(troubles: &[&Trouble]) -> Text {
+pub(super) fn observations(troubles: &[&Trouble]) -> Text {
     let sentences = troubles
         .iter()
         .map(|trouble| format!("Member {}: {}", trouble.member, trouble.observation()));
@@ -369,7 +320,7 @@ fn restore_nothing(troubles: &[&Trouble]) -> Text {
     ]
 }
 
-fn look_at_etcd() -> Text {
+pub(super) fn look_at_etcd() -> Text {
     text![
         "See which members are healthy: `etcdctl endpoint health --cluster` (",
         links::ETCDCTL_ON_A_MASTER,

@@ -6,7 +6,8 @@ use crate::model::ec2::ids::{Cluster, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::{Group, GroupMember, Lifecycle};
-use crate::model::point::symptom::Symptom;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::symptom::{Symptom, is_idle, symptom};
 
 /// One member in trouble.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,62 +16,92 @@ pub struct Trouble {
     pub member: Member,
     pub(super) volume: Volume,
     pub(super) cause: Cause,
+    /// What its snapshots show, also if AWS shows a newer cause.
+    pub(crate) symptom: Option<Symptom>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Cause {
     /// EC2's status checks show it.
     Impaired(Impairment),
-    /// Its node is gone or is being terminated, and these groups of its zone start no other.
+    /// Its node is gone or is being terminated, and these groups of its zone start no other. There
+    /// are none if its group is gone.
     Stopped(Vec<Group>),
     /// The member's snapshots show it.
     Ailing(Symptom),
 }
 
-/// What AWS shows of a cluster's members at this moment.
-#[derive(Clone, Copy)]
+/// What AWS shows of the members at this moment.
+#[derive(Debug, Clone, Copy)]
 pub(crate) struct Signs<'a> {
-    pub cluster: &'a Cluster,
     /// The volumes of all etcd clusters.
     pub volumes: &'a [Volume],
-    pub status_checks: &'a StatusChecks,
+    /// `None` if EC2 was not asked.
+    pub status_checks: Option<&'a StatusChecks>,
     /// They may include those of other clusters. Empty if they could not be read.
     pub groups: &'a [Group],
 }
 
-impl Signs<'_> {
+impl<'a> Signs<'a> {
+    /// For those who see only the volumes.
+    pub(crate) fn of(volumes: &'a [Volume]) -> Self {
+        Self {
+            volumes,
+            status_checks: None,
+            groups: &[],
+        }
+    }
+
     /// The trouble of the member on this volume. What AWS shows comes before its symptom: it is
     /// newer, and it explains a log that stands still.
     pub(crate) fn trouble(
         self,
+        cluster: &Cluster,
         member: &Member,
         volume: &Volume,
-        symptom: Option<Symptom>,
+        points: &[RecoveryPoint],
     ) -> Option<Trouble> {
-        let empty_groups = self.empty_groups_for(volume);
-        let cause = if let Some(impairment) = self.status_checks.of_member(volume, self.volumes) {
-            Cause::Impaired(impairment)
-        } else if !empty_groups.is_empty() {
-            Cause::Stopped(empty_groups)
-        } else {
-            Cause::Ailing(symptom?)
+        let symptom = symptom(points, member, volume);
+        let empty_groups = self.empty_groups_for(cluster, volume);
+        let impairment = self
+            .status_checks
+            .and_then(|checks| checks.of_member(volume, self.volumes));
+        // A group at 0 would not replace an impaired node.
+        let is_at_zero = empty_groups.iter().any(|group| group.size.desired == 0);
+        // Spotinst and `try` have no groups either, so a missing one is not enough.
+        let is_group_gone =
+            self.lacks_group_and_node(cluster, volume) && is_idle(points, member, &volume.id);
+        let cause = match impairment {
+            Some(impairment) if !is_at_zero => Cause::Impaired(impairment),
+            _ if is_group_gone || !empty_groups.is_empty() => Cause::Stopped(empty_groups),
+            _ => Cause::Ailing(symptom?),
         };
         Some(Trouble {
             member: member.clone(),
             volume: volume.clone(),
             cause,
+            symptom,
         })
     }
 
-    /// The groups that should run a node for this volume, and do not. Only the zone links a group
-    /// and a member. A detached volume alone says nothing: in a rolling update, it waits for a node
-    /// that its group already lists.
-    fn empty_groups_for(self, volume: &Volume) -> Vec<Group> {
-        let (empty, running): (Vec<&Group>, Vec<&Group>) = self
-            .groups
+    /// Whether the volume is detached, and no group is known that could start a node for it.
+    pub(crate) fn lacks_group_and_node(self, cluster: &Cluster, volume: &Volume) -> bool {
+        !volume.is_attached() && self.groups_for(cluster, volume).next().is_none()
+    }
+
+    /// Only the zone links a group and a member.
+    fn groups_for(self, cluster: &Cluster, volume: &Volume) -> impl Iterator<Item = &'a Group> {
+        self.groups
             .iter()
-            .filter(|group| group.is_control_plane(self.cluster) && group.runs_etcd())
+            .filter(|group| group.is_control_plane(cluster) && group.runs_etcd())
             .filter(|group| group.zones.contains(&volume.zone))
+    }
+
+    /// The groups that should run a node for this volume, and do not. A detached volume alone says
+    /// nothing: in a rolling update, it waits for a node that its group already lists.
+    fn empty_groups_for(self, cluster: &Cluster, volume: &Volume) -> Vec<Group> {
+        let (empty, running): (Vec<&Group>, Vec<&Group>) = self
+            .groups_for(cluster, volume)
             .partition(|group| group.size.desired == 0 || group.members.is_empty());
         // kops' lifecycle hook keeps a node for minutes after its group was set to 0.
         let is_its_leaving_node = |node: &GroupMember| {
@@ -107,6 +138,21 @@ impl Trouble {
             Cause::Ailing(Symptom::Damaged { .. }) => TroubleKind::Damaged,
             Cause::Ailing(Symptom::Stalled { .. }) => TroubleKind::Stalled,
         }
+    }
+
+    /// Whether it may never work again on this volume, so that an operator has reason to replace it.
+    pub(crate) fn may_be_given_up(&self) -> bool {
+        use Symptom::{Damaged, Stalled, Unstartable};
+
+        let is_broken = matches!(
+            self.symptom,
+            Some(Damaged { .. } | Stalled { .. } | Unstartable { .. })
+        );
+        is_broken || self.kind() == TroubleKind::Impaired
+    }
+
+    pub(super) fn is_damaged(&self) -> bool {
+        matches!(self.symptom, Some(Symptom::Damaged { .. }))
     }
 
     pub(crate) fn report(&self) -> MemberTrouble {

@@ -1,0 +1,160 @@
+//! Decides `accept_deletion`: which recovery points are the last of a deleted cluster.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::{Remedy, join};
+use etcd_backup_contract::backup::{DeletionResponse, Outcome};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::text;
+use jiff::Timestamp;
+
+use crate::model::ec2::ids::{Cluster, EtcdCluster, SnapshotId};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::inventory::account::Inventory;
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::members::Signs;
+use crate::model::members::data::is_blank;
+use crate::model::point::deletion::has_only_new_blank_volumes;
+use crate::model::point::recovery_point::RecoveryPoint;
+
+/// What was deleted on purpose.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Deleted {
+    pub(super) cluster: Cluster,
+    /// `None` if it is the whole cluster.
+    pub(super) only: Option<EtcdCluster>,
+}
+
+/// What to write. Writing it twice does no harm.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Acceptance {
+    /// The tag.
+    pub tags: Tags,
+    /// The snapshots of each last point. One of each is enough, so a snapshot without room for
+    /// another tag is no obstacle.
+    pub points: Vec<Vec<SnapshotId>>,
+    /// The response of a dry run.
+    pub response: DeletionResponse,
+}
+
+/// Finds the last points, unless something of the deleted cluster is still in use.
+pub fn plan(listing: Listing, deleted: &Deleted, now: Timestamp) -> Result<Acceptance, Refusal> {
+    let whole_cluster = Scope {
+        clusters: ClusterSet::Named([deleted.cluster.clone()].into()),
+        etcd_cluster: None,
+    };
+    let named = Scope {
+        etcd_cluster: deleted.only.clone(),
+        ..whole_cluster.clone()
+    };
+    let inventory = Inventory::of(
+        Signs::of(&listing.volumes),
+        listing.snapshots,
+        &whole_cluster,
+        now,
+    );
+    let alike = inventory.existing.alike(&named);
+    let states = inventory.into_states(Slot::at(now));
+    states.iter().try_for_each(refuse_during_a_restore)?;
+
+    let main = states
+        .iter()
+        .find(|state| state.etcd_cluster.is_main() && named.contains(&state.etcd_cluster));
+    let mut points = Vec::new();
+    let mut response = DeletionResponse {
+        outcome: Outcome::Planned,
+        cluster: deleted.cluster.to_string(),
+        last_points: BTreeMap::new(),
+        has_new_cluster: false,
+    };
+    for state in &states {
+        let is_named = named.contains(&state.etcd_cluster);
+        let last = last_point(state);
+        // No cluster lives on without `main`, so its deletion is that of all.
+        if let Some(main) = main {
+            refuse_old_volumes(state, last_point(main))?;
+        } else if is_named {
+            refuse_old_volumes(state, last)?;
+        }
+        if is_named && let Some(last) = last {
+            points.push(
+                last.snapshots
+                    .iter()
+                    .map(|snapshot| snapshot.id.clone())
+                    .collect(),
+            );
+            response
+                .last_points
+                .insert(state.etcd_cluster.name.to_string(), last.slot.time());
+            response.has_new_cluster |= !state.judged.roster.volumes.is_empty();
+        }
+    }
+    if points.is_empty() {
+        let message = text!["{named} has no recovery points in this account and region"];
+        return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(alike));
+    }
+    let tags = Tags::from([(
+        tags::DELETION_ACCEPTED.to_owned(),
+        Slot::at(now).to_string(),
+    )]);
+    Ok(Acceptance {
+        tags,
+        points,
+        response,
+    })
+}
+
+/// The last point before all volumes went at once. `None` if they never did.
+fn last_point<'s>(state: &'s EtcdClusterState<'_>) -> Option<&'s RecoveryPoint> {
+    let roster = &state.judged.roster;
+    let newest = state.points.first()?;
+    if roster.volumes.is_empty() || roster.is_all_blank_since(newest) {
+        return Some(newest);
+    }
+    // A later cluster of its name may have points already.
+    let pair = state
+        .points
+        .windows(2)
+        .find(|pair| has_only_new_blank_volumes(&pair[0], &pair[1]))?;
+    Some(&pair[1])
+}
+
+fn refuse_during_a_restore(state: &EtcdClusterState<'_>) -> Result<(), Refusal> {
+    if !state.is_being_restored() {
+        return Ok(());
+    }
+    let etcd_cluster = &state.etcd_cluster;
+    let message = text![
+        "{etcd_cluster} is being restored, so it does not count as deleted. To see how to finish \
+         or undo that, ",
+        Remedy::send(etcd_cluster.event(Mode::List))
+    ];
+    Err(Refusal::new(RefusalKind::RestoreInProgress, message))
+}
+
+/// Refuses if a member has any other volume than a blank one from after this point.
+fn refuse_old_volumes(
+    state: &EtcdClusterState<'_>,
+    last: Option<&RecoveryPoint>,
+) -> Result<(), Refusal> {
+    let mut old = Vec::new();
+    for (_, volume) in &state.judged.roster.volumes {
+        if !last.is_some_and(|last| is_blank(volume, last.slot.time())) {
+            old.push(&volume.id);
+        }
+    }
+    if old.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "{} is not deleted: its members still have {}. Accept the deletion when those volumes are \
+         gone",
+        state.etcd_cluster,
+        join(old)
+    );
+    Err(Refusal::new(RefusalKind::MemberClaimed, message))
+}

@@ -1,0 +1,282 @@
+//! Judges each member of an etcd cluster, and counts the quorum.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_contract::status::{Need, TroubleKind};
+
+use super::data::{has_data, with_data};
+use super::lost::{Lost, Remains};
+use super::roster::Roster;
+use super::trouble::{Signs, Trouble};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::removal::removed_volumes;
+use crate::model::point::symptom::{Symptom, symptom};
+use crate::model::raft::quorum;
+
+/// How a member stands, with the evidence. One that is left over is no member any more, and is only
+/// in the [`Roster`].
+#[derive(Debug, Clone)]
+enum Standing {
+    /// Nothing shows that it is out of the quorum. Its volume or its database may be full.
+    Working(Option<Trouble>),
+    /// It does not run, and can come back with its data.
+    Stopped(Trouble),
+    /// Its etcd could not start on its volume. It may still run.
+    CannotStart(Trouble),
+    /// No volume has its data. It can never join on these volumes, which still have its tags.
+    Lost(Vec<VolumeId>),
+}
+
+impl Standing {
+    fn with(trouble: Option<Trouble>) -> Self {
+        let Some(trouble) = trouble else {
+            return Self::Working(None);
+        };
+        if trouble.is_damaged() {
+            return Self::CannotStart(trouble);
+        }
+        match trouble.kind() {
+            TroubleKind::Full | TroubleKind::DatabaseFull => Self::Working(Some(trouble)),
+            TroubleKind::Stopped | TroubleKind::Impaired | TroubleKind::Stalled => {
+                Self::Stopped(trouble)
+            }
+            TroubleKind::Damaged | TroubleKind::Unstartable => Self::CannotStart(trouble),
+        }
+    }
+
+    fn trouble(&self) -> Option<&Trouble> {
+        match self {
+            Self::Working(trouble) => trouble.as_ref(),
+            Self::Stopped(trouble) | Self::CannotStart(trouble) => Some(trouble),
+            Self::Lost(_) => None,
+        }
+    }
+}
+
+/// Whether etcd has a quorum, and what it takes to get one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Quorum {
+    Works,
+    /// Enough members have sound data, and have to be started or repaired.
+    Down,
+    /// Enough members have their volumes, but only with the damaged ones.
+    Damaged,
+    /// Too few members have their volumes.
+    Lost,
+}
+
+/// The members of one etcd cluster.
+#[derive(Debug, Clone)]
+pub(crate) struct Members<'a> {
+    pub etcd_cluster: EtcdClusterId,
+    pub roster: Roster<'a>,
+    /// The volumes that have their members' data, sound or not.
+    pub with_data: Vec<VolumeId>,
+    standings: BTreeMap<Member, Standing>,
+    /// The volumes of all etcd clusters.
+    pub(super) volumes: &'a [Volume],
+}
+
+impl<'a> Members<'a> {
+    /// `points` are sorted newest first.
+    pub(crate) fn judge(
+        etcd_cluster: &EtcdClusterId,
+        signs: Signs<'a>,
+        points: &[RecoveryPoint],
+    ) -> Self {
+        let roster = Roster::of(etcd_cluster, signs.volumes, &removed_volumes(points));
+        let points = roster.own_points(points);
+        let mut names: BTreeSet<&Member> = roster.members.iter().collect();
+        if names.is_empty()
+            && let Some(newest) = points.first()
+        {
+            names = newest.expected();
+        }
+
+        let before = with_data(points)
+            .map(RecoveryPoint::chosen)
+            .unwrap_or_default();
+        let mut standings = BTreeMap::new();
+        let mut all_with_data = Vec::new();
+        for member in names {
+            let (with_data, without): (Vec<&Volume>, Vec<&Volume>) = roster
+                .volumes
+                .iter()
+                .filter(|(owner, _)| owner == member)
+                .map(|(_, volume)| *volume)
+                .partition(|volume| has_data(volume, before.get(member).copied(), points));
+            // Of several volumes, the member runs on the attached one.
+            let standing = match with_data.iter().max_by_key(|volume| volume.is_attached()) {
+                Some(volume) => {
+                    Standing::with(signs.trouble(&etcd_cluster.cluster, member, volume, points))
+                }
+                None => Standing::Lost(useless(&without, member, points)),
+            };
+            standings.insert(member.clone(), standing);
+            all_with_data.extend(with_data.iter().map(|volume| volume.id.clone()));
+        }
+        Self {
+            etcd_cluster: etcd_cluster.clone(),
+            roster,
+            with_data: all_with_data,
+            standings,
+            volumes: signs.volumes,
+        }
+    }
+
+    /// The same, after probes have shown that these members are sound.
+    pub(crate) fn with_sound(mut self, sound: &[Member]) -> Self {
+        for member in sound {
+            self.standings
+                .insert(member.clone(), Standing::Working(None));
+        }
+        self
+    }
+
+    pub(crate) fn names(&self) -> BTreeSet<Member> {
+        self.that(|_| true)
+    }
+
+    fn that(&self, are: impl Fn(&Standing) -> bool) -> BTreeSet<Member> {
+        let found = self.standings.iter().filter(|(_, standing)| are(standing));
+        found.map(|(member, _)| member.clone()).collect()
+    }
+
+    pub(super) fn working(&self) -> BTreeSet<Member> {
+        self.that(|standing| matches!(standing, Standing::Working(_)))
+    }
+
+    fn without_data(&self) -> BTreeSet<Member> {
+        self.that(|standing| matches!(standing, Standing::Lost(_)))
+    }
+
+    /// The members whose data are neither lost nor damaged.
+    pub(crate) fn survivors(&self) -> BTreeSet<Member> {
+        self.that(|standing| match standing {
+            Standing::Working(_) | Standing::Stopped(_) => true,
+            Standing::CannotStart(trouble) => !trouble.is_damaged(),
+            Standing::Lost(_) => false,
+        })
+    }
+
+    /// Whether etcd has a quorum without this many members.
+    pub(crate) fn can_do_without(&self, members: usize) -> bool {
+        let all = self.standings.len();
+        members == 0 || all.saturating_sub(members) >= quorum(all)
+    }
+
+    /// Whether the members whose volumes pass this test are a quorum.
+    pub(crate) fn has_quorum_on(&self, counts: impl Fn(&Volume) -> bool) -> bool {
+        let volumes = self
+            .roster
+            .volumes
+            .iter()
+            .filter(|(_, volume)| counts(volume));
+        let counted: BTreeSet<&Member> = volumes.map(|(member, _)| member).collect();
+        counted.len() >= quorum(self.standings.len())
+    }
+
+    pub(crate) fn quorum(&self) -> Quorum {
+        let lost = self.without_data().len();
+        if !self.can_do_without(lost) {
+            Quorum::Lost
+        } else if !self.can_do_without(lost + self.damaged().len()) {
+            Quorum::Damaged
+        } else if !self.can_do_without(lost + self.out_of_order().len()) {
+            Quorum::Down
+        } else {
+            Quorum::Works
+        }
+    }
+
+    /// Whether the survivors are too few for a quorum.
+    pub(crate) fn needs_recovery(&self) -> bool {
+        matches!(self.quorum(), Quorum::Lost | Quorum::Damaged)
+    }
+
+    /// The most urgent thing to do about them.
+    pub(crate) fn need(&self) -> Option<Need> {
+        use TroubleKind::{Damaged, DatabaseFull, Full, Impaired, Stalled, Stopped, Unstartable};
+
+        let has = |kinds: &[TroubleKind]| !self.of_kinds(kinds).is_empty();
+        match self.quorum() {
+            Quorum::Lost => Some(Need::Restore),
+            _ if has(&[Stopped]) => Some(Need::Start),
+            Quorum::Damaged | Quorum::Down => Some(Need::Outage),
+            Quorum::Works if !self.without_data().is_empty() => Some(Need::Rejoin),
+            Quorum::Works if has(&[Full]) => Some(Need::Enlarge),
+            Quorum::Works if has(&[DatabaseFull]) => Some(Need::Compact),
+            Quorum::Works if has(&[Impaired]) => Some(Need::Impaired),
+            Quorum::Works if has(&[Damaged, Stalled, Unstartable]) => Some(Need::Repair),
+            Quorum::Works => None,
+        }
+    }
+
+    /// The members that have lost their data, with what to do about them.
+    pub(crate) fn lost(&self) -> Option<Lost> {
+        let members = self.without_data();
+        if members.is_empty() {
+            return None;
+        }
+        let is_useless = |volume: &Volume| {
+            let mut standings = self.standings.values();
+            standings.any(|standing| matches!(standing, Standing::Lost(useless) if useless.contains(&volume.id)))
+        };
+        Some(Lost {
+            remains: Remains::of(self.volumes, &self.etcd_cluster, &members, is_useless),
+            leaves_quorum: !self.needs_recovery(),
+            members,
+        })
+    }
+
+    pub(crate) fn troubles(&self) -> impl Iterator<Item = &Trouble> {
+        self.standings.values().filter_map(Standing::trouble)
+    }
+
+    pub(super) fn of_kinds(&self, kinds: &[TroubleKind]) -> Vec<&Trouble> {
+        self.troubles()
+            .filter(|trouble| kinds.contains(&trouble.kind()))
+            .collect()
+    }
+
+    pub(crate) fn damaged(&self) -> Vec<&Trouble> {
+        self.troubles()
+            .filter(|trouble| trouble.is_damaged())
+            .collect()
+    }
+
+    /// The troubles that take a member out of the quorum.
+    pub(super) fn out_of_order(&self) -> Vec<&Trouble> {
+        let working = self.working();
+        self.troubles()
+            .filter(|trouble| !working.contains(&trouble.member))
+            .collect()
+    }
+
+    /// The members whose volumes no node has attached.
+    pub(crate) fn detached(&self) -> BTreeSet<&Member> {
+        let detached = self
+            .roster
+            .volumes
+            .iter()
+            .filter(|(_, volume)| !volume.is_attached());
+        detached.map(|(member, _)| member).collect()
+    }
+}
+
+/// Those of a lost member's volumes that have failed, or on which it should have joined by now.
+fn useless(volumes: &[&Volume], member: &Member, points: &[RecoveryPoint]) -> Vec<VolumeId> {
+    let mut useless = Vec::new();
+    for volume in volumes {
+        let is_damaged = matches!(
+            symptom(points, member, volume),
+            Some(Symptom::Damaged { .. })
+        );
+        if is_damaged || volume.state == VolumeState::Error {
+            useless.push(volume.id.clone());
+        }
+    }
+    useless
+}

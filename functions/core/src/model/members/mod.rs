@@ -1,0 +1,22 @@
+//! The one judgement of each member, and from that the quorum. `backup`, `status`, `plan` and
+//! `recover` take it from here with its remedies, so they agree if they have the same evidence.
+
+// The evidence.
+pub(crate) mod data;
+mod roster;
+mod trouble;
+
+// The judgement.
+mod judgement;
+
+// The remedies.
+pub mod lost;
+mod outage;
+mod steps;
+
+pub(crate) use judgement::{Members, Quorum};
+pub(crate) use outage::way_without;
+pub(crate) use roster::Roster;
+pub(crate) use steps::read_a_new_point;
+pub(crate) use trouble::Signs;
+pub use trouble::Trouble;

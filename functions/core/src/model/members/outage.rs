@@ -1,0 +1,177 @@
+//! What to do if enough members have their volumes, and too few of them work.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::status::{Need, TroubleKind};
+use etcd_backup_contract::{links, text};
+
+use super::judgement::{Members, Quorum};
+use super::lost::{Remains, TaggedVolume, join_empty};
+use super::steps::{
+    against_impairment, is_unstartable, look_at_etcd, observations, read_a_new_point, repair_files,
+    to_repair_files,
+};
+use super::trouble::{Cause, Trouble};
+use crate::model::ec2::commands;
+use crate::model::ec2::ids::{Cluster, Member};
+use crate::model::ec2::status_checks::Impairment;
+use crate::model::ec2::volume::Volume;
+
+impl Members<'_> {
+    pub(super) fn in_an_outage(&self) -> Vec<Text> {
+        let troubles = self.out_of_order();
+        if troubles.iter().copied().all(is_unstartable) {
+            return to_repair_files(&self.etcd_cluster, &troubles);
+        }
+        let mut seen = observations(&troubles);
+        if let Some(lost) = self.lost() {
+            seen.push(format!(
+                ". Also, the data of {} are lost",
+                join(&lost.members)
+            ));
+        }
+        if self.quorum() == Quorum::Damaged {
+            return vec![text![seen, ". ", self.against_damage()]];
+        }
+
+        let mut steps = vec![text![
+            seen,
+            ". etcd will have its quorum again, with all its data, when enough of these members \
+             come back. Replace no member until then"
+        ]];
+        steps.extend(troubles.iter().copied().filter_map(against_impairment));
+        if troubles
+            .iter()
+            .any(|trouble| trouble.kind() != TroubleKind::Impaired)
+        {
+            steps.push(look_at_etcd());
+            if troubles.iter().copied().any(is_unstartable) {
+                steps.push(repair_files());
+            }
+            steps.push(read_a_new_point(&self.etcd_cluster));
+        }
+        steps.push(self.last_resort(&troubles));
+        steps
+    }
+
+    fn against_damage(&self) -> Text {
+        let survivors = self.survivors();
+        if survivors.is_empty() {
+            return text![
+                "No member could start again. If etcd still runs, restart no node, and first save \
+                 its data with `etcdctl snapshot save` (",
+                links::ETCDCTL_ON_A_MASTER,
+                "). ",
+                self.way_back()
+            ];
+        }
+        let survivors = join(&survivors);
+        text![
+            "Restart no node, because a damaged member may still run. A recovery checks that, and \
+             continues from the data of {survivors}. To see what it would do, ",
+            commands::recover(&self.etcd_cluster.cluster)
+        ]
+    }
+
+    fn last_resort(&self, troubles: &[&Trouble]) -> Text {
+        // `recover` refuses while a zone may be down.
+        let zone_may_be_down = troubles
+            .iter()
+            .any(|trouble| matches!(trouble.cause, Cause::Impaired(Impairment::VolumeAndHost(_))));
+        if zone_may_be_down {
+            return text![
+                "If you cannot wait for the zone, restore etcd without it (",
+                links::A_ZONE_IS_LOST,
+                ")"
+            ];
+        }
+        let way = if self.working().is_empty() {
+            self.way_back()
+        } else {
+            self.way_without(troubles)
+        };
+        text!["Do this step only if they do not come back. ", way]
+    }
+
+    /// What keeps the data of a survivor that cannot start.
+    pub(crate) fn repairs_of_survivors(&self) -> Vec<Text> {
+        let mut steps = Vec::new();
+        if !self.of_kinds(&[TroubleKind::Full]).is_empty() {
+            steps.extend(self.steps(Need::Enlarge));
+        }
+        if !self.of_kinds(&[TroubleKind::Unstartable]).is_empty() {
+            steps.push(repair_files());
+        }
+        steps
+    }
+
+    /// The roll-back, and what it loses.
+    pub(crate) fn way_back(&self) -> Text {
+        let roll_back = Recover {
+            etcd_cluster: Some(self.etcd_cluster.name.to_string()),
+            replace: true,
+            ..commands::recover(&self.etcd_cluster.cluster)
+        };
+        text![
+            "To go back to the last sound recovery point, which loses all writes since, ",
+            roll_back
+        ]
+    }
+
+    /// [`way_without`] for the members that have these troubles.
+    pub(crate) fn way_without(&self, troubles: &[&Trouble]) -> Text {
+        let volumes: Vec<_> = troubles
+            .iter()
+            .map(|trouble| (&trouble.member, &trouble.volume))
+            .collect();
+        way_without(&self.etcd_cluster.cluster, &volumes)
+    }
+
+    /// How to replace one member, while damaged members keep the quorum. A lost one comes first.
+    pub(crate) fn replace_one(&self) -> Text {
+        let (members, remains) = if let Some(lost) = self.lost() {
+            (lost.members, lost.remains)
+        } else {
+            let first: BTreeSet<_> = self
+                .damaged()
+                .iter()
+                .take(1)
+                .map(|trouble| trouble.member.clone())
+                .collect();
+            let remains = Remains::of(self.volumes, &self.etcd_cluster, &first, |_| true);
+            (first, remains)
+        };
+        let names = join(&members);
+        let mut steps = vec![
+            text![
+                "Replace the members one after the other, and begin with one that is not healthy. \
+             These steps replace {names}"
+            ],
+            look_at_etcd(),
+        ];
+        steps.extend(join_empty(
+            members.len(),
+            &remains,
+            Some(&self.etcd_cluster.cluster),
+        ));
+        steps.push(read_a_new_point(&self.etcd_cluster));
+        Text::join(steps, ". ")
+    }
+}
+
+/// How to give these members up, and what that loses.
+pub(crate) fn way_without(cluster: &Cluster, volumes: &[(&Member, &Volume)]) -> Text {
+    let members = join(volumes.iter().map(|(member, _)| member));
+    let untag = volumes
+        .iter()
+        .map(|(_, volume)| TaggedVolume::of(volume).untag());
+    text![
+        "To continue without {members}, which loses the writes that no other member has, remove \
+         kops' tags: ",
+        Text::join(untag, ", "),
+        ". Then ",
+        commands::recover(cluster)
+    ]
+}

@@ -1,0 +1,161 @@
+//! Who is a member of an etcd cluster, and which volumes are whose.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
+use super::data::is_blank;
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::listed;
+use crate::model::point::deletion::{by_cluster, was_deleted};
+use crate::model::point::recovery_point::RecoveryPoint;
+
+/// What the volumes' tags say, without what is left over.
+#[derive(Debug, Clone)]
+pub(crate) struct Roster<'a> {
+    /// The members that any of `volumes` lists.
+    pub members: BTreeSet<Member>,
+    pub volumes: Vec<(Member, &'a Volume)>,
+    /// The volumes that are detached, that no other one lists, and whose members etcd has removed.
+    pub left_over: Vec<(Member, &'a Volume)>,
+}
+
+impl<'a> Roster<'a> {
+    /// `all` are the volumes of all etcd clusters. `removed` are the
+    /// [`removed_volumes`](crate::model::point::removal::removed_volumes).
+    pub(crate) fn of(
+        etcd_cluster: &EtcdClusterId,
+        all: &'a [Volume],
+        removed: &BTreeSet<VolumeId>,
+    ) -> Self {
+        let mut volumes = tagged_for(etcd_cluster, all);
+        let may_be_left_over =
+            |volume: &Volume| !volume.is_attached() && removed.contains(&volume.id);
+        let others = volumes
+            .iter()
+            .filter(|(_, volume)| !may_be_left_over(volume));
+        let members = listed_by(others.map(|(_, volume)| *volume).collect(), etcd_cluster);
+        let left_over = volumes
+            .extract_if(.., |(member, volume)| {
+                may_be_left_over(volume) && !members.contains(member)
+            })
+            .collect();
+        volumes.retain(|(_, volume)| !volume.is_leaving());
+        Self {
+            members,
+            volumes,
+            left_over,
+        }
+    }
+
+    /// Whether each member has a volume, and each volume lists all members.
+    pub(crate) fn is_unanimous(&self, etcd_cluster: &EtcdClusterId) -> bool {
+        let with_volume: BTreeSet<Member> = self
+            .volumes
+            .iter()
+            .map(|(member, _)| member.clone())
+            .collect();
+        self.volumes
+            .iter()
+            .all(|(_, volume)| listed(&volume.tags, etcd_cluster).as_ref() == Some(&with_volume))
+    }
+
+    pub(crate) fn is_left_over(&self, volume: &VolumeId) -> bool {
+        self.left_over
+            .iter()
+            .any(|(_, left_over)| left_over.id == *volume)
+    }
+
+    /// The warning that names the left-over volumes, and then says what follows from that.
+    pub(crate) fn left_over_warning(
+        &self,
+        etcd_cluster: &EtcdClusterId,
+        consequence: impl Into<Text>,
+    ) -> Option<Warning> {
+        if self.left_over.is_empty() {
+            return None;
+        }
+        let named: BTreeSet<String> = self
+            .left_over
+            .iter()
+            .map(|(member, volume)| format!("{member} ({})", volume.id))
+            .collect();
+        let named = join(&named);
+        let message = text![
+            "{etcd_cluster} has removed members whose volumes are left over: {named}. ",
+            consequence.into()
+        ];
+        Some(etcd_cluster.warning(WarningType::VolumeLeftOver, message))
+    }
+
+    /// Whether there are volumes, and kops has made all of them since this point.
+    pub(crate) fn is_all_blank_since(&self, point: &RecoveryPoint) -> bool {
+        let is_new = |volume: &Volume| {
+            let mut snapshots = point.snapshots.iter();
+            snapshots.all(|snapshot| {
+                snapshot.volume.id != volume.id && is_blank(volume, snapshot.started)
+            })
+        };
+        !self.volumes.is_empty() && self.volumes.iter().all(|(_, volume)| is_new(volume))
+    }
+
+    /// Whether a restore has taken the place of all volumes of this point.
+    pub(crate) fn is_restored_since(&self, point: &RecoveryPoint) -> bool {
+        let is_in_point = |volume: &Volume| {
+            point
+                .snapshots
+                .iter()
+                .any(|snapshot| snapshot.volume.id == volume.id)
+        };
+        self.volumes
+            .iter()
+            .any(|(_, volume)| volume.snapshot.is_some())
+            && !self.volumes.iter().any(|(_, volume)| is_in_point(volume))
+    }
+
+    /// The points of the cluster that has these volumes, without those of a deleted cluster of its
+    /// name. The newest is first.
+    pub(crate) fn own_points<'p>(&self, points: &'p [RecoveryPoint]) -> &'p [RecoveryPoint] {
+        let first_made = self.volumes.iter().map(|(_, volume)| volume.created).min();
+        if let (Some(newest), Some(first_made)) = (points.first(), first_made)
+            && self.is_all_blank_since(newest)
+            && was_deleted(newest, first_made)
+        {
+            return &[];
+        }
+        by_cluster(points).next().unwrap_or_default()
+    }
+}
+
+/// The volumes with this etcd cluster's tag, each with the member that it names.
+fn tagged_for<'a>(etcd_cluster: &EtcdClusterId, all: &'a [Volume]) -> Vec<(Member, &'a Volume)> {
+    let (etcd_key, owned_key) = (etcd_cluster.etcd_key(), etcd_cluster.owned_key());
+    let mut tagged = Vec::new();
+    for volume in all {
+        let is_of_cluster = tags::is(&volume.tags, tags::CLUSTER, etcd_cluster.cluster.as_str())
+            || tags::is(&volume.tags, &owned_key, tags::OWNED);
+        if is_of_cluster
+            && let Some(value) = volume.tags.get(&etcd_key)
+            && let Some(Ok(member)) = value.trim().split('/').next().map(Member::parse)
+        {
+            tagged.push((member, volume));
+        }
+    }
+    tagged
+}
+
+/// A volume that is being deleted still has its tags. They count only if there is no other.
+fn listed_by(mut volumes: Vec<&Volume>, etcd_cluster: &EtcdClusterId) -> BTreeSet<Member> {
+    if !volumes.iter().all(|volume| volume.is_leaving()) {
+        volumes.retain(|volume| !volume.is_leaving());
+    }
+    volumes
+        .iter()
+        .filter_map(|volume| listed(&volume.tags, etcd_cluster))
+        .flatten()
+        .collect()
+}

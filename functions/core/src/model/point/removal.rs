@@ -1,0 +1,129 @@
+//! Which members etcd has removed, as far as the snapshots show it.
+//!
+//! When a control plane shrinks, kops leaves the volumes of the removed members with their tags
+//! (kops#16971). So these still get snapshots, and still list all former members.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::recovery_point::RecoveryPoint;
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::raft::Voters;
+use crate::model::snapshot::OurSnapshot;
+
+/// Whether the point's snapshots have recorded different lists of members.
+pub(super) fn lists_differ(point: &RecoveryPoint) -> bool {
+    let mut pairs = point.snapshots.windows(2);
+    pairs.any(|pair| pair[0].members != pair[1].members)
+}
+
+/// The members that remain, if they all list only each other, and the point also has a volume of a
+/// member that they once had.
+pub(crate) fn remaining_members(point: &RecoveryPoint) -> Option<&BTreeSet<Member>> {
+    let lists: BTreeSet<&BTreeSet<Member>> = point
+        .snapshots
+        .iter()
+        .map(|snapshot| &*snapshot.members)
+        .collect();
+    let has_dropped_the_others = |list: &&BTreeSet<Member>| {
+        let (listed, others): (Vec<&OurSnapshot>, Vec<&OurSnapshot>) = point
+            .snapshots
+            .iter()
+            .partition(|snapshot| list.contains(&snapshot.member_ref.member));
+        !others.is_empty()
+            && listed.iter().all(|snapshot| *snapshot.members == **list)
+            && others
+                .iter()
+                .all(|snapshot| !snapshot.members.is_disjoint(list))
+    };
+    let mut fitting = lists.into_iter().filter(has_dropped_the_others);
+    match (fitting.next(), fitting.next()) {
+        (Some(only), None) => Some(only),
+        _ => None,
+    }
+}
+
+/// Moves the snapshots of removed members to [`RecoveryPoint::left_over`], and drops the points
+/// that have no others. The points must be sorted oldest first.
+///
+/// A volume stays removed until the others list its member again. So that is also known of later
+/// points that nobody has read, and after the other volumes are lost.
+pub(super) fn set_left_over_aside(points: &mut Vec<RecoveryPoint>) {
+    let mut removed: BTreeSet<VolumeId> = BTreeSet::new();
+    let mut ids: BTreeMap<Member, u64> = BTreeMap::new();
+    for point in points.iter_mut() {
+        for snapshot in &point.snapshots {
+            if let Some(id) = snapshot.position().and_then(|position| position.member) {
+                ids.insert(snapshot.member_ref.member.clone(), id);
+            }
+        }
+        removed.extend(shown_to_be_removed(point, &ids));
+
+        let of_members = point
+            .snapshots
+            .iter()
+            .filter(|snapshot| !removed.contains(&snapshot.volume.id));
+        let listed: BTreeSet<&Member> =
+            of_members.flat_map(|snapshot| &*snapshot.members).collect();
+        for snapshot in &point.snapshots {
+            if listed.contains(&snapshot.member_ref.member) {
+                removed.remove(&snapshot.volume.id);
+            }
+        }
+        let is_left_over = |snapshot: &mut OurSnapshot| removed.contains(&snapshot.volume.id);
+        point.left_over = point.snapshots.extract_if(.., is_left_over).collect();
+    }
+    points.retain(|point| !point.snapshots.is_empty());
+}
+
+/// The volumes that the remaining members do not list, if a database shows that only these members
+/// have a vote. `ids` are the last that are known.
+fn shown_to_be_removed(point: &RecoveryPoint, ids: &BTreeMap<Member, u64>) -> Vec<VolumeId> {
+    let Some(remaining) = remaining_members(point) else {
+        return Vec::new();
+    };
+    let voters = Voters::of(
+        remaining
+            .iter()
+            .filter_map(|member| ids.get(member).copied()),
+    );
+    let (listed, others): (Vec<&OurSnapshot>, Vec<&OurSnapshot>) = point
+        .snapshots
+        .iter()
+        .partition(|snapshot| remaining.contains(&snapshot.member_ref.member));
+    let mut positions = listed.iter().filter_map(|snapshot| snapshot.position());
+    if !positions.any(|position| position.voters == Some(voters)) {
+        return Vec::new();
+    }
+    others
+        .iter()
+        .map(|snapshot| snapshot.volume.id.clone())
+        .collect()
+}
+
+/// The volumes whose newest snapshot is left over. The points must be sorted newest first.
+pub(crate) fn removed_volumes(points: &[RecoveryPoint]) -> BTreeSet<VolumeId> {
+    let mut removed = BTreeSet::new();
+    for point in points.iter().rev() {
+        for snapshot in &point.snapshots {
+            removed.remove(&snapshot.volume.id);
+        }
+        removed.extend(
+            point
+                .left_over
+                .iter()
+                .map(|snapshot| snapshot.volume.id.clone()),
+        );
+    }
+    removed
+}
+
+/// The point that has to be read to see whether etcd has removed a member that the tags have
+/// dropped. The points must be sorted newest first.
+pub(crate) fn to_read(points: &[RecoveryPoint]) -> Option<&RecoveryPoint> {
+    let is_settled = |point: &RecoveryPoint| point.counts() && !point.is_unread();
+    points
+        .iter()
+        .take_while(|point| !is_settled(point))
+        .filter(|point| remaining_members(point).is_some() && point.is_unread())
+        .max_by_key(|point| (point.counts(), point.slot))
+}

@@ -1,0 +1,72 @@
+//! The members of each etcd cluster, by what AWS shows and what this run has read.
+
+use std::collections::BTreeSet;
+
+use super::Observed;
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::tags;
+use crate::model::members::{Members, Roster, Signs};
+use crate::model::point::removal::removed_volumes;
+use crate::model::raft::findings::verified;
+use crate::model::raft::verdict::{self, Verdict};
+use crate::model::restoration::point::RecoveryPoints;
+use crate::model::snapshot::Snapshot;
+
+impl Observed {
+    /// The snapshots as if `verify` had tagged them with what this run has read. The run tags none,
+    /// because a stack's function would then skip them, and raise no alarm.
+    pub(crate) fn with_own_verdicts(&self) -> Vec<Snapshot> {
+        let mut snapshots = self.snapshots.clone();
+        for snapshot in &mut snapshots {
+            // This run reads each snapshot before it restores it, which corrects such a verdict.
+            let stored = snapshot.tags.get(tags::VERIFIED);
+            if stored.is_some_and(|stored| verdict::is_outdated(stored)) {
+                snapshot.tags.remove(tags::VERIFIED);
+            }
+            let Some(findings) = self.found.get(&snapshot.id) else {
+                continue;
+            };
+            // `verify` may have read deeper than this run, so what it found corrupt stays so.
+            let tagged = snapshot
+                .tags
+                .get(tags::VERIFIED)
+                .and_then(|value| verdict::read(value));
+            if tagged != Some(Verdict::Corrupt) {
+                snapshot.tags.insert(
+                    tags::VERIFIED.to_owned(),
+                    verified(findings, snapshot.started).to_string(),
+                );
+            }
+        }
+        snapshots
+    }
+
+    pub(crate) fn signs(&self) -> Signs<'_> {
+        Signs {
+            volumes: &self.volumes,
+            status_checks: Some(&self.status_checks),
+            groups: &self.groups,
+        }
+    }
+
+    pub(crate) fn judge(&self, name: &EtcdCluster) -> Members<'_> {
+        let snapshots = self.with_own_verdicts();
+        let points = RecoveryPoints::new(&self.id_of(name), &snapshots);
+        Members::judge(&points.etcd_cluster, self.signs(), &points.newest_first)
+    }
+
+    pub(crate) fn roster(&self, name: &EtcdCluster) -> Roster<'_> {
+        // A run asks at each look, and the points matter only if the tags leave a doubt.
+        let by_tags = Roster::of(&self.id_of(name), &self.volumes, &BTreeSet::new());
+        if by_tags.is_unanimous(&self.id_of(name)) {
+            return by_tags;
+        }
+        let snapshots = self.with_own_verdicts();
+        let points = RecoveryPoints::new(&self.id_of(name), &snapshots);
+        Roster::of(
+            &points.etcd_cluster,
+            &self.volumes,
+            &removed_volumes(&points.newest_first),
+        )
+    }
+}

@@ -1,0 +1,115 @@
+//! The checks before damaged members count as lost. With them, etcd could still have a quorum.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::text;
+
+use super::candidates::Candidates;
+use super::proposed::{NoProposal, read_if_any};
+use super::proposer::Proposer;
+use super::troubles;
+use crate::model::continuation::damaged::{check_none_is_ahead, log_end};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::members::{Members, read_a_new_point};
+use crate::model::raft::LogEnd;
+use crate::model::recovery::record::Continued;
+use crate::recover::survivors::probing;
+
+/// Where each member's log ends. `None` if it cannot be read.
+type Logs<'c> = BTreeMap<&'c Member, Option<LogEnd>>;
+
+/// Refuses if a log has advanced between two probes, or if too few of the probes show damage.
+pub(super) fn logs_at_rest<'c>(
+    proposer: &Proposer<'_>,
+    members: &Members<'_>,
+    candidates: &'c Candidates<'_>,
+) -> Result<Logs<'c>, NoProposal> {
+    let observed = proposer.observed;
+    let mut logs = Logs::new();
+    let mut not_damaged = Vec::new();
+    let mut takes_writes = false;
+    for (member, volume) in &candidates.volumes {
+        let Some(pair) = probing::pair(observed, &volume.id, proposer.now) else {
+            return Err(lacks_probes(members, &volume.id).into());
+        };
+        read_if_any(observed.unread(pair))?;
+        let [first, second] = pair.map(|probe| &observed.found[&probe.id]);
+        let end = log_end(second);
+        takes_writes |= log_end(first).is_some() && log_end(first) < end;
+        if second.verdict != Verdict::Corrupt {
+            not_damaged.push(member.clone());
+        }
+        // A blank volume on which nobody has joined has no log.
+        if end.is_some() || members.with_data.contains(&volume.id) {
+            logs.insert(member, end);
+        }
+    }
+
+    let etcd_cluster = &members.etcd_cluster;
+    let members = members.clone().with_sound(&not_damaged);
+    let message = if members.can_do_without(members.names().len().saturating_sub(not_damaged.len()))
+    {
+        let remedy = troubles::remedy(&members)
+            .map_or_else(|| read_a_new_point(etcd_cluster), |(_, remedy)| remedy);
+        text![
+            "new snapshots show that most members are not damaged. ",
+            remedy
+        ]
+    } else if takes_writes {
+        text![
+            "{etcd_cluster} still takes writes, so no node was stopped. Restart none: a damaged \
+             member would not start again. ",
+            members.replace_one()
+        ]
+    } else {
+        return Ok(logs);
+    };
+    Err(Refusal::new(RefusalKind::NothingLost, message).into())
+}
+
+fn lacks_probes(members: &Members<'_>, volume: &VolumeId) -> Refusal {
+    let message = text![
+        "two probes of {volume} must show that etcd takes no writes, and EC2 has not completed \
+         them. ",
+        members.way_without(&members.damaged()),
+        ". To wait for the probes instead, ",
+        Remedy::again()
+    ];
+    Refusal::new(RefusalKind::SnapshotNotCompleted, message)
+}
+
+/// The volumes that count as lost. It refuses unless the survivors have all that is in their logs.
+pub(super) fn to_give_up(
+    members: &Members<'_>,
+    candidates: &Candidates<'_>,
+    logs: &Logs<'_>,
+    continued: &Continued,
+) -> Result<BTreeMap<Member, VolumeId>, Refusal> {
+    let is_survivor = |member: &Member| continued.from.contains_key(member);
+    if let Err(doubt) = check_none_is_ahead(logs, is_survivor) {
+        let name = &members.etcd_cluster.name;
+        let message = text![
+            "in {name}, {doubt}. ",
+            members.way_back(),
+            ". ",
+            members.way_without(&members.damaged())
+        ];
+        return Err(Refusal::new(RefusalKind::WritesAtRisk, message));
+    }
+    let others = logs.keys().copied().filter(|member| !is_survivor(member));
+    Ok(others
+        .map(|member| (member.clone(), candidates.volumes[member].id.clone()))
+        .collect())
+}
+
+/// The refusal if etcd cannot continue. The members still have their volumes, so only the operator
+/// may take them back in time.
+pub(super) fn cannot_continue(members: &Members<'_>, why: &str) -> Refusal {
+    let mut sentences = vec![Text::from(why)];
+    sentences.extend(members.repairs_of_survivors());
+    sentences.push(members.way_back());
+    Refusal::new(RefusalKind::WritesAtRisk, Text::join(sentences, ". "))
+}

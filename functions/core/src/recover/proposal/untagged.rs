@@ -1,0 +1,83 @@
+//! Notices a volume that only looks lost, because its tags are gone.
+
+use etcd_backup_contract::advice::{Shell, Tool};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use serde_json::{Value, json};
+
+use super::targets::Target;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::VolumeState;
+use crate::model::kops::discovery::{claimants, claims};
+use crate::model::members::data::with_data;
+use crate::model::snapshot::OurSnapshot;
+use crate::model::snapshot::marks::unpack;
+use crate::recover::points::Points;
+
+/// A refusal for each member whose node finds no volume with data, although one exists.
+pub(super) fn refusals(Target { points, members }: &Target<'_>) -> Vec<Refusal> {
+    let Some(before) = with_data(members.roster.own_points(&points.all)) else {
+        return Vec::new();
+    };
+    let mut refusals = Vec::new();
+    for (member, snapshot) in before.chosen() {
+        let mut found = claimants(&points.observed.volumes, &snapshot.member_ref);
+        if members.names().contains(member)
+            && !found.any(|volume| members.with_data.contains(&volume.id))
+        {
+            refusals.extend(refusal_if_only_untagged(points, snapshot));
+        }
+    }
+    refusals
+}
+
+/// The refusal, if the volume of this snapshot still exists and no restore has retired it. It has
+/// newer data.
+fn refusal_if_only_untagged(points: &Points<'_>, snapshot: &OurSnapshot) -> Option<Refusal> {
+    let observed = points.observed;
+    let member_ref = &snapshot.member_ref;
+    let volume = observed.volume(&snapshot.volume.id)?;
+    if volume.is_retired() || volume.state == VolumeState::Error || claims(&volume.tags, member_ref)
+    {
+        return None;
+    }
+    // Our advice gives up a member that does not work by removing its tags.
+    let trouble =
+        observed
+            .signs()
+            .trouble(&observed.cluster, &member_ref.member, volume, &points.all);
+    if trouble.is_some_and(|trouble| trouble.may_be_given_up()) {
+        return None;
+    }
+    let former_tags = unpack(&observed.snapshot(&snapshot.id)?.tags)?;
+    let to_write: Value = tags::those(&former_tags, tags::is_discovery)
+        .iter()
+        .map(|(key, value)| json!({"Key": key, "Value": value}))
+        .collect();
+
+    let id = &volume.id;
+    let mut message = text![
+        "{id} of {member_ref} is not lost: it has only lost its tags. If its data are bad, delete \
+         it. Otherwise tag it again"
+    ];
+    let live = observed.live(points.name());
+    if let Some(blank) = live
+        .iter()
+        .find(|live| live.member == member_ref.member.as_str())
+    {
+        message.push(format!(
+            ", and delete {}, which kops has made in its place",
+            blank.volume.id
+        ));
+    }
+    let tag_it = [
+        "ec2",
+        "create-tags",
+        "--resources",
+        id.as_str(),
+        "--tags",
+        &to_write.to_string(),
+    ];
+    message.push(text![": ", Shell::new(Tool::Aws, tag_it)]);
+    Some(Refusal::new(RefusalKind::NothingLost, message))
+}

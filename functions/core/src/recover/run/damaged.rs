@@ -1,0 +1,101 @@
+//! Compares the logs of damaged members with the survivors' once more, when no etcd can write.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::text;
+
+use super::context::Run;
+use crate::model::continuation::damaged::{check_none_is_ahead, log_end};
+use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
+use crate::model::members::way_without;
+use crate::model::recovery::record::{Milestone, RestoredEtcdCluster};
+use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::recover::action::{Action, Due, try_all};
+use crate::recover::probes::{self, ProbeKind, Probes};
+
+/// It stops the nodes, and must be done before the milestone `Cut`.
+pub(super) fn compare_logs_again(run: Run<'_>) -> Due {
+    if run.record.has(Milestone::Cut) {
+        return Ok(());
+    }
+    for (name, restored) in &run.record.intent.etcd {
+        compare(run, name, restored)?;
+    }
+    Ok(())
+}
+
+fn compare(run: Run<'_>, name: &EtcdCluster, restored: &RestoredEtcdCluster) -> Due {
+    let observed = run.observed;
+    let live = observed.live_volumes(name);
+    // The operator gives a member up by removing the tags of its volume.
+    let damaged: Vec<_> = restored
+        .damaged()
+        .filter_map(|(member, id)| Some((member, *live.iter().find(|volume| volume.id == *id)?)))
+        .collect();
+    if damaged.is_empty() {
+        return Ok(());
+    }
+    run.control_plane().stop()?;
+
+    let mut volumes: BTreeMap<&Member, &VolumeId> = restored
+        .kept()
+        .map(|(member, survivor)| (member, &survivor.volume))
+        .collect();
+    volumes.extend(damaged.iter().map(|(member, volume)| (*member, &volume.id)));
+    let probes = probe(run, &volumes)?;
+    probes::read(observed, probes.values().copied())?;
+    let end_of = |member: &Member| log_end(observed.found.get(&probes.get(member)?.id)?);
+    let logs = volumes
+        .keys()
+        .map(|member| (*member, end_of(member)))
+        .collect();
+    let is_survivor = |member: &Member| restored.kept().any(|(kept, _)| kept == member);
+    let Err(doubt) = check_none_is_ahead(&logs, is_survivor) else {
+        return Ok(());
+    };
+    Err(Action::Stop {
+        why: text![
+            "in {name}, {doubt}. No volume was changed. A roll-back would lose all writes since \
+             the last sound recovery point. ",
+            way_without(&observed.cluster, &damaged)
+        ],
+        probes: probes.values().map(|probe| probe.id.clone()).collect(),
+    })
+}
+
+/// A probe of each volume of which EC2 takes one, when none is pending any more.
+fn probe<'a, 'm>(
+    run: Run<'a>,
+    volumes: &BTreeMap<&'m Member, &VolumeId>,
+) -> Due<BTreeMap<&'m Member, &'a Snapshot>> {
+    let Run {
+        observed,
+        record,
+        job,
+        settings,
+        ..
+    } = run;
+    let after_stop = Probes::new(observed, record, ProbeKind::AfterStop);
+    // kops may have started a node since an earlier probe.
+    let last_launch = observed.nodes.iter().map(|node| node.launched).max();
+    let since = last_launch.map_or(job.since, |launched| launched.max(job.since));
+    let mut taken = BTreeMap::new();
+    let mut to_take = Vec::new();
+    for (&member, &volume) in volumes {
+        if let Some(probe) = after_stop.taken_since(volume, since).pop() {
+            taken.insert(member, probe);
+        } else if !observed.not_snapshotted.contains(volume) {
+            to_take.push(after_stop.new_probe(volume, settings));
+        }
+    }
+    try_all(to_take)?;
+    if let Some(Snapshot { id, volume, .. }) = taken
+        .values()
+        .find(|probe| probe.state == SnapshotState::Pending)
+    {
+        return Err(Action::wait(text![
+            "EBS is copying the probe {id} of {volume}"
+        ]));
+    }
+    Ok(taken)
+}

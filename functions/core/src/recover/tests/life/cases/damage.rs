@@ -1,0 +1,115 @@
+//! Too many members are damaged for a quorum.
+
+use etcd_backup_contract::findings::Findings;
+
+use super::*;
+use crate::recover::tests::operator::roll_back;
+use crate::recover::tests::world::Never;
+
+/// Only c is sound, and `verify` has noticed.
+fn with_two(accident: Accident) -> Life {
+    let mut life = Life::of(3, ONLY_MAIN);
+    life.suffer(accident, &["a", "b"]);
+    life.hours_pass(3);
+    life
+}
+
+impl Life {
+    fn disk(&mut self, member: &str) -> &mut Findings {
+        let volume = self.volume_of("main", member).unwrap();
+        self.world.disks.get_mut(&volume).unwrap()
+    }
+
+    /// The member has logged an entry that it does not know to be committed.
+    fn put_ahead(&mut self, member: &str) {
+        *self.disk(member).wal_last_index.as_mut().unwrap() += 1;
+    }
+}
+
+#[test]
+fn etcd_continues_from_the_sound_member_also_after_days_of_damaged_points() {
+    let mut life = with_two(Accident::DatabaseDamaged);
+    life.wait_days(2).unwrap();
+    let (damaged, sound) = (
+        life.volume_of("main", "a").unwrap(),
+        life.volume_of("main", "c"),
+    );
+    life.ends_well();
+    assert!(life.world.volume(damaged.as_str()).is_retired());
+    assert_eq!(life.volume_of("main", "c"), sound);
+}
+
+#[test]
+fn damage_on_restored_volumes_counts_although_they_were_never_found_sound() {
+    let mut life = Life::of(3, ONLY_MAIN);
+    life.world.recover(&roll_back());
+    life.suffer(Accident::DatabaseDamaged, &["a", "b"]);
+    life.hours_pass(3);
+    assert_eq!(life.most_urgent().need, Need::Outage);
+}
+
+#[test]
+fn members_that_still_take_writes_are_replaced_one_by_one() {
+    let mut life = with_two(Accident::DatabaseDamagedUnnoticed);
+    assert_eq!(life.refusal(&Request::default()), RefusalKind::NothingLost);
+    life.ends_well();
+    assert_eq!(life.world.aws.records(), []);
+}
+
+#[test]
+fn it_refuses_unless_the_survivor_is_proven_to_have_every_write() {
+    let mut ahead = with_two(Accident::DatabaseDamaged);
+    ahead.put_ahead("b");
+    let mut unfit_survivor = with_two(Accident::DatabaseDamaged);
+    unfit_survivor.disk("c").has_alarm = true;
+    for mut life in [ahead, with_two(Accident::LogDamaged), unfit_survivor] {
+        assert_eq!(life.refusal(&Request::default()).name(), "WritesAtRisk");
+    }
+
+    let mut without_probe = with_two(Accident::DatabaseDamaged);
+    without_probe.world.never(Never::ProbeCompletes, "a");
+    assert_eq!(
+        without_probe.refusal(&Request::default()),
+        RefusalKind::SnapshotNotCompleted
+    );
+}
+
+#[test]
+fn going_back_needs_replace_and_warns_of_the_survivor() {
+    let mut life = with_two(Accident::DatabaseDamaged);
+    let at = Some(life.world.now);
+    assert_eq!(
+        life.refusal(&Request {
+            at,
+            ..Request::default()
+        }),
+        RefusalKind::NothingLost
+    );
+    let warnings = life.world.proposal(&roll_back()).response.warnings;
+    assert!(
+        warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::WritesLost)
+    );
+}
+
+#[test]
+fn the_logs_are_compared_again_when_the_nodes_have_stopped() {
+    let mut life = with_two(Accident::DatabaseDamaged);
+    let of_b = life.volume_of("main", "b");
+    let mut run = life
+        .world
+        .run_until(&Request::default(), "record recover-down");
+    life.put_ahead("b");
+    let response = run.finish(&mut life.world);
+    assert_eq!(
+        (response.outcome, life.volume_of("main", "b")),
+        (Outcome::Stopped, of_b)
+    );
+
+    for command in response.stopped.unwrap().parts() {
+        life.follow(command).unwrap();
+    }
+    life.follow_status().unwrap();
+    assert!(life.is_well());
+}

@@ -1,0 +1,52 @@
+//! Single moments of a life, each with what is right then.
+
+mod damage;
+mod deletion;
+mod members;
+mod points;
+
+use etcd_backup_contract::advice::{Part, Remedy};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::warning::WarningType;
+
+use super::events::Accident;
+use super::{BOTH, Life, ONLY_MAIN};
+use crate::recover::{Outcome, Proposed, Request};
+use crate::restore::RefusalKind;
+
+impl Life {
+    /// It is just after 05:00, and the point of that hour is verified.
+    fn of(size: usize, etcd_clusters: &'static [&'static str]) -> Self {
+        let mut life = Self::new(0, etcd_clusters);
+        life.create_cluster_of(size);
+        life.hours_pass(3);
+        life
+    }
+
+    fn hours_pass(&mut self, hours: usize) {
+        self.wait_hours(hours).unwrap();
+    }
+
+    fn suffer(&mut self, accident: Accident, members: &[&str]) {
+        for member in members {
+            self.strike(accident, "main", member);
+        }
+        self.settle();
+    }
+
+    fn most_urgent(&self) -> EtcdClusterStatus {
+        self.status().etcd_clusters.remove(0)
+    }
+
+    fn refusal(&mut self, request: &Request) -> RefusalKind {
+        match self.world.propose(request) {
+            Proposed::Refused(refusals) => refusals[0].kind,
+            other => panic!("it is not refused: {other:?}"),
+        }
+    }
+
+    /// The operator follows our advice, and all promises hold.
+    fn ends_well(&mut self) {
+        assert_eq!(self.visit(), Ok(()), "{}", self.story.join("\n"));
+    }
+}

@@ -1,0 +1,200 @@
+//! The truth about etcd: who runs, who votes, and which writes each disk has.
+//!
+//! Elections and quorums follow the Raft paper. While there is a quorum, etcd-manager lets a member
+//! of the spec join on a blank volume with a new id, and removes those that the spec no longer has
+//! (`pkg/controller/controller.go`). It starts nothing on blank volumes alone, because the store
+//! has its marker.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::position::Ancestry;
+
+use crate::model::ec2::ids::VolumeId;
+use crate::recover::tests::world::{World, etcd_of, member_in};
+
+/// An acknowledged write. Later ones are greater.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Write(u64);
+
+/// The last write on a disk. It stands in a field that no decision reads, so that snapshots and
+/// restored volumes carry it along.
+pub(super) fn last_write(disk: &Findings) -> Option<Write> {
+    disk.db_bytes.map(Write)
+}
+
+pub(super) fn blank_disk() -> Findings {
+    Findings {
+        verdict: Verdict::Corrupt,
+        ..Findings::default()
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub(in crate::recover::tests) struct Etcds {
+    /// For each write, the one before it in its log.
+    before: BTreeMap<Write, Option<Write>>,
+    /// The member that has, or had, each id.
+    names: BTreeMap<EtcdId, String>,
+    /// The last write of each etcd cluster.
+    pub(super) newest: BTreeMap<String, Write>,
+    /// The volumes of the members that take writes. There are none without a quorum.
+    pub(super) serving: BTreeMap<String, Vec<VolumeId>>,
+    /// Damaged volumes whose etcd has not noticed. It runs until its node ends.
+    pub(super) unnoticed: BTreeSet<VolumeId>,
+}
+
+impl Etcds {
+    /// The log that ends with this write, from its end.
+    fn log(&self, last: Write) -> impl Iterator<Item = Write> {
+        std::iter::successors(Some(last), |later| self.before[later])
+    }
+
+    pub(super) fn first_write(&self, last: Write) -> Write {
+        self.log(last).last().unwrap()
+    }
+
+    /// Whether a log that ends with `last` has this write.
+    pub(super) fn has(&self, last: Write, write: Write) -> bool {
+        self.log(last).any(|logged| logged == write)
+    }
+
+    pub(in crate::recover::tests) fn ancestry(
+        &self,
+        earlier: &Findings,
+        later: &Findings,
+    ) -> Ancestry {
+        match (last_write(earlier), last_write(later)) {
+            (Some(earlier), Some(later)) if self.has(later, earlier) => Ancestry::Ancestor,
+            _ => Ancestry::Differs { index: 1 },
+        }
+    }
+
+    fn new_id(&mut self, member: &str) -> EtcdId {
+        let id = EtcdId(self.names.len() as u64 + 1);
+        self.names.insert(id, member.to_owned());
+        id
+    }
+
+    /// The disks of a new and empty etcd, in the order of these members.
+    pub(super) fn new_etcd(&mut self, members: &[&str]) -> Vec<Findings> {
+        let voters: Vec<EtcdId> = members.iter().map(|member| self.new_id(member)).collect();
+        let disk = |id: &EtcdId| Findings {
+            verdict: Verdict::Ok,
+            etcd_version: Some("3.5".to_owned()),
+            cluster_id: Some(voters[0]),
+            member_id: Some(*id),
+            voters: Some(voters.clone()),
+            ..Findings::default()
+        };
+        voters.iter().map(disk).collect()
+    }
+
+    /// Each etcd cluster that has a quorum takes one write.
+    pub(in crate::recover::tests) fn run(&mut self, world: &mut World) {
+        let names: Vec<String> = world.aws.stores.keys().map(ToString::to_string).collect();
+        for etcd in names {
+            let mut started = BTreeMap::new();
+            for volume in &world.aws.volumes {
+                if !world.runs_etcd(volume) {
+                    self.unnoticed.remove(&volume.id);
+                } else if etcd_of(volume) == etcd {
+                    started.insert(volume.id.clone(), member_in(&volume.zone).to_owned());
+                }
+            }
+            let mut serving = self.quorum_among(world, started.keys());
+            if let Some(leader) = serving.first() {
+                let mut state = world.disks[leader].clone();
+                serving.extend(self.change_members(world, &started, &mut state));
+                self.write(world, &etcd, state, &serving);
+            }
+            self.serving.insert(etcd, serving);
+        }
+    }
+
+    /// The leader and its followers, or nobody.
+    fn quorum_among<'v>(
+        &self,
+        world: &World,
+        started: impl Iterator<Item = &'v VolumeId>,
+    ) -> Vec<VolumeId> {
+        let runs = |id: &&VolumeId| {
+            world.disks[*id].verdict == Verdict::Ok || self.unnoticed.contains(*id)
+        };
+        let mut running: Vec<VolumeId> = started.filter(runs).cloned().collect();
+        running.sort_by_key(|id| {
+            let disk = &world.disks[id];
+            std::cmp::Reverse((disk.wal_last_term, disk.wal_last_index))
+        });
+        let Some(leader) = running.first() else {
+            return Vec::new();
+        };
+        let voters = world.disks[leader].voters.clone().unwrap();
+        running.retain(|id| voters.contains(&world.disks[id].member_id.unwrap()));
+        if running.len() * 2 <= voters.len() {
+            return Vec::new();
+        }
+        running
+    }
+
+    /// Returns the volumes on which members have joined.
+    fn change_members(
+        &mut self,
+        world: &mut World,
+        started: &BTreeMap<VolumeId, String>,
+        leader: &mut Findings,
+    ) -> Vec<VolumeId> {
+        let voters = leader.voters.as_mut().unwrap();
+        voters.retain(|id| world.members.contains(&self.names[id].as_str()));
+        let mut joined = Vec::new();
+        for (volume, member) in started {
+            let disk = world.disks.get_mut(volume).unwrap();
+            if *disk == blank_disk() {
+                voters.retain(|id| self.names[id] != *member);
+                let id = self.new_id(member);
+                voters.push(id);
+                (disk.verdict, disk.member_id) = (Verdict::Ok, Some(id));
+                joined.push(volume.clone());
+            }
+        }
+        joined
+    }
+
+    fn write(&mut self, world: &mut World, etcd: &str, leader: Findings, serving: &[VolumeId]) {
+        let write = Write(self.before.len() as u64);
+        self.before.insert(write, last_write(&leader));
+        self.newest.insert(etcd.to_owned(), write);
+
+        let is_election = self.serving.get(etcd).is_none_or(Vec::is_empty);
+        let term = Some(leader.term.unwrap_or(1) + u64::from(is_election));
+        let index = leader.wal_last_index.unwrap_or(0) + 1;
+        let written = Findings {
+            db_bytes: Some(write.0),
+            revision: i64::try_from(index).ok(),
+            consistent_index: Some(index),
+            wal_last_index: Some(index),
+            commit: Some(index),
+            wal_last_term: term,
+            commit_term: term,
+            term,
+            ..leader
+        };
+        for volume in serving {
+            let disk = world.disks.get_mut(volume).unwrap();
+            // A member that is removed stops before it has applied that.
+            if written
+                .voters
+                .iter()
+                .flatten()
+                .any(|id| Some(*id) == disk.member_id)
+            {
+                *disk = Findings {
+                    verdict: disk.verdict,
+                    member_id: disk.member_id,
+                    ..written.clone()
+                };
+            }
+        }
+    }
+}

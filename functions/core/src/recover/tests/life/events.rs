@@ -1,0 +1,183 @@
+//! What happens to the cluster, on purpose and by accident.
+
+use etcd_backup_contract::backup;
+use etcd_backup_contract::point::Verdict;
+
+use super::Life;
+use super::promises::Kept;
+use crate::model::recovery::record::Size;
+use crate::recover::tests::operator::{roll_back, undo};
+use crate::recover::tests::world::CLUSTER;
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Accident {
+    VolumeLost,
+    DatabaseDamaged,
+    DatabaseDamagedUnnoticed,
+    LogDamaged,
+    GroupEmptied,
+    GroupDeleted,
+}
+
+impl Life {
+    pub(super) fn let_time_pass(&mut self) -> Kept {
+        match self.below(8) {
+            0 | 1 => Ok(()),
+            2 => self.back_up_by_hand(),
+            3 => self.wait_days(2),
+            _ => {
+                let hours = self.pick(&[1, 2, 4]);
+                self.wait_hours(hours)
+            }
+        }
+    }
+
+    fn back_up_by_hand(&mut self) -> Kept {
+        let keep = Some(self.one_in(3));
+        self.tell("a backup by hand");
+        self.send_to_backup(&backup::Event {
+            keep,
+            ..backup::Event::default()
+        })
+    }
+
+    /// All is well before.
+    pub(super) fn change_on_purpose(&mut self) -> Kept {
+        match self.below(10) {
+            0..=2 => self.resize(),
+            3 => self.roll_back_and_perhaps_undo(),
+            4 => self.delete_and_create_again(),
+            5 => self.back_up_by_hand(),
+            _ => self.let_time_pass(),
+        }
+    }
+
+    fn resize(&mut self) -> Kept {
+        let before = self.world.members.len();
+        let size = if before == 3 {
+            self.pick(&[1, 1, 5])
+        } else {
+            3
+        };
+        self.resize_to(size);
+        self.wait_hours(1)?;
+        if self.one_in(3) {
+            self.wait_days(19)?;
+        }
+        Ok(())
+    }
+
+    fn roll_back_and_perhaps_undo(&mut self) -> Kept {
+        self.wait_hours(2)?;
+        self.recover(&roll_back())?;
+        if self.one_in(2) {
+            self.recover(&undo())?;
+        }
+        self.settle();
+        self.follow_status()
+    }
+
+    fn delete_and_create_again(&mut self) -> Kept {
+        self.delete_cluster();
+        let accept = backup::Event {
+            cluster: Some(CLUSTER.to_owned()),
+            accept_deletion: Some(true),
+            ..backup::Event::default()
+        };
+        match self.below(3) {
+            0 => {
+                self.wait_days(40)?;
+                self.create_cluster();
+            }
+            1 => {
+                self.send_to_backup(&accept)?;
+                self.follow_status()?;
+                self.create_cluster();
+            }
+            _ => {
+                self.create_cluster();
+                self.let_time_pass()?;
+                self.send_to_backup(&accept)?;
+            }
+        }
+        self.visit()?;
+        self.wait_hours(1)
+    }
+
+    pub(super) fn have_an_accident(&mut self) -> Kept {
+        let etcd = self.pick(self.etcd_clusters);
+        if self.is_well() && self.one_in(6) {
+            return self.empty(etcd);
+        }
+        let accident = self.pick(&[
+            Accident::VolumeLost,
+            Accident::VolumeLost,
+            Accident::VolumeLost,
+            Accident::DatabaseDamaged,
+            Accident::DatabaseDamaged,
+            Accident::DatabaseDamagedUnnoticed,
+            Accident::LogDamaged,
+            Accident::GroupEmptied,
+            Accident::GroupDeleted,
+        ]);
+        let mut members = self.world.members.clone();
+        for _ in 0..self.below(members.len()) {
+            members.remove(self.below(members.len()));
+        }
+        self.tell(format!("{accident:?}: {} of {etcd}", members.join(",")));
+        for member in members {
+            self.strike(accident, etcd, member);
+        }
+        self.settle();
+        if self.one_in(6) {
+            self.tell("a pipeline runs kops");
+            self.update_cluster();
+            self.settle();
+        }
+        Ok(())
+    }
+
+    pub(super) fn strike(&mut self, accident: Accident, etcd: &str, member: &str) {
+        let Some(volume) = self.volume_of(etcd, member) else {
+            return;
+        };
+        let disk = self.world.disks.get_mut(&volume).unwrap();
+        let unnoticed = &mut self.world.etcds.as_mut().unwrap().unnoticed;
+        match accident {
+            Accident::VolumeLost => self.world.aws.volumes.retain(|other| other.id != volume),
+            Accident::DatabaseDamaged => disk.verdict = Verdict::Corrupt,
+            Accident::DatabaseDamagedUnnoticed => {
+                if disk.verdict == Verdict::Ok {
+                    unnoticed.insert(volume);
+                }
+                disk.verdict = Verdict::Corrupt;
+            }
+            Accident::LogDamaged => {
+                unnoticed.remove(&volume);
+                disk.verdict = Verdict::Corrupt;
+                (disk.wal_last_term, disk.wal_last_index) = (None, None);
+            }
+            Accident::GroupEmptied => {
+                if self.has_group(member) {
+                    self.world.group(member).size = Size::ZERO;
+                }
+            }
+            Accident::GroupDeleted => self.delete_group(member),
+        }
+    }
+
+    /// etcd-manager moves the data to its trashcan (etcd-manager#299).
+    fn empty(&mut self, etcd: &'static str) -> Kept {
+        // That shows only beside an earlier verdict on the same volumes.
+        let hours = self.pick(&[4, 5, 6]);
+        self.wait_hours(hours)?;
+        if self.one_in(2) {
+            self.back_up_by_hand()?;
+        }
+        self.tell(format!("{etcd} is emptied"));
+        self.emptied.insert(etcd, self.etcds().newest[etcd]);
+        self.start_empty_etcd(etcd);
+        self.settle();
+        Ok(())
+    }
+}

@@ -1,0 +1,206 @@
+//! The stack's functions. The core decides, and this carries out its plans.
+
+use etcd_backup_contract::status::Status;
+use jiff::SignedDuration;
+
+use super::Life;
+use super::promises::Kept;
+use crate::backup::{self, BackupPlan, Trigger};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Period;
+use crate::model::ec2::tags;
+use crate::model::inventory::listing::Listing;
+use crate::model::recovery::stored::RecordTags;
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::restore_marks::retirement::retire;
+use crate::model::settings::BackupSettings;
+use crate::recover::tests::operator;
+use crate::recover::{AwsCall, NewSnapshot};
+use crate::restore::{self, Refusal, RestorePlan};
+use crate::status::assess;
+use crate::verify::{self, Periodic, Reads, VerifyPlan};
+
+const ALL: Scope = Scope {
+    clusters: ClusterSet::All,
+    etcd_cluster: None,
+};
+
+/// Few points are kept, so that a life is cheap.
+pub(super) fn settings() -> BackupSettings {
+    BackupSettings::retention("keep-hourly=5,keep-daily=2")
+}
+
+impl Life {
+    pub(super) fn wait_hours(&mut self, hours: usize) -> Kept {
+        for _ in 0..hours {
+            // An hour may have begun while something else took its time.
+            self.run_schedule()?;
+            let next = self.scheduled.time() + SignedDuration::from_hours(1);
+            self.world
+                .pass_seconds(self.world.now.duration_until(next).as_secs().max(0));
+            self.run_schedule()?;
+        }
+        Ok(())
+    }
+
+    /// The schedule runs only for some hours at each end.
+    pub(super) fn wait_days(&mut self, days: i64) -> Kept {
+        self.wait_hours(4)?;
+        self.world.pass_seconds(days * 24 * 3600);
+        self.wait_hours(5)
+    }
+
+    fn run_schedule(&mut self) -> Kept {
+        let period = settings().period;
+        let slot = period.slot(self.world.now);
+        if slot == self.scheduled {
+            return Ok(());
+        }
+        self.scheduled = slot;
+        let trigger = Trigger::Schedule(slot.time());
+        self.back_up(&backup::Request {
+            prune: true,
+            ..backup::Request::new("schedule", trigger, ALL)
+        });
+        let every = Period::new(SignedDuration::from_hours(3)).unwrap();
+        self.verify(
+            &verify::Request::Sweep,
+            Reads::Periodic(Periodic {
+                every,
+                slot: period,
+            }),
+        )?;
+        self.check_that_needed_points_stay()
+    }
+
+    pub(super) fn listing(&self) -> Listing {
+        Listing {
+            volumes: self.world.aws.volumes.clone(),
+            snapshots: self.world.aws.snapshots.iter().collect(),
+            ..Listing::default()
+        }
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let listing = Listing {
+            groups: self.world.aws.groups.clone(),
+            status_checks: self.world.aws.status_checks.clone(),
+            ..self.listing()
+        };
+        assess(&listing, &ALL, &settings(), self.world.now).status(self.world.now)
+    }
+
+    pub(super) fn send_to_backup(&mut self, event: &etcd_backup_contract::backup::Event) -> Kept {
+        if event.accept_deletion == Some(true) {
+            let deleted = backup::Request::accept_deletion(event, &ClusterSet::All).unwrap();
+            let planned = backup::deletion::plan(self.listing(), &deleted, self.world.now);
+            let acceptance = planned.map_err(|refusal| refusal.message.to_string())?;
+            for snapshot in acceptance.points.concat() {
+                let tags = acceptance.tags.clone();
+                self.world
+                    .make(&AwsCall::Record(RecordTags { snapshot, tags }));
+            }
+            return Ok(());
+        }
+        let id = format!("by-hand-{}", self.world.now.as_second());
+        let request =
+            backup::Request::accept(event, &id, &ClusterSet::All).map_err(|why| why.to_string())?;
+        self.back_up(&request);
+        Ok(())
+    }
+
+    /// What a backup would do now.
+    pub(super) fn next_backup(&self) -> BackupPlan {
+        let request = backup::Request::new("next", Trigger::Manual, ALL);
+        backup::plan(self.listing(), &request, &settings(), self.world.now)
+    }
+
+    fn back_up(&mut self, request: &backup::Request) {
+        let plan = backup::plan(self.listing(), request, &settings(), self.world.now);
+        let first_new = self.world.aws.snapshots.len();
+        for planned in &plan.etcd_clusters {
+            for (_, new) in planned.new_snapshots() {
+                self.world.make(&AwsCall::Snapshot(NewSnapshot {
+                    volume: new.volume.clone(),
+                    description: new.description.to_string(),
+                    tags: new.tags.clone(),
+                }));
+            }
+        }
+        self.note_good_points(first_new);
+        for planned in plan.etcd_clusters {
+            for deletion in planned.prune.deletions {
+                self.world.make(&AwsCall::Delete(deletion.snapshot));
+            }
+        }
+        self.world.pass_seconds(90);
+    }
+
+    pub(super) fn verify(&mut self, request: &verify::Request, reads: Reads) -> Kept {
+        let world = &mut self.world;
+        let observed = verify::Observed {
+            snapshots: world.aws.snapshots.clone(),
+            unreadable: Vec::new(),
+        };
+        let settings = verify::Settings {
+            clusters: ClusterSet::All,
+            reads,
+        };
+        let plan = verify::plan(&observed, request, &settings, world.now);
+        let Ok(VerifyPlan::Examine(examinations)) = plan else {
+            return Err(format!("`verify` refuses: {plan:?}"));
+        };
+        for snapshot in &mut world.aws.snapshots {
+            if let Some(examination) = examinations
+                .list
+                .iter()
+                .find(|one| one.snapshot == snapshot.id)
+                && let Some(tag) =
+                    examination.tag_after_reading(&world.contents[&snapshot.id], world.now)
+            {
+                snapshot
+                    .tags
+                    .insert(tags::VERIFIED.to_owned(), tag.to_string());
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn plan(&self, event: restore::Event) -> Result<RestorePlan, Refusal> {
+        let now = self.world.now;
+        let accepted = restore::Request::accept(event, &ClusterSet::All, RestoreId::new(now, 0));
+        let Ok(restore::Request::Plan(request)) = accepted else {
+            return Err(Refusal::invalid(format!("this is no plan: {accepted:?}")));
+        };
+        let observed = restore::Observed {
+            volumes: self.world.aws.volumes.clone(),
+            snapshots: self.world.aws.snapshots.clone(),
+            ..restore::Observed::default()
+        };
+        restore::plan(&observed, &request, &operator::settings().restore, now)
+    }
+
+    /// Does all stages at once. `restore_model` tests the steps between.
+    pub(super) fn apply(&mut self, plan: &RestorePlan) {
+        let world = &mut self.world;
+
+        for member in &plan.members {
+            world.make(&AwsCall::Create(Box::new(member.new.clone())));
+            let made = world.aws.created[&member.new.snapshot].clone();
+            world.volume(made.as_str()).tags = member.full.clone();
+        }
+        let heir = world.aws.created[&plan.members[0].new.snapshot].clone();
+        for old in &plan.retire {
+            let owner = plan.members.iter().find(|member| member.old.contains(old));
+            let new = owner.map_or(&heir, |member| &world.aws.created[&member.new.snapshot]);
+            let change = retire(
+                world.aws.volume(old).unwrap(),
+                Some(&plan.id),
+                Some(new),
+                world.now,
+            )
+            .unwrap();
+            world.make(&AwsCall::Retag(change));
+        }
+    }
+}

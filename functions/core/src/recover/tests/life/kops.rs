@@ -1,0 +1,124 @@
+//! What kops does to the cluster. It makes a blank volume where it finds none (`EBSVolume.Find`),
+//! and leaves the volume of a removed member as it is (kops#16971).
+
+use super::Life;
+use super::etcds::blank_disk;
+use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::recovery::record::Size;
+use crate::recover::tests::world::{etcd_of, zone};
+
+pub(super) const MEMBERS: [&str; 5] = ["a", "b", "c", "d", "e"];
+
+impl Life {
+    /// The volume that has this member's tag.
+    pub(super) fn volume_of(&self, etcd: &str, member: &str) -> Option<VolumeId> {
+        let is_its = |volume: &&Volume| {
+            let is_tagged = tags::etcd_tags(&volume.tags).next().is_some();
+            is_tagged && etcd_of(volume) == etcd && volume.zone == zone(member)
+        };
+        Some(self.world.aws.volumes.iter().find(is_its)?.id.clone())
+    }
+
+    pub(super) fn has_group(&self, member: &str) -> bool {
+        let groups = &self.world.aws.groups;
+        groups
+            .iter()
+            .any(|group| group.zones.contains(&zone(member)))
+    }
+
+    pub(super) fn create_cluster(&mut self) {
+        let size = self.pick(&[1, 3, 3, 3, 5]);
+        self.create_cluster_of(size);
+    }
+
+    pub(super) fn create_cluster_of(&mut self, size: usize) {
+        self.tell(format!("a cluster of {size} is created"));
+        self.world.members = MEMBERS[..size].to_vec();
+        self.update_cluster();
+        for etcd in self.etcd_clusters {
+            self.start_empty_etcd(etcd);
+        }
+        self.settle();
+    }
+
+    pub(super) fn start_empty_etcd(&mut self, etcd: &str) {
+        let members = self.world.members.clone();
+        let disks = self.world.etcds.as_mut().unwrap().new_etcd(&members);
+        for (member, disk) in members.iter().zip(disks) {
+            let volume = self.volume_of(etcd, member).unwrap();
+            self.world.disks.insert(volume, disk);
+        }
+    }
+
+    pub(super) fn update_cluster(&mut self) {
+        for member in self.world.members.clone() {
+            if !self.has_group(member) {
+                self.world.add_group(member);
+            }
+            self.world.group(member).size = Size { min: 1, desired: 1 };
+            for etcd in self.etcd_clusters {
+                let generation = format!("blank{}", self.world.disks.len());
+                let mut volume = self.world.volume_of_kops(&generation, etcd, member);
+                if let Some(found) = self.volume_of(etcd, member) {
+                    self.world.volume(found.as_str()).tags = volume.tags;
+                } else {
+                    volume.created = self.world.now;
+                    self.world.disks.insert(volume.id.clone(), blank_disk());
+                    self.world.aws.volumes.push(volume);
+                }
+                self.world.write_spec(etcd, "3.5.16");
+            }
+        }
+    }
+
+    pub(super) fn resize_to(&mut self, size: usize) {
+        let before = self.world.members.len();
+        self.tell(format!("{before} members become {size}"));
+        // A member that returns needs a blank volume.
+        for member in MEMBERS.iter().take(size).skip(before) {
+            self.world
+                .aws
+                .volumes
+                .retain(|volume| volume.zone != zone(member));
+        }
+        self.world.members = MEMBERS[..size].to_vec();
+        self.update_cluster();
+        self.settle();
+        for member in &MEMBERS[size..] {
+            self.delete_group(member);
+        }
+        self.settle();
+        // A point with other members is restored only by hand, after a change of the spec.
+        self.good_points.clear();
+    }
+
+    pub(super) fn delete_group(&mut self, member: &str) {
+        if !self.has_group(member) {
+            return;
+        }
+        for node in self.world.group(member).members.clone() {
+            self.world.shut_down(&node.id);
+        }
+        let groups = &mut self.world.aws.groups;
+        groups.retain(|group| !group.zones.contains(&zone(member)));
+    }
+
+    pub(super) fn delete_cluster(&mut self) {
+        self.tell("the cluster is deleted");
+        for member in MEMBERS {
+            self.delete_group(member);
+        }
+        self.world.aws.volumes.clear();
+        self.good_points.clear();
+        self.settle();
+    }
+
+    /// Lets nodes end and start.
+    pub(super) fn settle(&mut self) {
+        for _ in 0..5 {
+            self.world.pass_seconds(150);
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! What is promised. It is judged by the disks and the spec alone, and never by our model.
+
+use etcd_backup_contract::advice::{Part, Remedy, Request};
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::status::Need;
+
+use super::Life;
+use super::etcds::{Write, last_write};
+use super::functions::settings;
+use crate::backup::{self, EtcdClusterOutcome};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::fixtures::etcd_cluster;
+use crate::recover::tests::world::CLUSTER;
+use crate::recover::{self, Proposed};
+use crate::restore::{Mode, RefusalKind};
+use crate::verify;
+
+/// The error is the broken promise.
+pub(super) type Kept = Result<(), String>;
+
+/// A recovery point from which every member could start.
+pub(super) struct GoodPoint {
+    etcd: &'static str,
+    write: Write,
+    snapshots: Vec<SnapshotId>,
+}
+
+/// The newest data of an etcd cluster that can still be had.
+pub(super) struct WithinReach {
+    etcd: &'static str,
+    in_a_point: Option<Write>,
+    on_a_member: Option<Write>,
+    /// Whether that point's members could join that member. If not, a warning excuses its loss.
+    can_continue: bool,
+}
+
+impl Life {
+    fn all_members_work(&self, etcd: &str) -> bool {
+        let works = |member: &&str| {
+            self.volume_of(etcd, member).is_some_and(|volume| {
+                self.etcds().serving[etcd].contains(&volume)
+                    && self.world.disks[&volume].verdict == Verdict::Ok
+            })
+        };
+        self.world.members.iter().all(works)
+    }
+
+    /// The last write that the operator wants to have.
+    fn wanted(&self, etcd: &str) -> Write {
+        let etcds = self.etcds();
+        match self.emptied.get(etcd) {
+            Some(&lost) if !etcds.has(etcds.newest[etcd], etcds.first_write(lost)) => lost,
+            _ => etcds.newest[etcd],
+        }
+    }
+
+    pub(super) fn has_quorum(&self, etcd: &str) -> bool {
+        !self.etcds().serving[etcd].is_empty()
+    }
+
+    pub(super) fn is_healthy(&self, etcd: &str) -> bool {
+        self.all_members_work(etcd) && self.wanted(etcd) == self.etcds().newest[etcd]
+    }
+
+    pub(super) fn is_well(&self) -> bool {
+        self.etcd_clusters.iter().all(|etcd| self.is_healthy(etcd))
+    }
+
+    /// A backup has just taken the snapshots from this place in EC2's list on.
+    pub(super) fn note_good_points(&mut self, first_new: usize) {
+        for etcd in self.etcd_clusters {
+            let new = &self.world.aws.snapshots[first_new..];
+            let of_member = |member: &&str| {
+                let volume = self.volume_of(etcd, member)?;
+                Some(
+                    new.iter()
+                        .find(|snapshot| snapshot.volume == volume)?
+                        .id
+                        .clone(),
+                )
+            };
+            let Some(snapshots) = self
+                .world
+                .members
+                .iter()
+                .map(of_member)
+                .collect::<Option<Vec<_>>>()
+            else {
+                continue;
+            };
+            let disks: Vec<_> = snapshots
+                .iter()
+                .map(|id| &self.world.contents[id])
+                .collect();
+            if disks
+                .iter()
+                .all(|disk| disk.verdict == Verdict::Ok && disk.voters == disks[0].voters)
+                && let Some(write) = disks.into_iter().filter_map(last_write).max()
+            {
+                self.good_points.push(GoodPoint {
+                    etcd,
+                    write,
+                    snapshots,
+                });
+            }
+        }
+    }
+
+    fn last_good_point(&self, etcd: &str) -> Option<&GoodPoint> {
+        let has_wanted_data = |point: &&GoodPoint| {
+            point.etcd == etcd && self.etcds().has(self.wanted(etcd), point.write)
+        };
+        self.good_points.iter().rfind(has_wanted_data)
+    }
+
+    pub(super) fn check_that_needed_points_stay(&self) -> Kept {
+        for etcd in self.etcd_clusters {
+            if let Some(point) = self.last_good_point(etcd)
+                && point
+                    .snapshots
+                    .iter()
+                    .any(|id| self.world.aws.snapshot(id).is_none())
+            {
+                return Err("the last point before a loss is pruned".to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn data_within_reach(&self) -> Vec<WithinReach> {
+        let of_etcd = |etcd: &&'static str| {
+            let members = self.world.members.iter();
+            let survivor = members
+                .filter_map(|member| self.volume_of(etcd, member))
+                .map(|volume| &self.world.disks[&volume])
+                .filter(|disk| disk.verdict == Verdict::Ok)
+                .filter(|disk| {
+                    last_write(disk).is_some_and(|write| self.etcds().has(self.wanted(etcd), write))
+                })
+                .max_by_key(|disk| last_write(disk));
+            let point = self.last_good_point(etcd);
+            let voters_then = point.map(|point| &self.world.contents[&point.snapshots[0]].voters);
+            let on_a_member = survivor.and_then(last_write);
+            WithinReach {
+                etcd,
+                in_a_point: point.map(|point| point.write),
+                on_a_member,
+                can_continue: on_a_member == Some(self.etcds().newest[*etcd])
+                    && voters_then == survivor.map(|disk| &disk.voters),
+            }
+        };
+        self.etcd_clusters.iter().map(of_etcd).collect()
+    }
+
+    pub(super) fn check_that_etcd_has(&mut self, within_reach: &[WithinReach]) -> Kept {
+        for reach in within_reach {
+            let lacks = |write| !self.etcds().has(self.etcds().newest[reach.etcd], write);
+            if reach.in_a_point.is_some_and(lacks) {
+                return Err("etcd has older data than the last good point".to_owned());
+            }
+            if reach.on_a_member.is_some_and(lacks) && (reach.can_continue || !self.was_warned) {
+                return Err("the data of a sound member are discarded".to_owned());
+            }
+        }
+        self.emptied.clear();
+        Ok(())
+    }
+
+    /// Call it when something has said that all is well.
+    pub(super) fn check_that_aws_shows_no_fault(&self) -> Kept {
+        let has_all_volumes = self.etcd_clusters.iter().all(|etcd| {
+            let mut members = self.world.members.iter();
+            members.all(|member| self.volume_of(etcd, member).is_some())
+        });
+        if !has_all_volumes || self.world.sizes().contains(&0) {
+            return Err("all is said to be well, and AWS shows that it is not".to_owned());
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_that_none_goes_back(advised: &[Part]) -> Kept {
+        let goes_back = |command: &Part| match command {
+            Part::Do(Remedy::Recover(command)) => command.replace || command.at.is_some(),
+            Part::Do(Remedy::Send(request)) => matches!(**request, Request::Restore(_)),
+            _ => false,
+        };
+        if advised.iter().any(goes_back) {
+            return Err("a healthy etcd is advised to go back in time".to_owned());
+        }
+        Ok(())
+    }
+
+    /// `recover` reads snapshots itself, so all get the same evidence in a copy of the world.
+    pub(super) fn check_that_all_agree(&mut self) -> Kept {
+        let untouched = self.world.clone();
+        self.verify(&verify::Request::Sweep, verify::Reads::All)?;
+        let plan = self.next_backup();
+        let outcomes: Vec<_> = plan
+            .etcd_clusters
+            .iter()
+            .map(EtcdClusterOutcome::untried)
+            .collect();
+        let report = backup::report(&plan, &outcomes, settings().max_skew, self.world.now);
+        let status = self.status();
+        for of_etcd in &status.etcd_clusters {
+            let (id, need) = (etcd_cluster(CLUSTER, &of_etcd.etcd_cluster), of_etcd.need);
+            let disagrees = |who: &str| Err(format!("{who} and `status` ({need}) disagree"));
+
+            let metrics = report
+                .metrics
+                .iter()
+                .find(|one| one.etcd_cluster == id)
+                .unwrap();
+            let has_alarm = metrics.missing + metrics.stalled + metrics.not_working > 0;
+            let is_content = !status.etcd_clusters[0].need.is_any() && status.warnings.is_empty();
+            let shows_in_snapshots = matches!(need, Need::Outage | Need::Repair);
+            if (has_alarm && is_content) || (shows_in_snapshots && !has_alarm) {
+                return disagrees("the metrics");
+            }
+
+            if let Ok(plan) = self.plan(id.event(Mode::Plan)) {
+                let lost = plan.lost.as_ref().map_or(0, |lost| lost.members.len());
+                if of_etcd.volumes + lost != of_etcd.members {
+                    return disagrees("`plan`");
+                }
+            }
+
+            let request = recover::Request {
+                etcd_clusters: [id.name].into(),
+                ..recover::Request::default()
+            };
+            let agrees = match self.world.dry_run(&request) {
+                Proposed::Ready(_) => need <= Need::Outage,
+                Proposed::Refused(refusals) => {
+                    need != Need::Restore || refusals[0].kind != RefusalKind::NothingLost
+                }
+                Proposed::Ended(_) | Proposed::Read(_) => !need.is_urgent(),
+            };
+            if !agrees {
+                return disagrees("`recover`");
+            }
+        }
+        self.world = untouched;
+        Ok(())
+    }
+}
