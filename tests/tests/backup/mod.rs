@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod by_hand;
+mod deletion;
 mod discovery;
 mod effectively_once;
 mod failures;

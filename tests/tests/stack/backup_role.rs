@@ -46,6 +46,25 @@ async fn of_a_migration() -> Vec<Request> {
         .collect()
 }
 
+/// What `accept_deletion` asks.
+async fn of_a_deletion() -> Vec<Request> {
+    let account = LocalAws::account();
+    let kops = Kops::cluster(CLUSTER).etcd(["main"]).single_master();
+    let mut cluster = kops.create(&account).await;
+    cluster.past_point("main", "2026-11-20T02:00:00Z").await;
+    cluster.lose("main", "a").await;
+    let tags = all_tags(&account).await;
+    account.forget_calls().await;
+    let backup = Function::named("backup").account(&account).start().await;
+    let event = json!({"cluster": CLUSTER, "accept_deletion": true});
+    assert_eq!(backup.invoke(event).await.unwrap()["outcome"], "accepted");
+    let calls = account.all_calls().await;
+    calls
+        .iter()
+        .flat_map(|call| asked(call, |id| tags[id].clone()))
+        .collect()
+}
+
 #[tokio::test]
 async fn every_call_of_a_run_is_allowed_and_no_other_action_is() {
     let account = LocalAws::account();
@@ -84,6 +103,7 @@ async fn every_call_of_a_run_is_allowed_and_no_other_action_is() {
         .flat_map(|call| asked(call, |id| tags[id].clone()))
         .collect();
     questions.extend(of_a_migration().await);
+    questions.extend(of_a_deletion().await);
     assert!(
         questions
             .iter()
@@ -191,5 +211,36 @@ fn it_is_limited_to_volumes_of_the_clusters_and_to_marked_snapshots_without_a_pi
             of(&of_volume(OTHER)),
         ),
         (false, "a volume of no cluster", of(&strange)),
+    ]);
+}
+
+#[test]
+fn the_only_tag_that_it_may_add_to_our_snapshots_is_that_of_an_accepted_deletion() {
+    let accepted = tags::of([("etcd-backup/deletion-accepted", "2026-11-23T02:00:00Z")]);
+    let unpinned = tags::of([("etcd-backup/keep", "false")]);
+    let ours = of_snapshot(CLUSTER);
+    let of_no_point = tags::of([("etcd-backup/cluster", CLUSTER)]);
+    let write = |snapshot: &Tags, named: &Tags| on(SNAPSHOT, "ec2:CreateTags", snapshot, named);
+    let on_a_volume = on(VOLUME, "ec2:CreateTags", &ours, &accepted);
+    let removed = on(SNAPSHOT, "ec2:DeleteTags", &ours, &accepted);
+    let role = Stack::with(&json!({"Clusters": CLUSTER})).role("BackupRole");
+    role.answers(&[
+        (true, "that key", write(&ours, &accepted)),
+        (false, "another key", write(&ours, &unpinned)),
+        (false, "both keys", write(&ours, &and(&accepted, &unpinned))),
+        (false, "no key", write(&ours, &Tags::new())),
+        (
+            false,
+            "of another cluster",
+            write(&of_snapshot(OTHER), &accepted),
+        ),
+        (
+            false,
+            "of another tool",
+            write(&of_volume(CLUSTER), &accepted),
+        ),
+        (false, "of no point", write(&of_no_point, &accepted)),
+        (false, "on a volume", on_a_volume),
+        (false, "removed", removed),
     ]);
 }
