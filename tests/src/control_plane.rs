@@ -331,6 +331,18 @@ impl ControlPlane<'_> {
         acknowledged.as_u64().expect("a number")
     }
 
+    /// Removes a member from a real etcd.
+    pub async fn remove_member(&self, etcd: &str, member: &str) {
+        let which = json!({"name": etcd, "member": member});
+        self.account.control.post("etcd/removed", &which).await;
+    }
+
+    /// Damages the database on a real member's volume. Its etcd runs on, but cannot start again.
+    pub async fn damage(&self, etcd: &str, member: &str) {
+        let which = json!({"name": etcd, "member": member});
+        self.account.control.post("etcd/damaged", &which).await;
+    }
+
     /// The member that leads a real etcd.
     pub async fn leader(&self, etcd: &str) -> String {
         let leader = self.account.control.post("etcd/leader", &json!(etcd)).await;

@@ -173,6 +173,20 @@ impl Kops<'_> {
         id
     }
 
+    /// Lists only these members in their volumes' tags. As kops does, it leaves the volumes of the
+    /// others as they are (kops#16971).
+    pub async fn shrink_to(&mut self, members: &[&str]) {
+        self.volumes
+            .retain(|(_, member), _| members.contains(&member.as_str()));
+        for volume in self.volumes.values_mut() {
+            let listed = format!("{}/{}", volume.member, members.join(","));
+            volume
+                .tags
+                .insert(format!("k8s.io/etcd/{}", volume.etcd), listed);
+            self.account.tag(&volume.id, &volume.tags).await;
+        }
+    }
+
     /// Makes a second volume with the tags of a member's volume. Returns its id.
     pub async fn duplicate(&self, etcd: &str, member: &str) -> String {
         let volume = self.get(etcd, member);

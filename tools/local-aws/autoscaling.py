@@ -222,6 +222,8 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("POST", "etcd/put"): lambda owner, asked: owner.groups.members.put(**asked),
     ("POST", "etcd/writer"): lambda owner, asked: owner.groups.members.keep_writing(**asked),
     ("GET", "etcd/acknowledged"): lambda owner, _: owner.groups.members.acknowledged(),
+    ("POST", "etcd/removed"): lambda owner, asked: owner.groups.members.remove(**asked),
+    ("POST", "etcd/damaged"): lambda owner, asked: owner.groups.members.damage(**asked),
     ("POST", "etcd/leader"): lambda owner, name: owner.groups.members.leader(name),
     ("POST", "etcd/state"): lambda owner, asked: owner.groups.members.state(**asked),
 }

@@ -23,7 +23,7 @@ from typing import Any
 
 from moto.ebs.models import Block
 
-from members import BLOCK_SIZE, Members, Running, block
+from members import BLOCK_SIZE, PAGE, Members, Running, block
 
 DATA = "var/etcd/data"
 # Room for the two files of 64 MB that etcd allocates for its WAL, and for what it needs at its start.
@@ -154,6 +154,26 @@ class Etcds(Members):
 
     def acknowledged(self) -> int:
         return self.writer.result() if self.writer else 0
+
+    def remove(self, name: str, member: str) -> None:
+        """Removes a member from etcd, which refuses that until the others have been connected for five seconds."""
+        other = next(one for one in self.of(name) if one.member != member)
+        for _ in range(600):
+            ids = {one["name"]: one["ID"] for one in self.call(other, "cluster/member/list", {})["members"]}
+            if member not in ids:
+                return
+            with contextlib.suppress(ValueError):
+                self.call(other, "cluster/member/remove", {"ID": ids[member]}, seconds=0)
+            time.sleep(0.1)
+        raise ValueError(f"{name} does not remove {member}")
+
+    def damage(self, name: str, member: str) -> None:
+        """Destroys both meta pages of a database. Its etcd keeps the sound file open, so it runs on, but cannot start again."""
+        [one] = [one for one in self.of(name) if one.member == member]
+        database = self.mounted(one.volume) / DATA / "member/snap/db"
+        damaged = bytes(2 * PAGE) + database.read_bytes()[2 * PAGE :]
+        database.unlink()
+        database.write_bytes(damaged)
 
     def leader(self, name: str) -> str:
         statuses = {one.member: self.call(one, "maintenance/status", {}) for one in self.of(name)}

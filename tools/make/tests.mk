@@ -42,7 +42,7 @@ WITH_ETCDS = ETCD=$(ETCD) ETCD_3_1=$(ETCD_3_1) ETCD_3_2=$(ETCD_3_2) ETCD_3_3=$(E
 # Needs Linux, e2fsprogs, micromamba or etcd 3.1 to 3.4, and apt-get or etcd 3.5.
 test-etcd: check-tools local-aws build-program $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) ## Verdicts, recoveries and replays with real etcds
 	$(LINTED) $(WITH_ETCDS) RUST_TEST_THREADS=3 cargo test --workspace --locked --test etcds -- --ignored
-	$(LINTED) $(WITH_ETCDS) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_survivors
+	$(LINTED) $(WITH_ETCDS) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_
 
 # Needs Linux, e2fsprogs, openssl and micromamba.
 test-kubernetes: check-tools local-aws build-program $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm

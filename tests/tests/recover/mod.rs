@@ -1,6 +1,7 @@
 //! `etcd-backup recover`, on clusters whose groups, nodes and members the local AWS runs.
 
 mod bad_days;
+mod damage;
 mod deaths;
 mod etcds;
 mod flows;
@@ -10,6 +11,8 @@ mod members;
 mod old_etcds;
 mod others;
 mod outages;
+mod real_damage;
+mod real_shrinking;
 mod real_survivors;
 mod refusals;
 mod survivors;
@@ -209,6 +212,12 @@ pub(crate) async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<
         .iter()
         .map(|(_, group)| group.nodes.len() - 1)
         .collect()
+}
+
+/// Whether the volume still exists, and is retired.
+async fn is_retired(account: &Account, volume: &str) -> bool {
+    let volume = account.volume(volume).await;
+    volume.is_some_and(|volume| volume.tags.contains_key("etcd-backup/retired-at"))
 }
 
 /// Whether each member of the etcd cluster has a volume from a snapshot.
