@@ -1,5 +1,11 @@
 //! A recovery that continues from a survivor. Of the simulated members, c has the longest log.
 
+use std::path::{Path, PathBuf};
+
+use futures::future::join_all;
+use scenarios::Function;
+
+use super::damage::{damaged, with_second_probes_at_once};
 use super::deaths::{at_each_change, step_by_step};
 use super::flows::confirming_with;
 use super::interference::killed_at;
@@ -18,6 +24,39 @@ async fn was_ever_retagged(account: &Account, volume: &str) -> bool {
     taggings.any(|call| call.params.values().any(|value| value == volume))
 }
 
+/// Takes points on four later days, and keeps as few as it can. Returns how many snapshots that
+/// has deleted.
+async fn prune_for_days(account: &Account, program: &Path) -> usize {
+    let backup = Function::named("backup").at(program).account(account);
+    let backup = backup.env("RETENTION", "keep-last=1").start().await;
+    let before = account.calls("DeleteSnapshot").await.len();
+    for hours in [30, 60, 90, 120] {
+        later(account, hours * 60).await;
+        // In the middle of a recovery, a member may have no volume.
+        if let Err(error) = backup.invoke(json!({"prune": true})).await {
+            assert_eq!(error.error_type, "BackupIncomplete", "{error:?}");
+        }
+    }
+    let pruned = account.calls("DeleteSnapshot").await.len() - before;
+
+    // The clock goes back, and no point may be of the future.
+    account.real_clock().await;
+    for snapshot in account.snapshots().await {
+        if snapshot.start_time > Timestamp::now() {
+            let deletion = account.ec2().delete_snapshot().snapshot_id(snapshot.id);
+            deletion.send().await.unwrap();
+        }
+    }
+    pruned
+}
+
+/// Those of the snapshots that no longer exist.
+async fn gone<'s>(account: &Account, snapshots: &'s [Snapshot]) -> Vec<&'s Snapshot> {
+    let left = account.snapshots().await;
+    let is_gone = |snapshot: &&Snapshot| left.iter().all(|other| other.id != snapshot.id);
+    snapshots.iter().filter(is_gone).collect()
+}
+
 #[tokio::test]
 async fn it_goes_on_if_each_run_dies_at_its_first_change_and_the_survivors_snapshot_is_kept() {
     let account = LocalAws::account();
@@ -28,11 +67,9 @@ async fn it_goes_on_if_each_run_dies_at_its_first_change_and_the_survivors_snaps
     assert_eq!(has_ended_well(&account, &plane).await, 1);
     assert!(!was_ever_retagged(&account, &survivor).await);
 
-    for hours in [30, 60] {
-        later(&account, hours * 60).await;
-        shell.answer("backup --retention keep-last=1").await;
-    }
     let snapshots = account.snapshots().await;
+    assert!(prune_for_days(&account, &Function::program()).await > 0);
+    assert_eq!(gone(&account, &snapshots).await, Vec::<&Snapshot>::new());
     let is_its = |key: &String| key.ends_with("/survivor");
     assert_eq!(
         snapshots
@@ -172,57 +209,82 @@ async fn after_a_total_loss_the_newer_backup_is_named_and_a_denial_only_warns() 
     );
 }
 
-/// `RELEASED_PROGRAM` is the program of version 0.4 or 0.5.
+const MILESTONES: [&str; 8] = [
+    "intent",
+    "volumes",
+    "recover-down",
+    "continue-cut",
+    "recover-started",
+    "recover-quorum",
+    "recover-proven",
+    "recover-ended",
+];
+
+/// The program of version 0.4 or later that `RELEASED_PROGRAM` names.
+fn released_program() -> PathBuf {
+    let program = std::env::var_os("RELEASED_PROGRAM").expect("it names the program");
+    program.into()
+}
+
+fn released(plane: &ControlPlane<'_>) -> Terminal {
+    plane.terminal().at(released_program())
+}
+
 #[tokio::test]
 #[ignore = "needs a released program"]
 async fn an_earlier_version_does_no_harm_at_any_milestone() {
-    let program = std::env::var_os("RELEASED_PROGRAM").expect("it names the program");
-    let marks = [
-        "intent",
-        "volumes",
-        "recover-down",
-        "continue-cut",
-        "recover-started",
-        "recover-quorum",
-        "recover-proven",
-        "recover-ended",
-    ];
-    for mark in marks {
+    let recoveries = MILESTONES.map(async |mark| {
         let account = LocalAws::account();
-        let (plane, shell, survivor) = only_c_survives(&account).await;
-        let earlier = plane.terminal().at(program.clone().into());
+        let (plane, shell, _) = only_c_survives(&account).await;
         killed_at(&account, &shell, "", mark).await;
-        let snapshots = account.snapshots().await;
-
-        account.forget_calls().await;
-        let ran = earlier.run("recover --yes").await;
-        assert!(account.writes().await.is_empty(), "{mark}: {ran:?}");
-
-        // Only complete points let older ones be pruned.
-        for hours in [30, 60] {
-            let slot = Timestamp::now() + SignedDuration::from_hours(hours);
-            account.clock(&slot.to_string()).await;
-            earlier.run("backup --retention keep-last=1").await;
+        // Later versions know survivors, and may go on.
+        let version = released(&plane).run("--version").await.out;
+        if version.contains(" 0.4.") || version.contains(" 0.5.") {
+            does_not_go_on(&account, &plane, mark).await;
         }
-        account.real_clock().await;
-        for snapshot in snapshots {
-            assert!(
-                account.snapshot(&snapshot.id).await.is_some(),
-                "{mark}: {snapshot:?}"
-            );
-        }
+        prunes_and_undoes_without_harm(&account, &plane, mark).await;
+    });
+    join_all(recoveries).await;
+}
 
-        let has_quorum = is_marked(&account, "recover-quorum").await;
-        let ran = earlier.run("recover --undo --yes").await;
-        assert_eq!(ran.code == 0, !has_quorum, "{mark}: {ran:?}");
-        let_the_hooks_end(&plane).await;
-        let answer = succeeds(&shell, "", "recovered").await;
-        assert_eq!(
-            answer["etcd_clusters"][0]["continued_from"],
-            json!(["c"]),
-            "{mark}"
-        );
-        assert!(!was_ever_retagged(&account, &survivor).await, "{mark}");
-        account.close().await;
-    }
+#[tokio::test]
+#[ignore = "needs a released program"]
+async fn an_earlier_version_does_no_harm_at_any_milestone_with_damaged_members() {
+    let recoveries = MILESTONES.map(async |mark| {
+        let account = LocalAws::account();
+        let (plane, shell) = damaged(&account).await;
+        with_second_probes_at_once(&account, killed_at(&account, &shell, "", mark)).await;
+        does_not_go_on(&account, &plane, mark).await;
+        prunes_and_undoes_without_harm(&account, &plane, mark).await;
+    });
+    join_all(recoveries).await;
+}
+
+async fn does_not_go_on(account: &Account, plane: &ControlPlane<'_>, mark: &str) {
+    account.forget_calls().await;
+    let ran = released(plane).run("recover --yes").await;
+    assert!(account.writes().await.is_empty(), "{mark}: {ran:?}");
+}
+
+/// After the released program has done both, this one still continues from c.
+async fn prunes_and_undoes_without_harm(account: &Account, plane: &ControlPlane<'_>, mark: &str) {
+    let earlier = released(plane);
+    let snapshots = account.snapshots().await;
+    let pruned = prune_for_days(account, &released_program()).await;
+    // Until then, pruning pauses whenever a member has no volume.
+    let all_have_volumes = is_marked(account, "recover-proven").await;
+    assert!(pruned > 0 || !all_have_volumes, "{mark}");
+    let lost = gone(account, &snapshots).await;
+    assert!(lost.is_empty(), "{mark}: {lost:?}");
+
+    let has_quorum = is_marked(account, "recover-quorum").await;
+    let ran = earlier.run("recover --undo --yes").await;
+    assert_eq!(ran.code == 0, !has_quorum, "{mark}: {ran:?}");
+    let_the_hooks_end(plane).await;
+    let answer = succeeds(&plane.terminal(), "", "recovered").await;
+    let main = &answer["etcd_clusters"][0];
+    assert_eq!(main["continued_from"], json!(["c"]), "{mark}");
+    let survivor = plane.kops.volume("main", "c");
+    assert!(!was_ever_retagged(account, survivor).await, "{mark}");
+    account.close().await;
 }
