@@ -40,10 +40,7 @@ async fn five_members_become_three_and_come_back_with_their_newest_data() {
     assert!(warns(&status, "VolumeLeftOver", &left_over), "{status}");
 
     plane.lose("main", &ALL).await;
-    // A plan retires no volume without `--replace`, so its screen ends with that command.
-    let refused = shell.run("plan").await;
-    let again = format!("{} --json", refused.next_command());
-    let plan = result(&shell.line(&again).await, "planned");
+    let plan = result(&shell.run("plan --json").await, "planned");
     assert!(plan["apply"].is_object(), "{plan}");
     assert_eq!(plan["recovery_point"], newest, "{plan}");
     assert!(warns(&plan, "VolumeLeftOver", &left_over), "{plan}");

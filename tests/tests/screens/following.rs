@@ -176,7 +176,7 @@ async fn through_a_stack() {
     person.decline("apply ");
     person.decline("verify ");
     assert!(stranger.writes().await.is_empty());
-person.decline("--accept-deletion");
+    person.decline("--accept-deletion");
     person.finish();
 }
 

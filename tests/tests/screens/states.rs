@@ -139,8 +139,8 @@ async fn one_member_is_lost() {
     }
     assert!(!person.run("status --verbose").await.out.contains("--yes"));
     let accept = person.suggested("--accept-deletion");
-assert_eq!(person.line(&accept).await.code, 0);
-person.follow().await;
+    assert_eq!(person.line(&accept).await.code, 0);
+    person.follow().await;
     insta::assert_snapshot!(person.finish());
 }
 

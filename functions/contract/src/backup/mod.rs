@@ -275,7 +275,7 @@ names! {
         /// would be, so that such a finding never causes an earlier deletion.
         WouldStayIfSound = "would-stay-if-sound",
         /// `verify` has found damage or other data in a later point, and this may be the last good
-        /// one: it is unread, or was the last that had been read.
+        /// one: it is unread, or was read and is from the day before the last good one.
         MayBeLastGood = "may-be-last-good",
         /// A person took it less than 24 hours before the newest point, and the policy has
         /// `keep-hourly`.

@@ -11,6 +11,7 @@ use jiff::Timestamp;
 
 use super::health::{Examiner, Health};
 use super::report::statuses;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -194,10 +195,10 @@ fn without_groups_warning(listing: &Listing, state: &EtcdClusterState<'_>) -> Op
     {
         return None;
     }
-    let detached = join(detached);
     let message = text![
-        "no node has attached the volume of {detached} of {etcd_cluster}, and an Auto Scaling \
-         group is missing. Check that the control-plane nodes run"
+        "{etcd_cluster} has too few attached volumes, and an Auto Scaling group is missing. If no \
+         node is starting: ",
+        commands::kops("update", cluster, &["--yes"])
     ];
     Some(etcd_cluster.warning(WarningType::GroupsUnknown, message))
 }

@@ -1,6 +1,7 @@
 //! What has to be done about an etcd cluster, the most urgent first.
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::Need;
 use jiff::{SignedDuration, Timestamp};
 
@@ -67,8 +68,14 @@ fn overdue(state: &EtcdClusterState<'_>, period: Period, now: Timestamp) -> Opti
     if now.duration_since(newest.time()) > recent {
         return Some(Need::Backup);
     }
+    // `verify` would read such a point again, and find it corrupt again.
+    let has_newer_point = state
+        .points
+        .iter()
+        .any(|point| point.slot > newest && point.state() == PointState::Complete);
     match state.newest_verified() {
         Some(verified) if newest.since(verified) <= recent + READ_WITHIN => None,
+        _ if has_newer_point => Some(Need::Backup),
         _ => Some(Need::Verify),
     }
 }

@@ -54,8 +54,9 @@ fn the_day_is_measured_from_the_fresh_point() {
 
 #[test]
 fn a_corrupt_point_does_not_take_the_place_of_the_point_before() {
+    // Without a later verdict, the unread points would stay in any case.
     let points = [
-        fresh("23T14:45"),
+        fresh("23T14:45").verified(),
         ordinary("23T14:00").corrupt(),
         ordinary("23T13:00"),
         ordinary("23T12:00"),

@@ -37,8 +37,8 @@ fn points_since(newest: &str) -> Vec<Snapshot> {
 #[test]
 fn volumes_gone_fail_every_member_for_seven_days_or_while_their_cluster_is_named() {
     assert_eq!(NOW, "2026-11-23T02:00:40Z");
-    let gone = "this etcd cluster has recovery points, but no volumes. Were their tags changed? \
-                Is this the right region?";
+    let gone = "this etcd cluster has recovery points, but no volumes. Check their tags, and \
+                the region";
     let all_fail = ["a", "b", "c"].map(|member| format!("main: {member} - nothing: {gone}"));
     let is_over =
         "NotFound: main of k8s.example.com has no volumes any more; its recovery points are kept";

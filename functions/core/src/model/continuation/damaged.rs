@@ -13,10 +13,13 @@ use crate::model::raft::LogEnd;
 /// Why it is not proven that the survivors have every write.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Doubt {
-    #[error("the log of member {0} cannot be read, so it may have writes that no survivor has")]
+    #[error(
+        "the log of member {0} cannot be read to its end, so it may have writes that no survivor has"
+    )]
     Unreadable(Member),
     #[error(
-        "the log of member {member} ends with entry {own}, after that of every survivor ({survivors})"
+        "the log of member {member} goes further than that of every survivor: to entry {} of term \
+         {}, and not only to entry {} of term {}", own.index, own.term, survivors.index, survivors.term
     )]
     Ahead {
         member: Member,
@@ -25,12 +28,17 @@ pub(crate) enum Doubt {
     },
 }
 
-/// Where the log ends, whatever the verdict is.
+/// Where the log ends, whatever the verdict is. `None` also if it has lost entries that the
+/// member has applied.
 pub(crate) fn log_end(found: &Findings) -> Option<LogEnd> {
-    Some(LogEnd {
+    let end = LogEnd {
         term: found.wal_last_term?,
         index: found.wal_last_index?,
-    })
+    };
+    match found.consistent_index.max(found.commit) {
+        Some(known) if known > end.index => None,
+        _ => Some(end),
+    }
 }
 
 /// Checks that no log ends after the longest of the survivors'. An entry counts even if its member

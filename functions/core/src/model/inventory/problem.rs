@@ -99,8 +99,8 @@ impl MemberProblem {
             }
             Self::VolumesGone => {
                 text![
-                    "this etcd cluster has recovery points, but no volumes. Were their tags \
-                     changed? Is this the right region?"
+                    "this etcd cluster has recovery points, but no volumes. Check their tags, and \
+                     the region"
                 ]
             }
             Self::LacksCluster { volume, cluster } => {

@@ -15,7 +15,7 @@ use super::shrinking::Shrinking;
 use super::slot_snapshots::SlotSnapshots;
 use super::uncounted::Uncounted;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
-use crate::model::ec2::slot::Slot;
+use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
 use crate::model::members::data::with_data;
 use crate::model::members::lost::Lost;
 use crate::model::members::{Members, Signs};
@@ -131,7 +131,11 @@ impl<'a> EtcdClusterState<'a> {
             of_members: points,
             as_taken,
         } = evidence.points;
-        let accepted = deletion_accepted(&etcd_cluster, &points, surroundings.records);
+        // Only a forged tag is of a time to come.
+        let is_past =
+            |time: &Timestamp| time.duration_since(surroundings.expectation.now) <= CLOCKS_DIFFER;
+        let accepted =
+            deletion_accepted(&etcd_cluster, &points, surroundings.records).filter(is_past);
         let misses = |newest| {
             surroundings
                 .expectation
@@ -267,7 +271,7 @@ impl<'a> EtcdClusterState<'a> {
         if self.judged.roster.is_restored_since(newest) {
             return None;
         }
-        replaced_data::warning(&self.etcd_cluster, points, newest)
+        Some(replaced_data::recent(points, newest)?.warning(&self.etcd_cluster))
     }
 
     /// The warning about its left-over volumes. After a loss, nobody should delete any volume.

@@ -1,9 +1,10 @@
 //! Whether a member's volume has its data, or is a blank one that kops has made in its place.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
+use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::OurSnapshot;
@@ -36,35 +37,40 @@ fn has_one_etcd_on_each_volume(point: &RecoveryPoint) -> bool {
     cluster_ids.is_some_and(|ids| ids.iter().flatten().count() <= 1)
 }
 
-/// Whether a member's volume can have its data. `before`: the member's snapshot in the point
+/// Whether a member's volume can have its data. `before` are the snapshots of the point
 /// [`with_data`].
 pub(super) fn has_data(
+    member: &Member,
     volume: &Volume,
-    before: Option<&OurSnapshot>,
+    before: &BTreeMap<&Member, &OurSnapshot>,
     points: &[RecoveryPoint],
 ) -> bool {
     if volume.is_leaving() || volume.state == VolumeState::Error {
         return false;
     }
-    let Some(before) = before else {
+    let is_blank_replacement = before
+        .get(member)
+        .is_some_and(|before| before.volume.id != volume.id && is_blank(volume, before.started));
+    if !is_blank_replacement {
         return true;
-    };
-    let is_blank_replacement = before.volume.id != volume.id && is_blank(volume, before.started);
-    !is_blank_replacement || has_joined(volume, before, points)
+    }
+    // It has joined if it shares its etcd with one of the earlier volumes.
+    let own = etcds_on(&volume.id, points);
+    before
+        .values()
+        .any(|earlier| !etcds_on(&earlier.volume.id, points).is_disjoint(&own))
 }
 
-/// Whether a snapshot of the blank volume has shown the etcd that the member had before. Its point
-/// need not count, because another member may have been lost or damaged since.
-fn has_joined(volume: &Volume, before: &OurSnapshot, points: &[RecoveryPoint]) -> bool {
-    let Some(before) = before.position() else {
-        return false;
-    };
+/// The cluster ids that `verify` has found on this volume. Their points need not count, because
+/// another member may be lost or damaged.
+fn etcds_on(volume: &VolumeId, points: &[RecoveryPoint]) -> BTreeSet<Option<u64>> {
     points
         .iter()
         .flat_map(|point| &point.snapshots)
-        .filter(|snapshot| snapshot.volume.id == volume.id)
+        .filter(|snapshot| snapshot.volume.id == *volume)
         .filter_map(OurSnapshot::position)
-        .any(|position| position.cluster == before.cluster)
+        .map(|position| position.cluster)
+        .collect()
 }
 
 /// Whether the volume was made blank after this moment. kops does that when it finds no volume for

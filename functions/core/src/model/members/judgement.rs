@@ -106,7 +106,7 @@ impl<'a> Members<'a> {
                 .iter()
                 .filter(|(owner, _)| owner == member)
                 .map(|(_, volume)| *volume)
-                .partition(|volume| has_data(volume, before.get(member).copied(), points));
+                .partition(|volume| has_data(member, volume, &before, points));
             // Of several volumes, the member runs on the attached one.
             let standing = match with_data.iter().max_by_key(|volume| volume.is_attached()) {
                 Some(volume) => {

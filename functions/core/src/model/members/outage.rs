@@ -95,6 +95,17 @@ impl Members<'_> {
         text!["Do this step only if they do not come back. ", way]
     }
 
+    /// What new nodes would do to it, if too many members are damaged.
+    pub(crate) fn would_not_restart(&self) -> Text {
+        let name = &self.etcd_cluster.name;
+        text![
+            "{name} is damaged, and would have no quorum on the new nodes. If it still runs, first \
+             save its data with `etcdctl snapshot save` (",
+            links::ETCDCTL_ON_A_MASTER,
+            ")"
+        ]
+    }
+
     /// What keeps the data of a survivor that cannot start.
     pub(crate) fn repairs_of_survivors(&self) -> Vec<Text> {
         let mut steps = Vec::new();
@@ -129,26 +140,24 @@ impl Members<'_> {
         way_without(&self.etcd_cluster.cluster, &volumes)
     }
 
-    /// How to replace one member, while damaged members keep the quorum. A lost one comes first.
-    pub(crate) fn replace_one(&self) -> Text {
+    /// How to replace one member, while damaged members keep the quorum. A lost one comes first, and
+    /// then one that is not among the `running`.
+    pub(crate) fn replace_one(&self, running: &[&Member]) -> Text {
         let (members, remains) = if let Some(lost) = self.lost() {
             (lost.members, lost.remains)
         } else {
-            let first: BTreeSet<_> = self
-                .damaged()
-                .iter()
-                .take(1)
-                .map(|trouble| trouble.member.clone())
-                .collect();
+            let damaged = self.damaged().into_iter().map(|trouble| &trouble.member);
+            let first = BTreeSet::from_iter(
+                damaged
+                    .min_by_key(|member| running.contains(member))
+                    .cloned(),
+            );
             let remains = Remains::of(self.volumes, &self.etcd_cluster, &first, |_| true);
             (first, remains)
         };
         let names = join(&members);
         let mut steps = vec![
-            text![
-                "Replace the members one after the other, and begin with one that is not healthy. \
-             These steps replace {names}"
-            ],
+            text!["Replace the members one after the other. These steps replace {names}"],
             look_at_etcd(),
         ];
         steps.extend(join_empty(

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
 
 use super::data::is_blank;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
@@ -22,6 +23,9 @@ pub(crate) struct Roster<'a> {
     pub volumes: Vec<(Member, &'a Volume)>,
     /// The volumes that are detached, that no other one lists, and whose members etcd has removed.
     pub left_over: Vec<(Member, &'a Volume)>,
+    /// For `main`: when the oldest volume of the cluster's other etcd clusters was made. The cluster
+    /// has not been deleted since.
+    alive_since: Option<Timestamp>,
 }
 
 impl<'a> Roster<'a> {
@@ -49,6 +53,7 @@ impl<'a> Roster<'a> {
             members,
             volumes,
             left_over,
+            alive_since: alive_since(etcd_cluster, all),
         }
     }
 
@@ -121,13 +126,22 @@ impl<'a> Roster<'a> {
     /// name. The newest is first.
     pub(crate) fn own_points<'p>(&self, points: &'p [RecoveryPoint]) -> &'p [RecoveryPoint] {
         let first_made = self.volumes.iter().map(|(_, volume)| volume.created).min();
-        if let (Some(newest), Some(first_made)) = (points.first(), first_made)
-            && self.is_all_blank_since(newest)
-            && was_deleted(newest, first_made)
-        {
-            return &[];
+        let is_made_anew = |newest| {
+            self.is_all_blank_since(newest)
+                && first_made.is_some_and(|made| was_deleted(newest, made))
+        };
+        let mut own = 0;
+        for of_one_cluster in by_cluster(points) {
+            let newest = &of_one_cluster[0];
+            let lives_on = self
+                .alive_since
+                .is_some_and(|since| since <= newest.slot.time());
+            if !lives_on && (own > 0 || is_made_anew(newest)) {
+                break;
+            }
+            own += of_one_cluster.len();
         }
-        by_cluster(points).next().unwrap_or_default()
+        &points[..own]
     }
 }
 
@@ -158,4 +172,19 @@ fn listed_by(mut volumes: Vec<&Volume>, etcd_cluster: &EtcdClusterId) -> BTreeSe
         .filter_map(|volume| listed(&volume.tags, etcd_cluster))
         .flatten()
         .collect()
+}
+
+fn alive_since(etcd_cluster: &EtcdClusterId, all: &[Volume]) -> Option<Timestamp> {
+    if !etcd_cluster.is_main() {
+        return None;
+    }
+    let is_of_another = |volume: &&Volume| {
+        tags::is(&volume.tags, tags::CLUSTER, etcd_cluster.cluster.as_str())
+            && tags::etcd_tags(&volume.tags).any(|(name, _)| name != etcd_cluster.name.as_str())
+    };
+    all.iter()
+        .filter(is_of_another)
+        .filter(|volume| !volume.is_leaving())
+        .map(|volume| volume.created)
+        .min()
 }

@@ -285,9 +285,9 @@ fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Vol
         ]
     } else {
         text![
-            "If all members are healthy, as after a zone has come back, skip to the last step. \
-             The steps between replace {names}. Follow them only if the fault cannot be repaired, \
-             and all other members are healthy",
+            "The next steps replace {names}. Follow them only if the fault cannot be repaired, and \
+             all other members are healthy. Otherwise skip to the last step, as after a zone has \
+             come back",
         ]
     };
     let mut steps = vec![

@@ -68,9 +68,11 @@ impl<'a> Signs<'a> {
             .and_then(|checks| checks.of_member(volume, self.volumes));
         // A group at 0 would not replace an impaired node.
         let is_at_zero = empty_groups.iter().any(|group| group.size.desired == 0);
+        let stands_still = || {
+            matches!(symptom, Some(Symptom::Stalled { .. })) || is_idle(points, member, &volume.id)
+        };
         // Spotinst and `try` have no groups either, so a missing one is not enough.
-        let is_group_gone =
-            self.lacks_group_and_node(cluster, volume) && is_idle(points, member, &volume.id);
+        let is_group_gone = self.lacks_group_and_node(cluster, volume) && stands_still();
         let cause = match impairment {
             Some(impairment) if !is_at_zero => Cause::Impaired(impairment),
             _ if is_group_gone || !empty_groups.is_empty() => Cause::Stopped(empty_groups),
@@ -151,7 +153,7 @@ impl Trouble {
         is_broken || self.kind() == TroubleKind::Impaired
     }
 
-    pub(super) fn is_damaged(&self) -> bool {
+    pub(crate) fn is_damaged(&self) -> bool {
         matches!(self.symptom, Some(Symptom::Damaged { .. }))
     }
 

@@ -7,13 +7,11 @@ use jiff::SignedDuration;
 
 use super::recovery_point::{PointState, RecoveryPoint};
 use super::removal;
-use super::replaced_data::{KEPT_FOR, Replacement, replacements, volumes};
+use super::replaced_data::{KEPT_FOR, Replacement, replacements_in_one_cluster, volumes};
 use crate::model::ec2::slot::Slot;
-use crate::model::snapshot::OurSnapshot;
 
-/// A point that was read later than this was skipped at first. That shows also when pruning has
-/// taken the first damaged point, which dates the loss.
-const READ_IN_TURN_WITHIN: SignedDuration = SignedDuration::from_hours(1);
+/// `verify` reads at least one point in this time.
+const LONGEST_PAUSE: SignedDuration = SignedDuration::from_hours(24);
 
 /// The unread points between a good point and one that shows a loss. The points must be sorted
 /// newest first.
@@ -27,41 +25,37 @@ pub(crate) fn candidates(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
     candidates
 }
 
-/// For each loss, the last point that was known to be good when it happened. It stays although
-/// a later one turns out to be sound: whoever caused the loss may have written that one's data.
+/// The read points of the day before each last good point. One of them was the last good one until
+/// the sweep read further. It stays, because whoever caused the loss may have written the later
+/// ones' data.
 pub(crate) fn known_before_a_loss(points: &[RecoveryPoint]) -> Vec<Slot> {
-    let mut losses: Vec<Slot> = recent_replacements(points)
+    let mut last_good: BTreeSet<Slot> = recent_replacements(points)
         .iter()
-        .map(|replacement| replacement.after)
+        .map(|replacement| replacement.before)
         .collect();
-    let since_verified = points.iter().take_while(|point| !point.is_verified());
-    losses.extend(
-        since_verified
-            .filter(|point| is_damaged(point))
-            .last()
-            .map(|point| point.slot),
-    );
-
-    let known_before = |loss: Slot| {
-        let was_read = |snapshot: &OurSnapshot| {
-            snapshot.verified_at().is_some_and(|at| {
-                at < loss.time() && at.duration_since(snapshot.started) < READ_IN_TURN_WITHIN
-            })
-        };
-        points.iter().find(|point| {
-            point.slot < loss && point.counts() && point.chosen().into_values().all(was_read)
-        })
+    if let Some(verified) = points.iter().position(RecoveryPoint::is_verified)
+        && points[..verified].iter().any(is_damaged)
+    {
+        last_good.insert(points[verified].slot);
+    }
+    let is_just_before = |point: &&RecoveryPoint| {
+        last_good
+            .range(point.slot..)
+            .next()
+            .is_some_and(|good| *good > point.slot && good.since(point.slot) <= LONGEST_PAUSE)
     };
-    losses
-        .into_iter()
-        .filter_map(known_before)
+    points
+        .iter()
+        .filter(is_just_before)
+        .filter(|point| point.counts() && !point.is_unread())
         .map(|point| point.slot)
         .collect()
 }
 
 fn recent_replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
     let newest = points.iter().find(|point| point.counts());
-    let mut all = replacements(points);
+    // An accepted deletion may be forged, so it must not hide a replacement here.
+    let mut all = replacements_in_one_cluster(points);
     all.retain(|replacement| {
         newest.is_some_and(|newest| newest.slot.since(replacement.after) < KEPT_FOR)
     });

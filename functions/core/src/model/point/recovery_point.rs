@@ -19,7 +19,7 @@ use crate::model::snapshot::{OurSnapshot, SnapshotState};
 pub(crate) const SHRUNK_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// The highest plausible number of snapshots of a slot. Concurrent deliveries add one or two for
 /// each member. If there are more, somebody else made them.
-const MOST_OF_SLOT: usize = 64;
+pub(super) const MOST_OF_SLOT: usize = 64;
 
 /// The snapshots of one etcd cluster for one slot, in any state. Never empty.
 #[derive(Debug, Clone, PartialEq, Eq)]

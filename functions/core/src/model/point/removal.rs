@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::recovery_point::RecoveryPoint;
+use super::recovery_point::{MOST_OF_SLOT, RecoveryPoint};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::raft::Voters;
 use crate::model::snapshot::OurSnapshot;
@@ -19,6 +19,9 @@ pub(super) fn lists_differ(point: &RecoveryPoint) -> bool {
 /// The members that remain, if they all list only each other, and the point also has a volume of a
 /// member that they once had.
 pub(crate) fn remaining_members(point: &RecoveryPoint) -> Option<&BTreeSet<Member>> {
+    if point.snapshots.len() > MOST_OF_SLOT {
+        return None;
+    }
     let lists: BTreeSet<&BTreeSet<Member>> = point
         .snapshots
         .iter()

@@ -165,7 +165,7 @@ pub fn replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
         .collect()
 }
 
-fn replacements_in_one_cluster(points: &[RecoveryPoint]) -> Vec<Replacement> {
+pub(super) fn replacements_in_one_cluster(points: &[RecoveryPoint]) -> Vec<Replacement> {
     let contents: Vec<PointFindings<'_>> =
         points.iter().rev().filter_map(PointFindings::of).collect();
     let mut replacements = Vec::new();
@@ -174,9 +174,9 @@ fn replacements_in_one_cluster(points: &[RecoveryPoint]) -> Vec<Replacement> {
             && after.replaced(before)
             && !after.is_restored_since(before)
         {
-            let unread = points
+            let place_of = |slot: Slot| points.partition_point(|point| point.slot > slot);
+            let unread = points[place_of(after.slot) + 1..place_of(before.slot)]
                 .iter()
-                .filter(|point| before.slot < point.slot && point.slot < after.slot)
                 .filter(|point| point.counts() && point.is_unread());
             replacements.push(Replacement {
                 before: before.slot,
@@ -196,15 +196,18 @@ pub(crate) fn warning(
     points: &[RecoveryPoint],
     point: &RecoveryPoint,
 ) -> Option<Warning> {
-    recent(points, point).map(|replacement| replacement.warning(etcd_cluster))
+    let own = by_cluster(points).find(|own| own.iter().any(|other| other.slot == point.slot))?;
+    recent(own, point).map(|replacement| replacement.warning(etcd_cluster))
 }
 
 /// The replacement, if a point's data replaced others less than thirty days before. It ends when a
-/// restore has made new volumes. The points must be sorted newest first.
+/// restore has made new volumes. The points must be of one cluster, and sorted newest first.
 pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<Replacement> {
-    let replacement = replacements(points).into_iter().rfind(|replacement| {
-        replacement.after <= point.slot && point.slot.since(replacement.after) < KEPT_FOR
-    })?;
+    let replacement = replacements_in_one_cluster(points)
+        .into_iter()
+        .rfind(|replacement| {
+            replacement.after <= point.slot && point.slot.since(replacement.after) < KEPT_FOR
+        })?;
     let first_after = points
         .iter()
         .find(|candidate| candidate.slot == replacement.after)?;

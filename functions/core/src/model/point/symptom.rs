@@ -21,7 +21,7 @@ const JOINS_WITHIN: SignedDuration = SignedDuration::from_mins(30);
 /// No rolling update leaves a member without a node for this long.
 const LONGER_THAN_AN_UPDATE: SignedDuration = SignedDuration::from_hours(1);
 
-/// A log that nobody has seen grow must stand still for this long. Its nodes may be yet to come.
+/// If no log was seen to grow, one must stand still for this long. The nodes may be yet to come.
 const LONGER_THAN_A_SETUP: SignedDuration = SignedDuration::from_hours(12);
 
 /// What the newest snapshot that `verify` has read shows of a member.
@@ -46,7 +46,7 @@ pub enum Symptom {
     },
     /// Its log stood still while another member's grew (etcd-manager#263).
     Stalled {
-        /// The point that was read before.
+        /// A point that was read before.
         from: Slot,
         /// The newest point that was read.
         to: Slot,
@@ -98,9 +98,11 @@ pub(crate) fn symptom(
         });
     }
 
-    let earlier = readings.find(|reading| reading.snapshot.position().is_some());
+    let mut earlier = readings
+        .filter(|reading| reading.snapshot.position().is_some())
+        .peekable();
     // A blank volume is corrupt too, until its member has joined.
-    let must_have_an_etcd = earlier.is_some()
+    let must_have_an_etcd = earlier.peek().is_some()
         || volume.snapshot.is_some()
         || has_had_time_to_join(volume, later.snapshot);
     if must_have_an_etcd && is_corrupt(later.snapshot) {
@@ -108,7 +110,8 @@ pub(crate) fn symptom(
             point: later.point.slot,
         });
     }
-    if let Some(stalled) = earlier.and_then(|earlier| stalled_between(earlier, later)) {
+    // It stays stalled when the others have lost their quorum, and write no more either.
+    if let Some(stalled) = earlier.find_map(|earlier| stalled_between(earlier, later)) {
         return Some(stalled);
     }
 
@@ -160,18 +163,21 @@ pub(crate) fn is_idle(points: &[RecoveryPoint], member: &Member, volume: &Volume
         .point
         .slot
         .since(unchanged.last().unwrap_or(last).point.slot);
-    let mut of_member = points
-        .iter()
-        .flat_map(|point| &point.snapshots)
-        .filter(|snapshot| snapshot.member_ref.member == *member);
-    let has_run =
-        of_member.any(|earlier| end(earlier).is_some() && end(earlier) != end(last.snapshot));
-    still_for
-        >= if has_run {
-            LONGER_THAN_AN_UPDATE
-        } else {
-            LONGER_THAN_A_SETUP
-        }
+    let has_changed = |later: &OurSnapshot| {
+        let all = points.iter().flat_map(|point| &point.snapshots);
+        all.filter(|earlier| earlier.member_ref == later.member_ref)
+            .any(|earlier| end(earlier).is_some() && end(earlier) != end(later))
+    };
+    let etcd_has_run = last
+        .point
+        .all_snapshots()
+        .filter(|snapshot| snapshot.verdict().is_some())
+        .any(has_changed);
+    if etcd_has_run {
+        still_for >= LONGER_THAN_AN_UPDATE
+    } else {
+        still_for >= LONGER_THAN_A_SETUP
+    }
 }
 
 fn stalled_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Symptom> {
@@ -276,6 +282,11 @@ mod tests {
             (
                 "a point that lacks a member",
                 vec![partial, before()],
+                stalled,
+            ),
+            (
+                "the others have stopped too",
+                vec![at(5, [139, 93, 139]), at(4, [139, 93, 139]), before()],
                 stalled,
             ),
             (

@@ -75,11 +75,6 @@ impl OurSnapshot {
         }
     }
 
-    /// When `verify` gave its verdict.
-    pub(crate) fn verified_at(&self) -> Option<Timestamp> {
-        self.found()?.at
-    }
-
     /// Whether `verify` found its volume full.
     #[must_use]
     pub fn was_full(&self) -> bool {

@@ -208,7 +208,8 @@ impl<'a> Search<'a> {
                 {
                     break;
                 }
-                tried_since_the_first_fit += 1;
+                // A point from after the first member was lost cannot do for all.
+                tried_since_the_first_fit += usize::from(point.counts());
             }
         }
 
@@ -396,6 +397,15 @@ impl<'a> Search<'a> {
             continued.from.insert(member.clone(), survivor);
         }
 
+        if self.judged.quorum() == Quorum::Damaged {
+            for (member, volume) in &self.candidates.volumes {
+                if !continued.from.contains_key(member)
+                    && self.judged.with_data.contains(&volume.id)
+                {
+                    continued.damaged.insert(member.clone(), volume.id.clone());
+                }
+            }
+        }
         let mut passed_over = Vec::new();
         for sentence in sentences(&found.failed) {
             passed_over.push(format!("{sentence}, so it counts as lost"));

@@ -11,7 +11,7 @@ use super::candidates::Candidates;
 use super::proposed::{NoProposal, read_if_any};
 use super::proposer::Proposer;
 use super::troubles;
-use crate::model::continuation::damaged::{check_none_is_ahead, log_end};
+use crate::model::continuation::damaged::{Doubt, check_none_is_ahead, log_end};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::members::{Members, read_a_new_point};
 use crate::model::raft::LogEnd;
@@ -30,7 +30,7 @@ pub(super) fn logs_at_rest<'c>(
     let observed = proposer.observed;
     let mut logs = Logs::new();
     let mut not_damaged = Vec::new();
-    let mut takes_writes = false;
+    let mut running = Vec::new();
     for (member, volume) in &candidates.volumes {
         let Some(pair) = probing::pair(observed, &volume.id, proposer.now) else {
             return Err(lacks_probes(members, &volume.id).into());
@@ -38,7 +38,9 @@ pub(super) fn logs_at_rest<'c>(
         read_if_any(observed.unread(pair))?;
         let [first, second] = pair.map(|probe| &observed.found[&probe.id]);
         let end = log_end(second);
-        takes_writes |= log_end(first).is_some() && log_end(first) < end;
+        if first.wal_last_index.is_some() && first.wal_last_index < second.wal_last_index {
+            running.push(member);
+        }
         if second.verdict != Verdict::Corrupt {
             not_damaged.push(member.clone());
         }
@@ -58,11 +60,11 @@ pub(super) fn logs_at_rest<'c>(
             "new snapshots show that most members are not damaged. ",
             remedy
         ]
-    } else if takes_writes {
+    } else if !running.is_empty() {
         text![
-            "{etcd_cluster} still takes writes, so no node was stopped. Restart none: a damaged \
-             member would not start again. ",
-            members.replace_one()
+            "{etcd_cluster} still takes writes, so no node was stopped. A damaged member would \
+             not start again, so restart only the node that a step names.  ",
+            members.replace_one(&running)
         ]
     } else {
         return Ok(logs);
@@ -73,7 +75,7 @@ pub(super) fn logs_at_rest<'c>(
 fn lacks_probes(members: &Members<'_>, volume: &VolumeId) -> Refusal {
     let message = text![
         "two probes of {volume} must show that etcd takes no writes, and EC2 has not completed \
-         them. ",
+         them. Do without them only if you know that etcd is down. ",
         members.way_without(&members.damaged()),
         ". To wait for the probes instead, ",
         Remedy::again()
@@ -89,7 +91,16 @@ pub(super) fn to_give_up(
     continued: &Continued,
 ) -> Result<BTreeMap<Member, VolumeId>, Refusal> {
     let is_survivor = |member: &Member| continued.from.contains_key(member);
-    if let Err(doubt) = check_none_is_ahead(logs, is_survivor) {
+    // A member with several volumes has no probe.
+    let unprobed = members
+        .damaged()
+        .into_iter()
+        .find(|trouble| !logs.contains_key(&trouble.member));
+    let checked = match unprobed {
+        Some(trouble) => Err(Doubt::Unreadable(trouble.member.clone())),
+        None => check_none_is_ahead(logs, is_survivor),
+    };
+    if let Err(doubt) = checked {
         let name = &members.etcd_cluster.name;
         let message = text![
             "in {name}, {doubt}. ",

@@ -51,7 +51,15 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
         warnings.extend(planned.warnings);
         asked.extend(planned.retirement.map(AwsCall::Retag));
     }
-    for Target { points, .. } in &left_lost {
+    for Target { points, members } in &left_lost {
+        if members.quorum() == Quorum::Damaged {
+            warnings.push(
+                points
+                    .etcd_cluster
+                    .warning(WarningType::WritesLost, members.would_not_restart()),
+            );
+            continue;
+        }
         let message = format!(
             "{} has lost its quorum too, and is not restored now",
             points.name()

@@ -39,7 +39,11 @@ pub(super) fn refuse_if_data_were_replaced(
     if let Some(before) = last_before_blank_volumes(points, point) {
         points.read(before)?;
     }
-    let Some(replacement) = replaced_data::recent(&points.all, point) else {
+    let own_points = points
+        .observed
+        .roster(points.name())
+        .own_points(&points.all);
+    let Some(replacement) = replaced_data::recent(own_points, point) else {
         return Ok(());
     };
     // One of these may be the last point before the change.

@@ -73,7 +73,7 @@ pub(super) fn judge_all<'a>(proposer: &Proposer<'a>) -> Result<Vec<Target<'a>>, 
 pub(super) struct Targets<'a> {
     /// Those that it restores. There is at least one.
     pub restored: Vec<Target<'a>>,
-    /// Those that have lost their quorum, and that the request is not about.
+    /// Those that it does not restore, and that cannot start on the new nodes.
     pub left_lost: Vec<Target<'a>>,
 }
 
@@ -94,7 +94,7 @@ pub(super) fn targets<'a>(proposer: &Proposer<'a>) -> Result<Targets<'a>, NoProp
         let target = Target::judge(points)?;
         let is_lost = target.is_lost(request);
         if !request.is_about(target.points.name()) {
-            if is_lost {
+            if target.members.needs_recovery() {
                 left_lost.push(target);
             }
         } else if request.replace || is_lost {
@@ -111,17 +111,48 @@ pub(super) fn targets<'a>(proposer: &Proposer<'a>) -> Result<Targets<'a>, NoProp
     } else {
         &restored
     };
-    refuse_if_any(of_interest.iter().flat_map(untagged::refusals).collect())?;
+    let mut only_untagged = Vec::new();
+    for target in of_interest {
+        only_untagged.extend(untagged::refusals(target)?);
+    }
+    refuse_if_any(only_untagged)?;
 
     let names_a_sound_one = !request.etcd_clusters.is_empty() && !sound.is_empty();
     if restored.is_empty() || names_a_sound_one {
         refuse_if_in_trouble(proposer, &sound)?;
         return Err(nothing_lost(proposer, &sound)?.into());
     }
+    for damaged in sound
+        .into_iter()
+        .filter(|target| target.members.needs_recovery())
+    {
+        if request.wants_the_newest_data() {
+            return Err(refusal_to_end(&damaged, &restored).into());
+        }
+        left_lost.push(damaged);
+    }
     Ok(Targets {
         restored,
         left_lost,
     })
+}
+
+/// Only an operator who names the etcd clusters to restore may end another one that is damaged.
+fn refusal_to_end(damaged: &Target<'_>, restored: &[Target<'_>]) -> Refusal {
+    let names: Vec<&str> = restored
+        .iter()
+        .map(|target| target.points.name().as_str())
+        .collect();
+    let only_those = Recover {
+        etcd_cluster: Some(names.join(",")),
+        ..commands::recover(&damaged.points.etcd_cluster.cluster)
+    };
+    let message = text![
+        damaged.members.would_not_restart(),
+        ". To go on all the same, ",
+        only_those
+    ];
+    Refusal::new(RefusalKind::WritesAtRisk, message)
 }
 
 /// The points of the cluster's etcd clusters, without those that were removed from it long ago.

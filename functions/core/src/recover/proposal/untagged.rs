@@ -5,30 +5,74 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 use serde_json::{Value, json};
 
+use super::proposed::NoProposal;
 use super::targets::Target;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
 use crate::model::kops::discovery::{claimants, claims};
+use crate::model::members::Members;
 use crate::model::members::data::with_data;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::marks::unpack;
 use crate::recover::points::Points;
 
 /// A refusal for each member whose node finds no volume with data, although one exists.
-pub(super) fn refusals(Target { points, members }: &Target<'_>) -> Vec<Refusal> {
+pub(super) fn refusals(
+    Target { points, members }: &Target<'_>,
+) -> Result<Vec<Refusal>, NoProposal> {
     let Some(before) = with_data(members.roster.own_points(&points.all)) else {
-        return Vec::new();
+        return Ok(Vec::new());
     };
     let mut refusals = Vec::new();
     for (member, snapshot) in before.chosen() {
         let mut found = claimants(&points.observed.volumes, &snapshot.member_ref);
+        let finds_its_data = found.any(|volume| members.with_data.contains(&volume.id));
         if members.names().contains(member)
-            && !found.any(|volume| members.with_data.contains(&volume.id))
+            && !finds_its_data
+            && let Some(refusal) = refusal_if_only_untagged(points, snapshot)
+            && !is_given_up(points, members, snapshot)?
         {
-            refusals.extend(refusal_if_only_untagged(points, snapshot));
+            refusals.push(refusal);
         }
     }
-    refusals
+    Ok(refusals)
+}
+
+/// Beside a survivor, our advice gives up a member that does not work by removing its tags.
+fn is_given_up(
+    points: &Points<'_>,
+    members: &Members<'_>,
+    snapshot: &OurSnapshot,
+) -> Result<bool, NoProposal> {
+    let observed = points.observed;
+    let Some(volume) = observed.volume(&snapshot.volume.id) else {
+        return Ok(false);
+    };
+    // Perhaps only an earlier run has seen the damage.
+    let has_it = |point: &&RecoveryPoint| {
+        point
+            .chosen()
+            .values()
+            .any(|one| one.volume.id == volume.id)
+    };
+    if let Some(last) = points.all.iter().find(has_it) {
+        points.read_if_possible(last)?;
+    }
+    let trouble = observed.signs().trouble(
+        &observed.cluster,
+        &snapshot.member_ref.member,
+        volume,
+        &points.all,
+    );
+    let Some(trouble) = trouble else {
+        return Ok(false);
+    };
+    if members.survivors().is_empty() {
+        // It may have the last data, unless no etcd runs on it and none could start.
+        return Ok(trouble.is_damaged() && !volume.is_attached());
+    }
+    Ok(trouble.may_be_given_up())
 }
 
 /// The refusal, if the volume of this snapshot still exists and no restore has retired it. It has
@@ -41,14 +85,7 @@ fn refusal_if_only_untagged(points: &Points<'_>, snapshot: &OurSnapshot) -> Opti
     {
         return None;
     }
-    // Our advice gives up a member that does not work by removing its tags.
-    let trouble =
-        observed
-            .signs()
-            .trouble(&observed.cluster, &member_ref.member, volume, &points.all);
-    if trouble.is_some_and(|trouble| trouble.may_be_given_up()) {
-        return None;
-    }
+
     let former_tags = unpack(&observed.snapshot(&snapshot.id)?.tags)?;
     let to_write: Value = tags::those(&former_tags, tags::is_discovery)
         .iter()

@@ -44,6 +44,16 @@ fn compare(run: Run<'_>, name: &EtcdCluster, restored: &RestoredEtcdCluster) -> 
     volumes.extend(damaged.iter().map(|(member, volume)| (*member, &volume.id)));
     let probes = probe(run, &volumes)?;
     probes::read(observed, probes.values().copied())?;
+    let is_unread = |member: &Member| {
+        probes
+            .get(member)
+            .is_none_or(|probe| probe.state != SnapshotState::Completed)
+    };
+    let another_try = if volumes.keys().any(|member| is_unread(member)) {
+        "EC2 has not completed a probe, so first run the same command again. "
+    } else {
+        ""
+    };
     let end_of = |member: &Member| log_end(observed.found.get(&probes.get(member)?.id)?);
     let logs = volumes
         .keys()
@@ -55,8 +65,8 @@ fn compare(run: Run<'_>, name: &EtcdCluster, restored: &RestoredEtcdCluster) -> 
     };
     Err(Action::Stop {
         why: text![
-            "in {name}, {doubt}. No volume was changed. A roll-back would lose all writes since \
-             the last sound recovery point. ",
+            "in {name}, {doubt}. No volume was changed. {another_try}A roll-back would lose all \
+             writes since the last sound recovery point. ",
             way_without(&observed.cluster, &damaged)
         ],
         probes: probes.values().map(|probe| probe.id.clone()).collect(),

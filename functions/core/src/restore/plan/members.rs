@@ -195,7 +195,10 @@ fn cannot_be_taken_over(
         let has_begun =
             replacement.is_some() && is_retired_for(&volume.tags, Some(&request.id), replacement);
         if !has_begun {
-            if !request.replace {
+            let sources = situation.sources;
+            let is_omitted = !sources.expected.contains(&member_ref.member)
+                && sources.roster(volumes).is_left_over(&volume.id);
+            if !request.replace && !is_omitted {
                 refusals.push(already_has_a_volume(situation, member_ref, volume));
             }
             refusals.extend(obstacles::lacks_cluster_tag(volume, member_ref));

@@ -230,7 +230,7 @@ proptest! {
             for is_sweep in [false, true] {
                 let all = there.iter().flat_map(|(slot, complete, judged)| {
                     let states = if *complete { [Completed; 3] } else { [Error, Error, Completed] };
-                    let judge = |one: Snapshot| if *judged { one.tagged(tags::VERIFIED, "corrupt") } else { one };
+                    let judge = |one: Snapshot| if *judged { one.tagged(tags::VERIFIED, "unsupported") } else { one };
                     of(slot, states).into_iter().map(judge)
                 });
                 let swept = slot + SignedDuration::from_mins(30);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_contract::advice::{Remedy, Text, switch};
+use etcd_backup_contract::advice::{Part, Remedy, Request, Text, switch};
 use etcd_backup_contract::backup::{
     Action, BackupResult, DeletionResponse, Event, MigrationResponse, Outcome, PointReport,
     Response,
@@ -176,7 +176,12 @@ fn only_not_found(result: &BackupResult) -> Option<&Warning> {
 /// `is_idle`: there was nothing to back up. `for_real` is the same command without `--dry-run`.
 fn screen(result: &BackupResult, is_idle: bool, for_real: Line, session: &Session) -> Screen {
     let now = time::now();
-    let mut screen = if is_idle {
+    let mut screen = if is_idle && result.kept > 0 {
+        Screen::new(
+            Tone::Attention,
+            "There is nothing to back up: only recovery points are left",
+        )
+    } else if is_idle {
         Screen::new(
             Tone::Bad,
             "There is nothing to back up. Check --region and --profile",
@@ -317,9 +322,22 @@ pub(crate) fn failed(result: &BackupResult, why: &Text, asked: &Line) -> Screen 
     if failed == 0 {
         screen.otherwise("To see how things stand", status);
     } else {
+        if let Some(event) = why.parts().find_map(accepts_deletion) {
+            screen.otherwise("If you deleted it on purpose", Line::of(event.clone()));
+        }
         screen.command("To see what to do", status);
     }
     screen
+}
+
+fn accepts_deletion(part: &Part) -> Option<&Event> {
+    if let Part::Do(Remedy::Send(request)) = part
+        && let Request::Backup(event) = &**request
+        && event.accept_deletion == Some(true)
+    {
+        return Some(event);
+    }
+    None
 }
 
 /// The members of each etcd cluster, and then each reason for a failure once.

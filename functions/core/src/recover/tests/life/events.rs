@@ -78,6 +78,8 @@ impl Life {
     }
 
     fn delete_and_create_again(&mut self) -> Kept {
+        // A late backup would put the new cluster into a slot of the old one.
+        self.run_schedule()?;
         self.delete_cluster();
         let accept = backup::Event {
             cluster: Some(CLUSTER.to_owned()),

@@ -1,7 +1,7 @@
 //! The operator. She reads no sentence, and follows the commands and events in our advice.
 
 use etcd_backup_contract::advice::{Part, Remedy, Request, Shell, Step, Text, Tool};
-use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use serde_json::Value;
 
@@ -80,12 +80,26 @@ impl Life {
 
     pub(super) fn follow_status(&mut self) -> Kept {
         for _ in 0..MOST_ROUNDS {
-            let most_urgent = self.status().etcd_clusters.remove(0);
-            if !most_urgent.need.is_any() {
+            let Status {
+                etcd_clusters,
+                warnings,
+                ..
+            } = self.status();
+            // The screen shows this warning without `--verbose`.
+            let shown = warnings
+                .iter()
+                .find(|warning| warning.kind == WarningType::GroupsUnknown);
+            if etcd_clusters[0].need.is_any() {
+                self.follow_steps(&etcd_clusters[0])?;
+            } else if let Some(warning) = shown {
+                warning
+                    .message
+                    .parts()
+                    .try_for_each(|command| self.follow(command))?;
+            } else {
                 self.tell("status is content");
                 return Ok(());
             }
-            self.follow_steps(&most_urgent)?;
             self.settle();
         }
         Err("the advice has a circle".to_owned())
@@ -117,10 +131,21 @@ impl Life {
         }
         if self.is_healthy(etcd_cluster) {
             Self::check_that_none_goes_back(&advised)?;
-            // These steps begin with `etcdctl endpoint health`, and spare a healthy member.
-            if *need == Need::Repair {
-                advised.retain(|command| !matches!(command, Part::Run(_)));
-            }
+        }
+        // These steps are only for members that do not work, while all others do.
+        let in_trouble = |member: &str| {
+            status
+                .troubles
+                .iter()
+                .any(|trouble| trouble.member == member)
+        };
+        let is_as_said = self
+            .world
+            .members
+            .iter()
+            .all(|member| self.works(etcd_cluster, member) != in_trouble(member));
+        if *need == Need::Repair && !is_as_said {
+            advised.retain(|command| !matches!(command, Part::Run(_)));
         }
         advised.iter().try_for_each(|command| self.follow(command))
     }

@@ -50,7 +50,7 @@ impl Life {
         self.wait_hours(5)
     }
 
-    fn run_schedule(&mut self) -> Kept {
+    pub(super) fn run_schedule(&mut self) -> Kept {
         let period = settings().period;
         let slot = period.slot(self.world.now);
         if slot == self.scheduled {

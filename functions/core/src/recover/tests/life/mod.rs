@@ -107,8 +107,28 @@ fn number_from(variable: &str) -> Option<u64> {
 fn following_our_advice_ends_with_the_newest_data() {
     let first = number_from("LIFE_SEED").unwrap_or(0);
     let lives = number_from("LIVES").unwrap_or(LIVES);
+    live_through(first..first + lives);
+}
+
+#[test]
+fn the_promises_hold_in_rare_lives() {
+    let new_members_lose_their_groups_and_data = 7700;
+    let a_member_joins_an_emptied_etcd = 9005;
+    let all_is_lost_just_after_members_were_given_up = 9022;
+    let the_newest_point_is_corrupt_after_a_restore = 9359;
+    let the_quorum_ends_beside_a_member_without_a_group = 9438;
+    live_through([
+        new_members_lose_their_groups_and_data,
+        a_member_joins_an_emptied_etcd,
+        all_is_lost_just_after_members_were_given_up,
+        the_newest_point_is_corrupt_after_a_restore,
+        the_quorum_ends_beside_a_member_without_a_group,
+    ]);
+}
+
+fn live_through(seeds: impl IntoIterator<Item = u64>) {
     let mut stories = Vec::new();
-    for seed in first..first + lives {
+    for seed in seeds {
         let mut life = Life::new(seed, if seed % 4 == 0 { BOTH } else { ONLY_MAIN });
         let outcome = catch_unwind(AssertUnwindSafe(|| life.live()));
         if let Err(broken) = outcome.unwrap_or_else(|_| Err("it panics".to_owned())) {

@@ -35,14 +35,11 @@ pub(super) struct WithinReach {
 }
 
 impl Life {
-    fn all_members_work(&self, etcd: &str) -> bool {
-        let works = |member: &&str| {
-            self.volume_of(etcd, member).is_some_and(|volume| {
-                self.etcds().serving[etcd].contains(&volume)
-                    && self.world.disks[&volume].verdict == Verdict::Ok
-            })
-        };
-        self.world.members.iter().all(works)
+    pub(super) fn works(&self, etcd: &str, member: &str) -> bool {
+        self.volume_of(etcd, member).is_some_and(|volume| {
+            self.etcds().serving[etcd].contains(&volume)
+                && self.world.disks[&volume].verdict == Verdict::Ok
+        })
     }
 
     /// The last write that the operator wants to have.
@@ -59,7 +56,11 @@ impl Life {
     }
 
     pub(super) fn is_healthy(&self, etcd: &str) -> bool {
-        self.all_members_work(etcd) && self.wanted(etcd) == self.etcds().newest[etcd]
+        self.world
+            .members
+            .iter()
+            .all(|member| self.works(etcd, member))
+            && self.wanted(etcd) == self.etcds().newest[etcd]
     }
 
     pub(super) fn is_well(&self) -> bool {

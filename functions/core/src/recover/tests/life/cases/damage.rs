@@ -62,7 +62,14 @@ fn it_refuses_unless_the_survivor_is_proven_to_have_every_write() {
     ahead.put_ahead("b");
     let mut unfit_survivor = with_two(Accident::DatabaseDamaged);
     unfit_survivor.disk("c").has_alarm = true;
-    for mut life in [ahead, with_two(Accident::LogDamaged), unfit_survivor] {
+    let mut cut_off = with_two(Accident::DatabaseDamaged);
+    *cut_off.disk("b").consistent_index.as_mut().unwrap() += 1;
+    for mut life in [
+        ahead,
+        cut_off,
+        with_two(Accident::LogDamaged),
+        unfit_survivor,
+    ] {
         assert_eq!(life.refusal(&Request::default()).name(), "WritesAtRisk");
     }
 
@@ -112,4 +119,32 @@ fn the_logs_are_compared_again_when_the_nodes_have_stopped() {
     }
     life.follow_status().unwrap();
     assert!(life.is_well());
+}
+
+#[test]
+fn a_damaged_member_that_has_crashed_is_replaced_before_one_that_keeps_the_quorum() {
+    let mut life = Life::of(3, ONLY_MAIN);
+    life.suffer(Accident::DatabaseDamagedUnnoticed, &["a"]);
+    life.suffer(Accident::DatabaseDamaged, &["b"]);
+    life.hours_pass(3);
+    life.ends_well();
+    assert_eq!(life.world.aws.records(), []);
+}
+
+#[test]
+fn a_damaged_etcd_that_may_still_run_is_not_ended_for_the_sake_of_another() {
+    let mut life = Life::of(1, BOTH);
+    life.suffer(Accident::DatabaseDamagedUnnoticed, &["a"]);
+    life.hours_pass(3);
+    life.strike(Accident::VolumeLost, "events", "a");
+    assert_eq!(life.refusal(&Request::default()).name(), "WritesAtRisk");
+}
+
+#[test]
+fn an_only_member_is_not_given_up_because_its_tags_are_gone() {
+    let mut life = Life::of(1, ONLY_MAIN);
+    life.world.impair_host("a");
+    let volume = life.volume_of("main", "a").unwrap();
+    life.world.volume(volume.as_str()).tags.clear();
+    assert_eq!(life.refusal(&Request::default()), RefusalKind::NothingLost);
 }

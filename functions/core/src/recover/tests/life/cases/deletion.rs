@@ -115,6 +115,8 @@ fn an_accepted_deletion_lets_no_snapshot_go_sooner() {
     for size in [1, 3] {
         let [without, with] = [false, true].map(|is_accepted| {
             let mut life = Life::of(3, ONLY_MAIN);
+            // `verify` skips these points.
+            life.hours_pass(2);
             life.delete_cluster();
             if is_accepted {
                 life.accept_deletion(None).unwrap();
@@ -127,4 +129,17 @@ fn an_accepted_deletion_lets_no_snapshot_go_sooner() {
             assert!(with.snapshot(&snapshot.id).is_some(), "{snapshot:?}");
         }
     }
+}
+
+#[test]
+fn blank_volumes_of_main_are_no_new_cluster_beside_the_old_ones_of_events() {
+    let mut life = Life::of(1, BOTH);
+    life.delete_volumes_of("main");
+    life.wait_days(8).unwrap();
+    life.update_cluster();
+    assert_eq!(life.need_of("main"), Need::Restore);
+    life.start_empty_etcd("main");
+    life.settle();
+    life.hours_pass(4);
+    assert_eq!(life.need_of("main"), Need::Compare);
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::model::ec2::ids::InstanceId;
 use crate::model::fixtures::main_of_example;
 use crate::recover::tests::operator::{roll_back, undo};
-use crate::restore::{Event, Mode};
+use crate::restore::Mode;
 
 fn shrunk(from: usize, to: usize) -> Life {
     let mut life = Life::of(from, ONLY_MAIN);
@@ -27,12 +27,7 @@ fn left_over_volumes_get_snapshots_and_no_vote_and_a_restore_retires_them() {
         life.suffer(Accident::VolumeLost, &life.world.members.clone());
         life.hours_pass(2);
         assert_eq!(life.most_urgent().need, Need::Restore);
-        let plan = life
-            .plan(Event {
-                replace: Some(true),
-                ..main_of_example().event(Mode::Plan)
-            })
-            .unwrap();
+        let plan = life.plan(main_of_example().event(Mode::Plan)).unwrap();
         assert!(
             plan.slot
                 .is_some_and(|slot| Some(slot.time()) >= status.verified)
