@@ -25,7 +25,8 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::inventory::listing::Listing;
-use crate::model::point::recovery_point::{RecoveryPoint, group_as_taken};
+use crate::model::point::grouping::group_as_taken;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 

@@ -4,7 +4,8 @@ use jiff::Timestamp;
 
 use super::observed::Observed;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
-use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::grouping::group;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::usable::has_nothing_after;
 use crate::model::snapshot::Snapshot;
 

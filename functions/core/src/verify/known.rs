@@ -10,7 +10,8 @@ use super::outcome::ExaminationOutcome;
 use super::plan::{Examination, Observed};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
-use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::grouping::group;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::replaced_data::{Replacement, replacements};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 

@@ -16,7 +16,8 @@ use super::request::{Reads, Settings};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::failed_backup::BackupFailedDetail;
-use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
+use crate::model::point::grouping::group;
+use crate::model::point::recovery_point::{RecoveryPoint, millis};
 use crate::model::raft::verdict;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
 

@@ -15,7 +15,7 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::Signs;
-use crate::model::point::recovery_point::group_as_taken;
+use crate::model::point::grouping::group_as_taken;
 use crate::model::point::removal::removed_volumes;
 use crate::model::recovery::record::Record;
 use crate::model::recovery::unfinished::{Unfinished, unfinished};

@@ -9,10 +9,9 @@ use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::deletion::{MISSED_FOR, accepted_at};
 use crate::model::point::fresh::needed_for_history;
+use crate::model::point::grouping::with_etcds_members;
 use crate::model::point::last_good;
-use crate::model::point::recovery_point::{
-    PointState, RecoveryPoint, SHRUNK_FOR, with_etcds_members,
-};
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
 use crate::model::point::replaced_data::KEPT_FOR;
 use crate::model::point::retention::{KeepReason, judge};
 use crate::model::settings::BackupSettings;

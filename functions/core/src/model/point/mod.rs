@@ -6,6 +6,7 @@ pub mod at;
 pub mod deletion;
 pub mod failed_backup;
 pub mod fresh;
+pub mod grouping;
 pub(crate) mod last_good;
 pub mod recovery_point;
 pub(crate) mod removal;

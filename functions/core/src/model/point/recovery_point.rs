@@ -5,10 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub use etcd_backup_contract::point::PointState;
 use jiff::{SignedDuration, Timestamp};
 
-use super::deletion::begins_a_new_cluster;
-use super::removal;
 use super::usable::{Unusable, why_unusable};
-use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Position;
 use crate::model::raft::set::{PositionUnknown, Set};
@@ -47,98 +45,6 @@ pub enum Flaw {
     /// There are more snapshots than concurrent deliveries can explain.
     #[error("it has {0} snapshots, more than {most}", most = MOST_OF_SLOT)]
     Crowded(usize),
-}
-
-/// Groups snapshots into recovery points, newest first. Each has the members that etcd had.
-#[must_use]
-pub fn group(snapshots: Vec<OurSnapshot>) -> BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> {
-    let mut grouped = group_as_taken(snapshots);
-    for points in grouped.values_mut() {
-        if let Some(corrected) = with_etcds_members(points) {
-            *points = corrected;
-        }
-    }
-    grouped
-}
-
-/// The same points without left-over volumes. Nor does a point count as shrunk because of those, or
-/// because a deleted cluster of its name was larger. `None` if nothing can differ.
-pub(crate) fn with_etcds_members(as_taken: &[RecoveryPoint]) -> Option<Vec<RecoveryPoint>> {
-    if !as_taken
-        .iter()
-        .any(|point| point.shrunk || removal::lists_differ(point))
-    {
-        return None;
-    }
-    let mut points: Vec<RecoveryPoint> = as_taken.iter().rev().cloned().collect();
-    removal::set_left_over_aside(&mut points);
-    for of_one_cluster in points.chunk_by_mut(|before, point| !begins_a_new_cluster(point, before))
-    {
-        mark_shrunk(of_one_cluster);
-    }
-    points.reverse();
-    Some(points)
-}
-
-/// Groups snapshots by their marks alone, newest first. Only these points may decide that one is
-/// deleted: a control-plane node could forge what [`with_etcds_members`] goes by.
-pub(crate) fn group_as_taken(
-    snapshots: Vec<OurSnapshot>,
-) -> BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> {
-    let mut by_etcd_cluster: BTreeMap<EtcdClusterId, BTreeMap<Slot, Vec<OurSnapshot>>> =
-        BTreeMap::new();
-    for snapshot in snapshots {
-        let by_slot = by_etcd_cluster
-            .entry(snapshot.member_ref.etcd_cluster.clone())
-            .or_default();
-        by_slot.entry(snapshot.slot).or_default().push(snapshot);
-    }
-    by_etcd_cluster
-        .into_iter()
-        .map(|(etcd_cluster, by_slot)| (etcd_cluster, points_newest_first(by_slot)))
-        .collect()
-}
-
-/// The recovery points of one etcd cluster.
-fn points_newest_first(by_slot: BTreeMap<Slot, Vec<OurSnapshot>>) -> Vec<RecoveryPoint> {
-    let mut points: Vec<RecoveryPoint> = by_slot
-        .into_iter()
-        .map(|(slot, snapshots)| RecoveryPoint::new(slot, snapshots))
-        .collect();
-    mark_shrunk(&mut points);
-    points.reverse();
-    points
-}
-
-/// How many members a complete point without a flaw had.
-#[derive(Clone, Copy)]
-struct MemberCount {
-    slot: Slot,
-    members: usize,
-}
-
-/// Marks points that have fewer members than a complete point of the seven days before. The points
-/// must be sorted oldest first. The smaller membership becomes the expected one after seven days,
-/// or when an event accepts it.
-fn mark_shrunk(points: &mut [RecoveryPoint]) {
-    let mut last_sound: Option<MemberCount> = None;
-    for point in points {
-        let members = point.expected().len();
-        let has_fewer = last_sound.is_some_and(|before| {
-            members < before.members && point.slot.since(before.slot) < SHRUNK_FOR
-        });
-        let is_accepted = point
-            .snapshots
-            .iter()
-            .any(|snapshot| snapshot.accepts_members);
-        point.shrunk = has_fewer && !is_accepted && point.left_over.is_empty();
-        if !point.shrunk && point.state() == PointState::Complete && point.flaw().is_none() {
-            last_sound = Some(MemberCount {
-                slot: point.slot,
-                members,
-            });
-        }
-    }
 }
 
 impl RecoveryPoint {

@@ -32,7 +32,7 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::inventory::missed::deletion_accepted;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::remedy;
-use crate::model::point::recovery_point::group;
+use crate::model::point::grouping::group;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Provenance, provenance};
 

@@ -16,7 +16,8 @@ use super::timeline::{Volumes, is_settled_by, why_outdated};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
-use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::grouping::group;
+use crate::model::point::recovery_point::RecoveryPoint;
 
 /// The recovery points of one etcd cluster, for those who read a database.
 pub struct ReadablePoints {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::recover::Way;
 use jiff::SignedDuration;
 
-use super::targets::Target;
+use super::target::Target;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::quorum;

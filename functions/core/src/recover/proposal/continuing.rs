@@ -10,7 +10,7 @@ use etcd_backup_contract::text;
 use super::candidates::Candidates;
 use super::proposed::{NoProposal, Reading, read_if_any};
 use super::proposer::Proposer;
-use super::targets::Target;
+use super::target::Target;
 use super::{damaged, troubles};
 use crate::model::continuation::{
     Continuation, Evidence, Examined, NoContinuation, Reasons, Unfit, continuation, may_be_restored,

@@ -20,6 +20,7 @@ mod damaged;
 mod newer_backup;
 mod other_data;
 mod planning;
+mod target;
 mod targets;
 mod untagged;
 

@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
-use super::targets::Target;
+use super::target::Target;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;

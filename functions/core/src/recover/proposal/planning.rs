@@ -18,7 +18,7 @@ use super::other_data::{
 };
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
-use super::targets::Target;
+use super::target::Target;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;

@@ -14,52 +14,17 @@ use super::other_data::refuse_if_it_runs_on_other_data;
 use super::proposed::{NoProposal, refuse_if_any};
 use super::proposer::Proposer;
 use super::request::Request;
+use super::target::Target;
 use super::troubles::refuse_if_in_trouble;
 use super::untagged;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
 use crate::model::inventory::missed::deletion_accepted;
-use crate::model::members::data::is_blank;
-use crate::model::members::{Members, Quorum};
+use crate::model::members::Quorum;
 use crate::model::point::deletion::MISSED_FOR;
 use crate::model::raft::quorum;
 use crate::recover::outage::Outage;
 use crate::recover::points::{MAIN, Points};
-
-/// An etcd cluster, with its recovery points and its members.
-pub(super) struct Target<'a> {
-    pub points: Points<'a>,
-    pub members: Members<'a>,
-}
-
-impl<'a> Target<'a> {
-    /// Has the points read without which a loss would be hidden, and then judges the members.
-    fn judge(points: Points<'a>) -> Result<Self, NoProposal> {
-        let observed = points.observed;
-        // A backup of blank volumes counts until somebody reads it.
-        if let Some(oldest) = points.all.last()
-            && observed
-                .live_volumes(points.name())
-                .iter()
-                .any(|volume| is_blank(volume, oldest.slot.time()))
-        {
-            points.newest_restorable(None)?;
-        }
-        let members = Members::judge(&points.etcd_cluster, observed.signs(), &points.all);
-        Ok(Self { points, members })
-    }
-
-    /// Damaged members count as lost only to continue from a survivor. Going back needs `--replace`.
-    fn is_lost(&self, request: &Request) -> bool {
-        match self.members.quorum() {
-            Quorum::Lost => true,
-            Quorum::Damaged => {
-                request.wants_the_newest_data() && !self.members.survivors().is_empty()
-            }
-            Quorum::Down | Quorum::Works => false,
-        }
-    }
-}
 
 /// All etcd clusters that the cluster still has.
 pub(super) fn judge_all<'a>(proposer: &Proposer<'a>) -> Result<Vec<Target<'a>>, NoProposal> {

@@ -8,7 +8,7 @@ use etcd_backup_contract::text;
 
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
-use super::targets::Target;
+use super::target::Target;
 use crate::model::members::{Members, read_a_new_point};
 
 /// Says what `status` says about the most urgent of these etcd clusters.

@@ -6,7 +6,7 @@ use etcd_backup_contract::text;
 use serde_json::{Value, json};
 
 use super::proposed::NoProposal;
-use super::targets::Target;
+use super::target::Target;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
 use crate::model::kops::discovery::{claimants, claims};

@@ -1,0 +1,42 @@
+//! An etcd cluster that a recovery may have to restore.
+
+use super::proposed::NoProposal;
+use super::request::Request;
+use crate::model::members::data::is_blank;
+use crate::model::members::{Members, Quorum};
+use crate::recover::points::Points;
+
+/// An etcd cluster, with its recovery points and its members.
+pub(super) struct Target<'a> {
+    pub points: Points<'a>,
+    pub members: Members<'a>,
+}
+
+impl<'a> Target<'a> {
+    /// Has the points read without which a loss would be hidden, and then judges the members.
+    pub(super) fn judge(points: Points<'a>) -> Result<Self, NoProposal> {
+        let observed = points.observed;
+        // A backup of blank volumes counts until somebody reads it.
+        if let Some(oldest) = points.all.last()
+            && observed
+                .live_volumes(points.name())
+                .iter()
+                .any(|volume| is_blank(volume, oldest.slot.time()))
+        {
+            points.newest_restorable(None)?;
+        }
+        let members = Members::judge(&points.etcd_cluster, observed.signs(), &points.all);
+        Ok(Self { points, members })
+    }
+
+    /// Damaged members count as lost only to continue from a survivor. Going back needs `--replace`.
+    pub(super) fn is_lost(&self, request: &Request) -> bool {
+        match self.members.quorum() {
+            Quorum::Lost => true,
+            Quorum::Damaged => {
+                request.wants_the_newest_data() && !self.members.survivors().is_empty()
+            }
+            Quorum::Down | Quorum::Works => false,
+        }
+    }
+}
