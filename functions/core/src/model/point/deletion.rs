@@ -12,7 +12,7 @@ pub(crate) const MISSED_FOR: SignedDuration = SignedDuration::from_hours(7 * 24)
 pub(crate) fn accepted_at(point: &RecoveryPoint) -> Option<Timestamp> {
     point
         .all_snapshots()
-        .filter_map(|snapshot| snapshot.deletion_accepted)
+        .filter_map(|snapshot| snapshot.deletion_accepted.as_deref().copied())
         .max()
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::deletion::begins_a_new_cluster;
-use super::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use super::recovery_point::{MOST_OF_SLOT, PointState, RecoveryPoint, SHRUNK_FOR};
 use super::removal;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
@@ -51,7 +51,12 @@ pub(crate) fn group_as_taken(
         let by_slot = by_etcd_cluster
             .entry(snapshot.member_ref.etcd_cluster.clone())
             .or_default();
-        by_slot.entry(snapshot.slot).or_default().push(snapshot);
+        // A `Vec` would begin with room for four, which wastes megabytes in a large account.
+        let room = snapshot.members.len().min(MOST_OF_SLOT);
+        by_slot
+            .entry(snapshot.slot)
+            .or_insert_with(|| Vec::with_capacity(room))
+            .push(snapshot);
     }
     by_etcd_cluster
         .into_iter()

@@ -42,8 +42,9 @@ pub struct OurSnapshot {
     pub accepts_members: bool,
     /// Whether a person took it, and not the schedule.
     pub by_hand: bool,
-    /// When somebody said that its cluster was deleted on purpose after it.
-    pub deletion_accepted: Option<Timestamp>,
+    /// When somebody said that its cluster was deleted on purpose after it. Few have that, and the
+    /// box keeps all others small.
+    pub deletion_accepted: Option<Box<Timestamp>>,
 }
 
 impl OurSnapshot {

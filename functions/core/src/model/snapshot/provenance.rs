@@ -284,7 +284,8 @@ fn read_ours(snapshot: &Snapshot, description: Option<&Description>) -> Result<O
         deletion_accepted: snapshot
             .tags
             .get(tags::DELETION_ACCEPTED)
-            .and_then(|time| time.parse().ok()),
+            .and_then(|time| time.parse().ok())
+            .map(Box::new),
     })
 }
 
