@@ -277,6 +277,8 @@ names! {
         /// `verify` has found damage or other data in a later point, and this may be the last good
         /// one: it is unread, or was read and is from the day before the last good one.
         MayBeLastGood = "may-be-last-good",
+        /// The point shows where damage began, and no later point is verified yet.
+        ShowsDamage = "shows-damage",
         /// A person took it less than 24 hours before the newest point, and the policy has
         /// `keep-hourly`.
         ByHand = "by-hand",

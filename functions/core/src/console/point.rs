@@ -218,6 +218,7 @@ fn word(reason: KeepReason) -> &'static str {
         KeepReason::ReplacementData => "first point with new data",
         KeepReason::WouldStayIfSound => "kept as long as it would be if it were sound",
         KeepReason::MayBeLastGood => "may be the last point before a loss",
+        KeepReason::ShowsDamage => "shows where damage began",
         KeepReason::ByHand => "taken by hand within the last day",
         KeepReason::AcceptsDeletion => "shows that the cluster was deleted on purpose",
         KeepReason::ThisRun => "just taken",

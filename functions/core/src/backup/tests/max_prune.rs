@@ -1,14 +1,13 @@
 //! Several runs in a row. After a plan was carried out there is nothing left to do, and `MAX_PRUNE`
 //! only spreads the work.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proptest::prelude::*;
 
 use super::histories::{Run, ids, runs};
 use super::plans::{Pruned, pruned};
-use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::fixtures::point;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
@@ -17,17 +16,13 @@ use crate::model::point::retention::tests::policies::policies;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::{Completed, Error};
 
-/// The snapshots that remain when repeated runs delete nothing more.
-fn at_the_end(
-    points: &[RecoveryPoint],
-    this_run: Slot,
-    settings: &BackupSettings,
-) -> BTreeSet<SnapshotId> {
-    let Pruned { gone, left, .. } = pruned(points, this_run, settings);
-    if gone.is_empty() {
-        ids(&left)
+/// The first of repeated runs that deletes nothing more.
+fn at_the_end(points: &[RecoveryPoint], this_run: Slot, settings: &BackupSettings) -> Pruned {
+    let run = pruned(points, this_run, settings);
+    if run.gone.is_empty() {
+        run
     } else {
-        at_the_end(&left, this_run, settings)
+        at_the_end(&run.left, this_run, settings)
     }
 }
 
@@ -68,9 +63,18 @@ proptest! {
         let largest = points.iter().map(|point| point.snapshots.len()).max().unwrap_or_default();
         let in_steps = in_one.clone().at_most(largest + spare);
         let next = Slot::parse("2099-01-01T00:00:00Z").expect("a slot");
-        prop_assert_eq!(at_the_end(&points, next, &in_steps), at_the_end(&points, next, &in_one));
+        let (stepwise, at_once) = (at_the_end(&points, next, &in_steps), at_the_end(&points, next, &in_one));
+        let (kept_stepwise, kept_at_once) = (ids(&stepwise.left), ids(&at_once.left));
+        prop_assert!(kept_at_once.is_subset(&kept_stepwise));
+        // A deletion can make neighbours of two points that show a loss. Then those between them stay.
+        let waits_for_verify =
+            stepwise.plan.points.iter().any(|point| point.reasons.contains(&KeepReason::MayBeLastGood));
+        if !waits_for_verify {
+            prop_assert_eq!(kept_stepwise, kept_at_once);
+        }
         // A late delivery also protects its own point, for one run only.
-        prop_assert!(at_the_end(&points, slot, &in_one).is_subset(&at_the_end(&points, slot, &in_steps)));
+        let kept = |settings| ids(&at_the_end(&points, slot, settings).left);
+        prop_assert!(kept(&in_one).is_subset(&kept(&in_steps)));
     }
 }
 

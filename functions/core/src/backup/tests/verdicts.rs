@@ -61,7 +61,8 @@ proptest! {
         }
         let own = [KeepReason::WouldStayIfSound, KeepReason::Pinned, KeepReason::ThisRun];
         for point in &corrupt {
-            let why = reasons(&judged, point);
+            let mut why = reasons(&judged, point).clone();
+            why.remove(&KeepReason::ShowsDamage);
             prop_assert!(why.iter().all(|reason| own.contains(reason)), "{why:?}");
             prop_assert_eq!(why.is_empty(), reasons(&unjudged, point).is_empty());
         }

@@ -198,6 +198,11 @@ fn kept_for_restores(
             .or_default()
             .insert(KeepReason::MayBeLastGood);
     }
+    for slot in last_good::evidence_of_damage(points) {
+        kept.entry(slot)
+            .or_default()
+            .insert(KeepReason::ShowsDamage);
+    }
     kept
 }
 

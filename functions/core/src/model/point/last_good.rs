@@ -16,7 +16,7 @@ const LONGEST_PAUSE: SignedDuration = SignedDuration::from_hours(24);
 /// The unread points between a good point and one that shows a loss. The points must be sorted
 /// newest first.
 pub(crate) fn candidates(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
-    let mut candidates = before_the_damage(points);
+    let mut candidates = damage(points).unread_before;
     // Until this one is read, no point since the control plane shrank can be restored.
     candidates.extend(removal::to_read(points).map(|point| point.slot));
     for replacement in recent_replacements(points) {
@@ -52,6 +52,12 @@ pub(crate) fn known_before_a_loss(points: &[RecoveryPoint]) -> Vec<Slot> {
         .collect()
 }
 
+/// The points whose verdicts show where damage began. They stay too, or the next run would see no
+/// reason to keep the points before them.
+pub(crate) fn evidence_of_damage(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
+    damage(points).evidence
+}
+
 fn recent_replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
     let newest = points.iter().find(|point| point.counts());
     // An accepted deletion may be forged, so it must not hide a replacement here.
@@ -67,14 +73,22 @@ fn is_damaged(point: &RecoveryPoint) -> bool {
     is_unfit && point.state() == PointState::Complete
 }
 
-/// Those just before a point that is the first of its volumes that cannot be restored. They do not
-/// matter once a later point is verified.
-fn before_the_damage(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
+/// Where damage began: at each point that is the first of its volumes that cannot be restored.
+#[derive(Default)]
+struct Damage {
+    unread_before: BTreeSet<Slot>,
+    /// Each such point, and the last one that was read before it.
+    evidence: BTreeSet<Slot>,
+}
+
+/// Damage does not matter once a later point is verified.
+fn damage(points: &[RecoveryPoint]) -> Damage {
     let verified = points
         .iter()
         .position(RecoveryPoint::is_verified)
         .unwrap_or(points.len());
-    let mut candidates = BTreeSet::new();
+    let mut damage = Damage::default();
+    let mut last_read = None;
     let mut unread = Vec::new();
     let mut last_damaged = None;
     // A scheduled backup may come late, after one by hand with a later slot.
@@ -89,16 +103,20 @@ fn before_the_damage(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
     for point in as_they_came {
         if is_damaged(point) {
             if last_damaged != Some(volumes(point)) {
-                candidates.extend(&unread);
+                damage.unread_before.extend(&unread);
+                damage.evidence.insert(point.slot);
+                damage.evidence.extend(last_read);
             }
             last_damaged = Some(volumes(point));
+            last_read = Some(point.slot);
             unread.clear();
         } else if point.counts() && point.is_unread() {
             unread.push(point.slot);
         } else if point.counts() {
             last_damaged = None;
+            last_read = Some(point.slot);
             unread.clear();
         }
     }
-    candidates
+    damage
 }

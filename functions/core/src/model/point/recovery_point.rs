@@ -26,7 +26,7 @@ pub struct RecoveryPoint {
     pub slot: Slot,
     /// The snapshots of its members, surplus and failed ones included.
     pub snapshots: Vec<OurSnapshot>,
-    /// The snapshots of volumes whose members etcd had [removed](super::removal) by then.
+    /// The snapshots of volumes whose members etcd had removed by then.
     pub left_over: Vec<OurSnapshot>,
     /// Whether the etcd cluster had more members in a complete point less than seven days before,
     /// and nobody said that the others were removed on purpose.
