@@ -9,7 +9,7 @@ import socket
 import subprocess
 import tempfile
 from contextlib import closing
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +24,7 @@ REGION = "eu-central-1"
 # The region that a command gets if it names none.
 DEFAULT_REGION = "us-east-1"
 YESTERDAY = datetime.now(UTC).date() - timedelta(days=1)
+TWO_DAYS_AGO = YESTERDAY - timedelta(days=1)
 
 
 class Emulated(LocalAws):
@@ -87,11 +88,11 @@ class Emulated(LocalAws):
         )
         return self.enterContext(closing(client))
 
-    def set_clock(self, hour_and_minute: str) -> str:
-        """Lets EC2's clock run on from this time of yesterday, and returns the time as events and tags have it.
+    def set_clock(self, hour_and_minute: str, day: date = YESTERDAY) -> str:
+        """Lets EC2's clock run on from this time of that day, and returns the time as events and tags have it.
 
         `backup` goes by EC2's clock, so the real time of day makes no difference to its slots and its retention."""
-        time = f"{YESTERDAY}T{hour_and_minute}:00Z"
+        time = f"{day}T{hour_and_minute}:00Z"
         behind = datetime.now(UTC) - datetime.fromisoformat(time)
         self.control("PUT", "clock", {"now": None, "behind": behind.total_seconds()})
         return time

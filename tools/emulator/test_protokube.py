@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 
 from clone import Clone
-from emulator import YESTERDAY, Emulated
+from emulator import TWO_DAYS_AGO, YESTERDAY, Emulated
 from manual import commands, console_event, first_deploy
 from protokube import CLUSTER, MEMBERS, Cluster, tags_of, volumes_of_kops
 from running_stack import NAME, FunctionFailed, Json, RunningStack
@@ -25,7 +25,7 @@ class Protokube(Emulated):
         self.clone.run(first_deploy())
         self.stack = RunningStack(self)
         self.on_call = Subscriber(self, self.stack.outputs()["AlarmTopic"])
-        self.set_clock("00:05")
+        self.set_clock("00:05", TWO_DAYS_AGO)
         self.cluster = Cluster(self)
         self.cluster.launch()
 
@@ -71,9 +71,11 @@ class Protokube(Emulated):
         return point
 
     def back_up_until_a_point_is_pruned(self) -> None:
-        """The default retention keeps the oldest point, the last three, and the last one of each hour."""
+        """The default retention keeps the oldest point, the last three, and the last one of each hour.
+
+        Any other point that was taken by hand stays for a day."""
         for minute in ("00:10", "00:20", "00:30"):
-            self.set_clock(minute)
+            self.set_clock(minute, TWO_DAYS_AGO)
             self.assertEqual(self.stack.send("backup", console_event("Back up now"))["outcome"], "succeeded")
         oldest, _, last_of_its_hour = sorted(self.cluster.points())
         hourly = [self.back_up_on_schedule(hour) for hour in ("01:00", "02:00", "03:00")]
