@@ -8,7 +8,7 @@ use proptest::prelude::TestCaseError;
 use proptest::{prop_assert, prop_assert_eq};
 
 use super::points::{Point, Points, slot_name};
-use super::retention::{Fate, fates, may_be_last_good, newest_complete};
+use super::retention::{Fate, fates, may_stay_for_damage, newest_complete};
 use super::world::World;
 
 const HOUR: i64 = 3600;
@@ -83,8 +83,10 @@ impl World<'_> {
         for (slot, fate) in fates(points, &self.setup.rules, self.slot) {
             let (mut good, failed) = counts(&points[&slot]);
             let is_spared =
-                fate == Fate::Goes && after.contains_key(&slot) && may_be_last_good(after, slot);
-            let fate = if is_spared {
+                fate == Fate::Goes && after.contains_key(&slot) && may_stay_for_damage(after, slot);
+            let fate = if is_spared && points[&slot].is_flawed() {
+                Fate::Stays("it shows where damage began")
+            } else if is_spared {
                 Fate::Thins("it may be the last good point")
             } else {
                 fate

@@ -176,12 +176,12 @@ fn kept(complete: &[(i64, &Point)], rules: &Rules) -> BTreeMap<i64, &'static str
     kept
 }
 
-/// Whether a later point is corrupt, and none after that is verified. This one may then stay as a
-/// candidate for the last good point. No sweep reads it here, so the core's lives test that rule.
-pub(super) fn may_be_last_good(points: &Points, slot: i64) -> bool {
-    let later = points.range(slot + 1..).rev().map(|(_, point)| point);
-    let mut since_verified = later.take_while(|point| !point.is_verified() || point.is_contested());
-    points[&slot].is_complete()
-        && !points[&slot].is_flawed()
-        && since_verified.any(Point::is_corrupt)
+/// Whether this point or a later one is corrupt, and none after that is verified. It may then stay,
+/// as a candidate for the last good point or to show where the damage began. No sweep reads it
+/// here, so the core's tests hold those rules.
+pub(super) fn may_stay_for_damage(points: &Points, slot: i64) -> bool {
+    let from_here = points.range(slot..).rev().map(|(_, point)| point);
+    let mut since_verified =
+        from_here.take_while(|point| !point.is_verified() || point.is_contested());
+    points[&slot].is_complete() && since_verified.any(Point::is_corrupt)
 }
