@@ -133,13 +133,15 @@ impl Kubernetes {
              --listen-peer-urls={peer} --initial-advertise-peer-urls={peer} \
              --initial-cluster=default={peer}"
         ));
-        // The advertised address and those of the Services are from the ranges for documentation.
-        // Nothing connects to them.
+        // The addresses are from the ranges for documentation and benchmarks. Nothing connects to
+        // them. The ranges of the Services are wide, or one test would now and then draw the
+        // address or the port that another has just freed, and wants back.
         it.spawn(&format!(
             "kube-apiserver --etcd-servers={etcd} --bind-address=127.0.0.1 --secure-port={secure} \
              --tls-cert-file=cert --tls-private-key-file=key --cert-dir=certs \
              --token-auth-file=tokens --authorization-mode=RBAC --advertise-address=192.0.2.1 \
-             --endpoint-reconciler-type=none --service-cluster-ip-range=203.0.113.0/24 \
+             --endpoint-reconciler-type=none --service-cluster-ip-range=198.18.0.0/16 \
+             --service-node-port-range=30000-65535 \
              --service-account-issuer=https://issuer.invalid --service-account-key-file=cert \
              --service-account-signing-key-file=key {} {}",
             encrypts.unwrap_or_default(),

@@ -100,7 +100,7 @@ async fn a_service_gives_up_an_address_that_was_taken_unless_a_person_chose_it()
     };
     let by_chance = team.create(service("by-chance", json!({}))).await["spec"].take();
     let chosen = [
-        ("address", json!({"clusterIP": "203.0.113.6"})),
+        ("address", json!({"clusterIP": "198.18.0.6"})),
         ("port", json!({"ports": [{"port": 80, "nodePort": 30006}]})),
     ];
     for (name, spec) in &chosen {
@@ -118,7 +118,7 @@ async fn a_service_gives_up_an_address_that_was_taken_unless_a_person_chose_it()
         ["Service address", "Service port"]
     );
     assert!(
-        why(&result, "address").contains("203.0.113.6") && why(&result, "port").contains("30006"),
+        why(&result, "address").contains("198.18.0.6") && why(&result, "port").contains("30006"),
         "{result}"
     );
     assert!(

@@ -188,7 +188,7 @@ async fn a_file_keeps_what_a_person_set_and_diff_sees_it() {
     let memo = team
         .create(merged(custom("Memo", "a"), json!({"status": {"id": 7}})))
         .await;
-    let fixed = json!({"type": "NodePort", "clusterIP": "203.0.113.5", "ports": [{"name": "a", "port": 1, "nodePort": 30005}, {"name": "b", "port": 2}]});
+    let fixed = json!({"type": "NodePort", "clusterIP": "198.18.0.5", "ports": [{"name": "a", "port": 1, "nodePort": 30005}, {"name": "b", "port": 2}]});
     for one in [
         owned(secret("login", "first"), &memo),
         volume("filed", "Retain"),
