@@ -4,7 +4,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_program::aws::config::{
+use etcd_backup_operations::aws::config::{
     Configuration as _, InvalidConfiguration, Modes, RecoverConfig, RestoreConfig, Shared,
 };
 use regex_lite::Regex;
@@ -38,8 +38,8 @@ fn configuration(
     set: &dyn Fn(&str) -> Option<String>,
 ) -> Result<String, InvalidConfiguration> {
     let name = function.trim_end_matches("Function").to_lowercase();
-    let read = etcd_backup_program::configuration(&name, set)?;
-    Ok(read.unwrap_or_else(|| panic!("{function} is not in functions/program/src/lib.rs")))
+    let read = etcd_backup_lambda::configuration(&name, set)?;
+    Ok(read.unwrap_or_else(|| panic!("{function} is not in functions/lambda/src/lib.rs")))
 }
 
 /// The function that reads this variable, with this value.

@@ -1,6 +1,6 @@
 //! How EC2's notifications reach `verify`: through a rule and a queue, in batches.
 
-use etcd_backup_program::aws::ec2::MOST_FILTER_VALUES;
+use etcd_backup_operations::aws::ec2::MOST_FILTER_VALUES;
 use scenarios::tags::Tags;
 use scenarios::{Stack, events};
 use serde_json::{Value, json};

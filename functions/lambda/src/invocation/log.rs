@@ -1,0 +1,47 @@
+//! How a function writes its log, and the last line of an invocation.
+
+use std::env;
+use std::time::Duration;
+
+use lambda_runtime::Diagnostic;
+use serde_json::Value;
+use tracing::{error, info};
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::{Layer, SubscriberExt};
+use tracing_subscriber::util::SubscriberInitExt;
+use tracing_subscriber::{fmt, registry};
+
+/// Starts the log as Lambda's settings ask for it, on the standard output. Lambda treats a JSON
+/// line without a `timestamp` as information, whatever its level is (its developer guide,
+/// "Log-level filtering"). To a line of text it adds the time itself.
+pub(crate) fn start_log() {
+    let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
+    let level = variable("AWS_LAMBDA_LOG_LEVEL")
+        .and_then(|level| level.parse().ok())
+        .unwrap_or(LevelFilter::INFO);
+    let levels = variable("RUST_LOG").and_then(|levels| levels.parse().ok());
+    let is_json =
+        variable("AWS_LAMBDA_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
+    let lines = fmt::layer().with_target(false);
+    let lines = if is_json {
+        lines.json().boxed()
+    } else {
+        lines.without_time().boxed()
+    };
+    registry()
+        .with(lines)
+        .with(levels.unwrap_or_else(|| Targets::new().with_default(level)))
+        .init();
+}
+
+/// Writes how an invocation ended, and how long it took.
+pub(crate) fn log_end(response: &Result<Value, Diagnostic>, took: Duration) {
+    let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+    match response {
+        Ok(response) => info!(outcome = response["outcome"].as_str(), took_ms, "Done"),
+        Err(Diagnostic {
+            error_type,
+            error_message,
+        }) => error!(error_type, took_ms, "{error_type}: {error_message}"),
+    }
+}

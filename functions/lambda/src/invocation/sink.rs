@@ -1,0 +1,111 @@
+//! Writes progress to the log, and metrics in CloudWatch's embedded format: lines on standard
+//! output that CloudWatch Logs turns into metrics.
+
+use std::io::{self, Write};
+
+use etcd_backup_contract::metric::NAMESPACE;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_operations::aws::time;
+use etcd_backup_operations::sink::{Figure, MetricRecord, Progress, Sink};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use tracing::{debug, info};
+
+/// The function's log.
+pub(crate) struct FunctionLog;
+
+impl Sink for FunctionLog {
+    fn progress(&self, progress: Progress<'_>) {
+        match progress {
+            Progress::Doing(_) => debug!("{progress}"),
+            Progress::Waiting(_) | Progress::Passed(..) => info!("{progress}"),
+            Progress::Did(id, _) => {
+                info!(cluster = %id.cluster, etcd_cluster = %id.name, "{progress}");
+            }
+        }
+    }
+
+    fn metrics(&self, records: &[MetricRecord]) -> Result<(), Warning> {
+        write_records(records).map_err(|error| {
+            let message = format!("the metrics could not be written: {error}");
+            Warning::new(WarningType::EventNotSent, message)
+        })
+    }
+}
+
+fn write_records(records: &[MetricRecord]) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    let now = time::now();
+    for MetricRecord {
+        figures,
+        etcd_cluster,
+    } in records
+    {
+        writeln!(out, "{}", record(figures, etcd_cluster.as_ref(), now))?;
+    }
+    out.flush()
+}
+
+/// A record of these figures, of one etcd cluster or without dimensions.
+fn record(figures: &[Figure], etcd_cluster: Option<&EtcdClusterId>, now: Timestamp) -> Value {
+    let names: Vec<Value> = figures
+        .iter()
+        .map(|(metric, _)| json!({"Name": metric, "Unit": metric.unit()}))
+        .collect();
+    let dimensions = if etcd_cluster.is_some() {
+        json!([["Cluster", "EtcdCluster"]])
+    } else {
+        json!([[]])
+    };
+    let mut record = json!({"_aws": {
+        "Timestamp": now.as_millisecond(),
+        "CloudWatchMetrics": [{"Namespace": NAMESPACE, "Dimensions": dimensions, "Metrics": names}],
+    }});
+    if let Some(etcd_cluster) = etcd_cluster {
+        record["Cluster"] = json!(etcd_cluster.cluster);
+        record["EtcdCluster"] = json!(etcd_cluster.name);
+    }
+    for (metric, value) in figures {
+        record[metric.name()] = json!(value);
+    }
+    record
+}
+
+#[cfg(test)]
+mod tests {
+    use etcd_backup_contract::metric::Metric;
+    use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
+
+    use super::*;
+
+    #[test]
+    fn a_record_names_its_dimensions_and_every_metric_in_it() {
+        let main = EtcdClusterId {
+            cluster: Cluster::parse("k8s.example.com").unwrap(),
+            name: EtcdCluster::parse("main").unwrap(),
+        };
+        let figures = [
+            (Metric::MembersMissing, 1.0),
+            (Metric::RecoveryPointAge, 3600.0),
+        ];
+        let line = record(&figures, Some(&main), Timestamp::UNIX_EPOCH);
+        let directive = &line["_aws"]["CloudWatchMetrics"][0];
+        assert_eq!(directive["Dimensions"], json!([["Cluster", "EtcdCluster"]]));
+        assert_eq!(
+            (&line["Cluster"], &line["EtcdCluster"]),
+            (&json!("k8s.example.com"), &json!("main"))
+        );
+        let names: Vec<&Value> = directive["Metrics"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|metric| &metric["Name"])
+            .collect();
+        assert_eq!(names, ["MembersMissing", "RecoveryPointAge"]);
+        assert_eq!(
+            (&line["MembersMissing"], &line["RecoveryPointAge"]),
+            (&json!(1.0), &json!(3600.0))
+        );
+    }
+}

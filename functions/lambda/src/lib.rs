@@ -1,0 +1,103 @@
+//! The Lambda functions, with one file for each. An event becomes a request, and a response becomes
+//! JSON or a view, with metrics, links and a log.
+
+/// Evaluates `$do` with `$F` as the type of the function that has this name. `None` if there is no
+/// such function.
+macro_rules! with_function {
+    ($name:expr, $F:ident => $do:expr) => {
+        match $name {
+            "backup" => with_function!(Backup, $F, $do),
+            "console" => with_function!(console::Console, $F, $do),
+            "export" => with_function!(Export, $F, $do),
+            "objects" => with_function!(Objects, $F, $do),
+            "plan" | "restore" => with_function!(Restore, $F, $do),
+            "recover" => with_function!(Recover, $F, $do),
+            "verify" => with_function!(Verify, $F, $do),
+            _ => None,
+        }
+    };
+    ($type:ty, $F:ident, $do:expr) => {{
+        type $F = $type;
+        Some($do)
+    }};
+}
+
+mod backup;
+mod console;
+mod export;
+mod invocation;
+mod objects;
+mod plan;
+mod recover;
+mod restore;
+mod summary;
+mod verify;
+
+use std::env;
+
+use etcd_backup_operations::aws::config::{Configuration as _, InvalidConfiguration, from_env};
+use etcd_backup_operations::backup::Backup;
+use etcd_backup_operations::export::Export;
+use etcd_backup_operations::objects::Objects;
+use etcd_backup_operations::recover::function::Recover;
+use etcd_backup_operations::restore::Restore;
+use etcd_backup_operations::verify::Verify;
+use etcd_backup_operations::{Operation, block_on};
+pub use lambda_runtime::Error;
+
+pub use self::invocation::invoke::{invoke, read_response};
+use self::invocation::run;
+
+/// Is the function that Lambda's variables name, until Lambda stops the program.
+#[inline(never)] // See `block_on`.
+pub fn serve() -> Result<(), Error> {
+    block_on(serve_named_function())?
+}
+
+async fn serve_named_function() -> Result<(), Error> {
+    let variable = |name| env::var(name).unwrap_or_default();
+    let name = &function(&variable("_HANDLER"), &variable("AWS_LAMBDA_FUNCTION_NAME")).to_owned();
+    let settings: fn(&str) -> Option<String> = if name == "plan" {
+        plan::only_looking
+    } else {
+        from_env
+    };
+    let served = with_function!(name.as_str(), F => run::serve::<F>(settings).await);
+    served.unwrap_or_else(|| Err(format!("`{name}` is not a function of etcd-backup").into()))
+}
+
+/// The configuration that a function reads from these variables, as text. `None` if there is no
+/// such function.
+pub fn configuration(
+    function: &str,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Option<String>, InvalidConfiguration> {
+    with_function!(function, F => <F as Operation>::Config::read(variable).map(|read| format!("{read:?}"))).transpose()
+}
+
+/// The function's name: that of its handler. Up to version 0.2, and while a stack is updated, the
+/// handler is `bootstrap`. Then the function's own name ends with it.
+fn function<'a>(handler: &'a str, name: &'a str) -> &'a str {
+    if handler.is_empty() || handler == "bootstrap" {
+        name.rsplit('-').next().unwrap_or(name)
+    } else {
+        handler
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::function;
+
+    #[test]
+    fn the_handler_names_the_function_or_else_its_own_name_does() {
+        for (handler, name, expected) in [
+            ("plan", "etcd-volume-backup-restore", "plan"),
+            ("bootstrap", "etcd-volume-backup-verify", "verify"),
+            ("bootstrap", "backup-of-etcd-backup", "backup"),
+            ("", "console", "console"),
+        ] {
+            assert_eq!(function(handler, name), expected);
+        }
+    }
+}

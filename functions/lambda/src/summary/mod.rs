@@ -1,0 +1,45 @@
+//! The sentences with which each response begins. They are made from the typed response, as the
+//! terminal makes its screens.
+
+pub(super) mod backup;
+mod events;
+pub(super) mod export;
+pub(super) mod mail;
+pub(super) mod objects;
+pub(super) mod recover;
+pub(super) mod restore;
+pub(super) mod status;
+pub(super) mod verify;
+
+use etcd_backup_contract::nothing::NothingResult;
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
+fn nothing_to_do(result: &NothingResult) -> Summary {
+    let reason = result.reason.as_str();
+    Summary::new(format!("There is nothing to do: {reason}."))
+}
+
+/// The summary with the way to the earlier data, if one of these warnings says that etcd's data
+/// were replaced. The newest point is then sound, but may be that of an empty etcd.
+fn with_way_to_replaced_data<'a>(
+    summary: &Summary,
+    warnings: impl IntoIterator<Item = &'a Warning>,
+) -> Option<Summary> {
+    let mut warnings = warnings.into_iter();
+    let replaced = warnings.find(|warning| warning.kind == WarningType::DataReplaced)?;
+    if let Some(unread) = events::suggested_verify([&replaced.message]) {
+        let summary = summary.clone().and(
+            "But etcd's data were replaced before that time, so it may be empty. To find the last \
+             point before, send the event under `verify` to the function verify, and ask again.",
+        );
+        return Some(summary.with_verify(unread));
+    }
+    let last_point_before = events::suggested_restore([&replaced.message], Mode::Plan)?;
+    let summary = summary.clone().and(
+        "But etcd's data were replaced before that time, so it may be empty. To get the earlier \
+         data back, send the event under `plan` to the function plan.",
+    );
+    Some(summary.with_plan(last_point_before))
+}

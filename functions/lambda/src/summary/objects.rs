@@ -1,0 +1,32 @@
+//! The summary of what `objects` has found.
+
+use etcd_backup_contract::objects::Response;
+use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::words::count;
+
+pub(crate) fn of(response: &Response) -> Summary {
+    Summary::new(match response {
+        Response::Get(got) => format!("`list` has {}.", count(got.list.items.len(), "object")),
+        Response::Diff(differences) => format!(
+            "Found {}, {} removed and {} changed.",
+            count(differences.added.len(), "added object"),
+            differences.removed.len(),
+            differences.changed.len()
+        ),
+        Response::Find(found) => format!(
+            "Found {} in the recovery point {}.",
+            count(found.objects.len(), "object"),
+            found.source.recovery_point
+        ),
+        Response::List(inventory) => {
+            let objects: u64 = inventory.objects.iter().map(|kind| kind.count).sum();
+            format!("Counted the objects by kind and namespace: {objects} in all.")
+        }
+        Response::Log(log) => format!(
+            "The history has {}, {} and {}.",
+            count(log.deletions.len(), "deletion"),
+            count(log.changes.len(), "change"),
+            count(log.gaps.len(), "gap")
+        ),
+    })
+}

@@ -1,0 +1,53 @@
+//! The summary of what `verify` has read.
+
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::verify::{Response, VerifyResult};
+use etcd_backup_contract::words::count;
+
+use super::events::{list_event, plan_event};
+use super::{nothing_to_do, with_way_to_replaced_data};
+
+pub(crate) fn of(response: &Response) -> Summary {
+    match response {
+        Response::Point(point) => of_point(point),
+        Response::Sweep(sweep) => Summary::new(format!(
+            "Read {}, and left {} to the next run.",
+            count(sweep.recovery_points.len(), "recovery point"),
+            count(sweep.left, "snapshot")
+        )),
+        Response::Nothing(nothing) => nothing_to_do(nothing),
+    }
+}
+
+fn of_point(point: &VerifyResult) -> Summary {
+    let VerifyResult {
+        cluster,
+        etcd_cluster,
+        recovery_point,
+        ..
+    } = point;
+    let snapshots = count(point.members.len(), "snapshot");
+    let read = format!("Read {snapshots} of {etcd_cluster} of {cluster} at {recovery_point}.");
+    let worst = point.worst_verdict();
+    let verdict = match worst {
+        Verdict::Corrupt => "Corrupt: a member cannot start from its snapshot.",
+        _ if point.members_contradict() => "Not sound: the members contradict each other.",
+        Verdict::Unsupported => "Unreadable: nobody knows whether etcd can start.",
+        Verdict::Degraded => "Degraded: the data can be restored, but there is damage.",
+        Verdict::Ok => "Sound: etcd can start from what was read.",
+    };
+    let summary = Summary::new(verdict).and(&read);
+    if worst == Verdict::Corrupt {
+        return summary
+            .and("To find another point, send the event under `plan` to the function plan.")
+            .with_plan(list_event(cluster, etcd_cluster));
+    }
+    if let Some(summary) = with_way_to_replaced_data(&summary, &point.warnings) {
+        return summary;
+    }
+    // If the members have no safe order, that plan's refusal has the ways out.
+    summary
+        .and("To plan a restore, send the event under `plan` to the function plan.")
+        .with_plan(plan_event(cluster, etcd_cluster, Some(*recovery_point)))
+}

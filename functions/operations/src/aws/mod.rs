@@ -1,0 +1,21 @@
+//! The connection to AWS, and nothing else: the clients in the project's own types, what their
+//! failures mean, and the configuration from the environment. It makes no decisions.
+
+pub mod autoscaling;
+pub mod ca_bundle;
+pub mod clients;
+pub mod config;
+pub mod credentials;
+pub mod ebs;
+pub mod ec2;
+pub mod error;
+pub mod events;
+pub mod fit;
+pub mod functions;
+pub mod links;
+pub mod metrics;
+pub mod profile;
+pub mod s3;
+pub mod state_machine;
+pub(crate) mod store;
+pub mod time;

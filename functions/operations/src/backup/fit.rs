@@ -1,0 +1,25 @@
+//! A result as JSON, shortened to the size that its receiver accepts.
+
+use etcd_backup_core::backup::{Action, BackupResult, PointReport};
+use serde_json::{Value, json};
+
+use crate::aws::fit::fit as cut;
+
+/// Makes JSON of at most `most` bytes from the result. If entries have to be left out, points with
+/// failures are kept longest.
+#[must_use]
+pub fn fit(result: &BackupResult, most: usize) -> Value {
+    let whole = json!(result);
+    if whole.to_string().len() <= most {
+        return whole;
+    }
+    let mut result = result.clone();
+    let is_sound = |point: &PointReport| {
+        point
+            .members
+            .iter()
+            .all(|member| member.action != Action::Failed)
+    };
+    result.recovery_points.sort_by_key(is_sound);
+    cut(&result, most)
+}

@@ -1,0 +1,205 @@
+//! Observe, plan, execute, report.
+
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::backup::{Event, Response};
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::text;
+use etcd_backup_core::backup::deletion::Deleted;
+use etcd_backup_core::backup::{self, Report, Request};
+use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::inventory::listing::Listing;
+use tokio::time::{Instant, timeout_at};
+
+use super::deletion;
+use super::execute::{self, ec2_backoff, gives_up_early, pause};
+use super::migrate::migrate;
+use super::{fit, log, metrics};
+use crate::aws::clients::SdkConfig;
+use crate::aws::config::BackupConfig;
+use crate::aws::ec2::Ec2;
+use crate::aws::events::{Events, MOST_DETAIL};
+use crate::aws::fit::with_failure;
+use crate::aws::time;
+use crate::sink::Progress;
+use crate::{Done, Operation, OperationError, Run};
+
+/// The operation, ready for its requests.
+pub struct Backup {
+    /// Its settings.
+    pub config: BackupConfig,
+    pub(super) ec2: Ec2,
+    events: Events,
+}
+
+/// What an event asks for.
+#[derive(Debug)]
+pub enum Asked {
+    /// To take snapshots, and to prune.
+    Backup(Request),
+    /// To take over the recovery points of version 0.1.
+    Migration {
+        /// Whose points are taken over.
+        scope: Scope,
+        /// Whether it only says what it would do.
+        dry_run: bool,
+    },
+    /// To mark a cluster as deleted on purpose.
+    Deletion {
+        /// What has been deleted.
+        deleted: Deleted,
+        /// Whether it only says what it would do.
+        dry_run: bool,
+    },
+}
+
+impl Operation for Backup {
+    type Config = BackupConfig;
+    type Event = Event;
+    type Request = Asked;
+    type Response = Response;
+
+    fn new(config: BackupConfig, sdk: &SdkConfig) -> Self {
+        let ec2 = Ec2::new(sdk, config.shared.concurrency);
+        let events = Events::new(sdk, config.shared.event_bus.clone());
+        Self {
+            config,
+            ec2,
+            events,
+        }
+    }
+
+    fn accept(&self, event: Event, run: Run<'_>) -> Result<Asked, Text> {
+        let clusters = &self.config.shared.clusters;
+        if event.migrate == Some(true) {
+            let scope = Request::accept_migration(&event, clusters)?;
+            return Ok(Asked::Migration {
+                scope,
+                dry_run: event.dry_run == Some(true),
+            });
+        }
+        if event.accept_deletion == Some(true) {
+            return Ok(Asked::Deletion {
+                deleted: Request::accept_deletion(&event, clusters)?,
+                dry_run: event.dry_run == Some(true),
+            });
+        }
+        Request::accept(&event, run.id, clusters).map(Asked::Backup)
+    }
+
+    /// A run fails if a member got no snapshot, so that Lambda's retry, the alarm and the failure
+    /// destination work. Everything that was possible has been done by then.
+    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, OperationError> {
+        let started = Instant::now();
+        let request = match asked {
+            Asked::Backup(request) => request,
+            Asked::Migration { scope, dry_run } => {
+                return migrate(&self.ec2, observe(&self.ec2, run), &scope, dry_run, run)
+                    .await
+                    .map(Response::Migration);
+            }
+            Asked::Deletion { deleted, dry_run } => {
+                let listing = observe(&self.ec2, run)
+                    .await
+                    .map_err(OperationError::outside)?;
+                let acceptance = backup::deletion::plan(listing, &deleted, self.ec2.now())?;
+                if dry_run {
+                    return Ok(Response::Deletion(acceptance.response));
+                }
+                return deletion::accept(&self.ec2, acceptance, run)
+                    .await
+                    .map(Response::Deletion);
+            }
+        };
+        let mut report = self.report(&request, run).await;
+        if !request.dry_run {
+            self.announce(&request, &mut report, run).await;
+        }
+        log::run(&request, &report, started.elapsed());
+        match report.failure {
+            None => Ok(Response::Backup(report.result)),
+            Some(why) => Err(OperationError::failed(FailureKind::BackupIncomplete, why)
+                .after(Done::Backup(report.result))),
+        }
+    }
+}
+
+/// Lists again if EC2 refuses for now, because nothing is backed up without a list. After a fifth
+/// of its time the function gives up, so that the alarm comes early. Lambda's retries go on.
+async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Listing, Text> {
+    sink.progress(Progress::LISTING);
+    let mut backoff = ec2_backoff();
+    let tried_until = gives_up_early(deadline);
+    loop {
+        match timeout_at(deadline.stop_waiting, Box::pin(ec2.list_for_backup())).await {
+            Ok(Ok(observed)) => return Ok(observed),
+            Ok(Err(failure)) if failure.is_passing() && pause(&mut backoff, tried_until).await => {
+                sink.progress(Progress::Waiting(&format!(
+                    "the volumes and snapshots are listed again: {failure}"
+                )));
+            }
+            Ok(Err(failure)) if failure.is_passing() => {
+                return Err(text![failure.message, "; try again"]);
+            }
+            Ok(Err(failure)) => return Err(failure.message),
+            Err(_) => return Err("EC2 did not respond before the deadline; try again".into()),
+        }
+    }
+}
+
+impl Backup {
+    async fn report(&self, request: &Request, run: Run<'_>) -> Report {
+        let settings = &self.config.settings;
+        let ec2 = &self.ec2;
+        let observed = match observe(ec2, run).await {
+            Ok(observed) => observed,
+            Err(why) => return backup::report_unobserved(request.slot(settings, ec2.now()), why),
+        };
+        let now = ec2.now();
+        let plan = backup::plan(observed, request, settings, now);
+        let until_the_next = request
+            .time_left(settings, now)
+            .map(|left| run.deadline.at_most(left));
+        let deadline = until_the_next.unwrap_or(run.deadline);
+        if !plan.dry_run {
+            let snapshots: usize = plan
+                .etcd_clusters
+                .iter()
+                .map(|planned| planned.new_snapshots().count())
+                .sum();
+            let why = format!("EC2 is taking {snapshots} snapshots, as fast as its limits allow");
+            run.sink.progress(Progress::Waiting(&why));
+        }
+        let outcomes = execute::execute(&plan, ec2, self.config.snapshot_rate, deadline).await;
+        backup::report(&plan, &outcomes, settings.max_skew, time::now())
+    }
+
+    /// Writes the metrics and sends the notification. If one of them fails, the backup still
+    /// succeeds.
+    async fn announce(&self, request: &Request, report: &mut Report, run: Run<'_>) {
+        let is_about_all = request.scope.is_all_of(&self.config.shared.clusters);
+        let period = self.config.settings.period;
+        let written = metrics::emit(report, is_about_all, period, run.sink);
+        report.result.warnings.extend(written.err());
+        // A run that only prunes is not announced as a backup.
+        if request.only_prune && report.failure.is_none() {
+            return;
+        }
+        let detail_type = if report.failure.is_none() {
+            DetailType::BackupTaken
+        } else {
+            DetailType::BackupFailed
+        };
+        let failure = report.failure.as_ref().map(Text::for_notification);
+        let detail = with_failure(
+            |most| fit(&report.result, most),
+            failure.as_deref(),
+            MOST_DETAIL,
+        );
+        let published = self
+            .events
+            .publish(detail_type, &detail, run.deadline.left())
+            .await;
+        report.result.warnings.extend(published.err());
+    }
+}

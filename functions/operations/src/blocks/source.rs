@@ -1,0 +1,380 @@
+//! A snapshot as a disk. Blocks are fetched when they are needed or a little before, and are kept
+//! in a file, or else within a limit of memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use std::ops::Range;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_etcd::{Blocks, Unreadable};
+use lru::LruCache;
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::kept::KeptSnapshot;
+use super::patience::Patience;
+use crate::aws::ebs::{BlockError, BlockList, Ebs};
+use crate::aws::error::{AwsError, Meaning};
+
+/// The most blocks of a snapshot: 128 GiB. etcd's volumes have 20 GiB.
+const MOST_BLOCKS: usize = 262_144;
+
+/// The fewest blocks that are kept, whatever the limit of memory is.
+const FEWEST_KEPT: usize = 2;
+
+/// How often a reader that waits for a block checks the deadline.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+
+static BYTES_FETCHED: AtomicU64 = AtomicU64::new(0);
+
+/// How many bytes this process has fetched, of all snapshots.
+pub fn bytes_fetched() -> u64 {
+    BYTES_FETCHED.load(Ordering::Relaxed)
+}
+
+/// The limits of the reading.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ReadLimits {
+    /// The most calls that run at once.
+    pub(crate) concurrency: usize,
+    /// The most bytes of blocks that are kept.
+    pub(crate) memory: usize,
+    /// No block is requested after this.
+    pub(crate) deadline: Instant,
+}
+
+/// A snapshot's blocks. They are read from a thread that may block, while the runtime fetches them.
+#[derive(Clone)]
+pub(crate) struct SnapshotBlocks(Arc<Shared>);
+
+/// What the readers and the fetching tasks share.
+struct Shared {
+    ebs: Ebs,
+    snapshot: SnapshotId,
+    handle: Handle,
+    /// Limits the calls that run at once.
+    in_flight: Semaphore,
+    patience: Patience,
+    is_closed: AtomicBool,
+    kept: Arc<KeptSnapshot>,
+    block_size: u64,
+    volume_size: u64,
+    state: Mutex<State>,
+    /// Wakes the readers when a fetch has ended.
+    changed: Condvar,
+    /// Held by the one task that lists the blocks again.
+    listing: tokio::sync::Mutex<()>,
+    /// How many blocks were fetched.
+    fetched: AtomicU64,
+}
+
+struct State {
+    list: BlockList,
+    /// How often the blocks were listed again because their tokens had expired.
+    generation: u64,
+    /// The blocks that are in no file.
+    blocks: LruCache<u64, Bytes>,
+    fetching: BTreeSet<u64>,
+    tasks: JoinSet<()>,
+    /// Blocks that could not be fetched, with the reasons. A missing or truncated block gives no
+    /// verdict: only the read that needs it fails.
+    failed: BTreeMap<u64, Unreadable>,
+}
+
+/// The token with which EBS gives out a block.
+struct Token {
+    value: String,
+    /// The [generation](State::generation) of the list that it is from.
+    generation: u64,
+}
+
+impl SnapshotBlocks {
+    /// Lists the snapshot's blocks.
+    pub(crate) async fn open(
+        ebs: &Ebs,
+        snapshot: &SnapshotId,
+        limits: ReadLimits,
+    ) -> Result<Self, Unreadable> {
+        let ReadLimits {
+            concurrency,
+            memory,
+            deadline,
+        } = limits;
+        let patience = Patience::Until(deadline);
+        Self::open_with(ebs, snapshot, concurrency, memory, patience, Arc::default()).await
+    }
+
+    /// The same, but it fetches only what is not kept yet.
+    pub(super) async fn open_with(
+        ebs: &Ebs,
+        snapshot: &SnapshotId,
+        concurrency: usize,
+        memory: usize,
+        patience: Patience,
+        kept: Arc<KeptSnapshot>,
+    ) -> Result<Self, Unreadable> {
+        let late = "EBS did not list the blocks before the deadline";
+        let list = || patience.call(late, || Box::pin(ebs.list(snapshot, MOST_BLOCKS)));
+        let list = kept.list.get_or_try_init(list).await?.clone();
+        if list.tokens.len() > MOST_BLOCKS {
+            let why =
+                format!("it has more than {MOST_BLOCKS} blocks, too many for a volume of etcd");
+            return Err(Unreadable::for_good(why));
+        }
+        let most = (memory / list.block_size).max(FEWEST_KEPT);
+        let block_size = list.block_size as u64;
+        let volume_size = list.volume_size;
+        let blocks = LruCache::new(NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MIN));
+        Ok(Self(Arc::new(Shared {
+            ebs: ebs.clone(),
+            snapshot: snapshot.clone(),
+            handle: Handle::current(),
+            in_flight: Semaphore::new(concurrency),
+            patience,
+            is_closed: AtomicBool::new(false),
+            kept,
+            block_size,
+            volume_size,
+            state: Mutex::new(State {
+                list,
+                generation: 0,
+                blocks,
+                fetching: BTreeSet::new(),
+                tasks: JoinSet::new(),
+                failed: BTreeMap::new(),
+            }),
+            changed: Condvar::new(),
+            listing: tokio::sync::Mutex::default(),
+            fetched: AtomicU64::new(0),
+        })))
+    }
+
+    /// Ends all calls, and lets every read fail, also one that is waiting for a block.
+    pub(crate) fn close(&self) {
+        // Whoever starts a task holds the state, and so sees this or has its task aborted.
+        let mut state = self.state();
+        self.0.is_closed.store(true, Ordering::Relaxed);
+        state.tasks.abort_all();
+        state.blocks.clear();
+        self.0.changed.notify_all();
+    }
+
+    /// How many blocks were read so far.
+    #[must_use]
+    pub(crate) fn blocks_read(&self) -> u64 {
+        self.0.fetched.load(Ordering::Relaxed)
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads a part of one block. A block that was never written has zeros.
+    fn read_in_block(&self, index: u64, within: usize, into: &mut [u8]) -> Result<(), Unreadable> {
+        let mut state = self.state();
+        let mut has_failed_before = false;
+        loop {
+            self.go_on()?;
+            if let Some(block) = state.blocks.get(&index) {
+                let block = block.clone();
+                drop(state);
+                into.copy_from_slice(&block[within..within + into.len()]);
+                return Ok(());
+            }
+            if self.0.kept.read(index, within, into) {
+                return Ok(());
+            }
+            if !state.list.tokens.contains_key(&index) {
+                into.fill(0);
+                return Ok(());
+            }
+            if let Some(why) = state.failed.remove(&index) {
+                // The block may have failed when many blocks were read ahead at once, so it is
+                // requested once more.
+                if has_failed_before {
+                    return Err(why);
+                }
+                has_failed_before = true;
+            }
+            self.start_fetching(&mut state, index);
+            let waited = self.0.changed.wait_timeout(state, CHECK_EVERY);
+            state = waited.unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+
+    /// Fetches a block, unless it is already being fetched.
+    fn start_fetching(&self, state: &mut State, index: u64) {
+        if !self.0.is_closed.load(Ordering::Relaxed) && state.fetching.insert(index) {
+            // A task that has ended keeps its memory until it is joined.
+            while state.tasks.try_join_next().is_some() {}
+            state
+                .tasks
+                .spawn_on(self.clone().fetch(index), &self.0.handle);
+        }
+    }
+
+    /// Fetches a block, keeps it or the reason why it failed, and wakes the readers.
+    async fn fetch(self, index: u64) {
+        let late = "EBS did not respond before the deadline";
+        let download = || Box::pin(self.download(index));
+        let fetched = self.0.patience.call(late, download).await;
+        let mut state = self.state();
+        state.fetching.remove(&index);
+        match fetched {
+            Ok(block) => {
+                self.0.fetched.fetch_add(1, Ordering::Relaxed);
+                BYTES_FETCHED.fetch_add(self.0.block_size, Ordering::Relaxed);
+                if !self.0.kept.put(index, &block) {
+                    state.blocks.put(index, block);
+                }
+            }
+            Err(unreadable) => {
+                let why = format!("block {index}: {}", unreadable.why);
+                state.failed.insert(index, Unreadable { why, ..unreadable });
+            }
+        }
+        self.0.changed.notify_all();
+    }
+
+    /// Gets a whole block from EBS. If its token has expired, it tries once more with a new one.
+    async fn download(&self, index: u64) -> Result<Bytes, AwsError> {
+        let Shared {
+            ebs,
+            snapshot,
+            in_flight,
+            block_size,
+            ..
+        } = &*self.0;
+        let token = self.token(index)?;
+        let mut block = ebs.block(snapshot, index, &token.value, in_flight).await;
+        if block == Err(BlockError::Expired) {
+            self.list_again(token.generation).await?;
+            let token = self.token(index)?;
+            block = ebs.block(snapshot, index, &token.value, in_flight).await;
+        }
+        let block = block.map_err(|failure| match failure {
+            BlockError::Expired => passing(&failure.to_string()),
+            BlockError::Failed(failure) => failure,
+        })?;
+        // Missing bytes must not be read as zeros.
+        if block.len() as u64 != *block_size {
+            let why = format!("GetSnapshotBlock: {} bytes, not {block_size}", block.len());
+            return Err(passing(&why));
+        }
+        Ok(block)
+    }
+
+    /// The block's token in the current list.
+    fn token(&self, index: u64) -> Result<Token, AwsError> {
+        let state = self.state();
+        let Some(value) = state.list.tokens.get(&index) else {
+            return Err(passing("EBS no longer lists this block"));
+        };
+        Ok(Token {
+            value: value.clone(),
+            generation: state.generation,
+        })
+    }
+
+    /// Lists the blocks again, but only once for all readers whose tokens expired at the same time.
+    async fn list_again(&self, generation: u64) -> Result<(), AwsError> {
+        let _alone = self.0.listing.lock().await;
+        if self.state().generation > generation {
+            return Ok(());
+        }
+        let list = self.0.ebs.list(&self.0.snapshot, MOST_BLOCKS).await?;
+        let mut state = self.state();
+        // A missing block would be read as zeros.
+        if !list.tokens.keys().eq(state.list.tokens.keys()) {
+            return Err(passing("EBS lists other blocks than before"));
+        }
+        state.list = list;
+        state.generation = generation + 1;
+        Ok(())
+    }
+}
+
+/// The indexes of the blocks in which these bytes lie.
+fn block_indexes(bytes: &Range<u64>, block_size: u64) -> Range<u64> {
+    let first = bytes.start / block_size;
+    // A map panics for a range that ends before it begins.
+    let end = bytes.end.div_ceil(block_size).max(first);
+    first..end
+}
+
+/// A response that is wrong, and may be right the next time.
+fn passing(why: &str) -> AwsError {
+    AwsError {
+        meaning: Meaning::Unknown,
+        message: why.into(),
+    }
+}
+
+impl Blocks for SnapshotBlocks {
+    fn size(&self) -> u64 {
+        self.0.volume_size
+    }
+
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable> {
+        let end = offset.checked_add(into.len() as u64);
+        if end.is_none_or(|end| end > self.0.volume_size) {
+            let why = format!(
+                "{offset} and {} bytes lie beyond the volume's end",
+                into.len()
+            );
+            return Err(Unreadable::for_good(why));
+        }
+        let size = self.0.block_size;
+        let mut done = 0;
+        while done < into.len() {
+            let at = offset + done as u64;
+            let within = usize::try_from(at % size).unwrap_or_default();
+            let rest_of_block = usize::try_from(size).unwrap_or(usize::MAX) - within;
+            let take = rest_of_block.min(into.len() - done);
+            self.read_in_block(at / size, within, &mut into[done..done + take])?;
+            done += take;
+        }
+        Ok(())
+    }
+
+    fn go_on(&self) -> Result<(), Unreadable> {
+        if self.0.is_closed.load(Ordering::Relaxed) {
+            return Err(Unreadable::for_now("reading has ended"));
+        }
+        if self.0.patience.is_past_its_deadline() {
+            return Err(Unreadable::for_now(
+                "there was no time left to read the rest",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Reads ahead at most half of the memory limit for each hint, so that a prefetched block is
+    /// still there when it is read.
+    fn prefetch(&self, ranges: &[Range<u64>]) {
+        let mut state = self.state();
+        let most = state.blocks.cap().get() / 2;
+        let wanted: Vec<u64> = ranges
+            .iter()
+            .flat_map(|bytes| {
+                state
+                    .list
+                    .tokens
+                    .range(block_indexes(bytes, self.0.block_size))
+            })
+            .map(|(index, _token)| *index)
+            .filter(|index| !state.blocks.contains(index) && !state.failed.contains_key(index))
+            .filter(|index| !self.0.kept.has(*index))
+            .take(most)
+            .collect();
+        for index in wanted {
+            self.start_fetching(&mut state, index);
+        }
+    }
+}

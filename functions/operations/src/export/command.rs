@@ -1,0 +1,161 @@
+//! The command that makes etcd-manager restore a backup.
+
+use etcd_backup_contract::advice::{Remedy, about};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::{field, text};
+use etcd_backup_core::export::{
+    ObservedStore, RestorePlan, RestoreRequest, RestoreResponse, pending_command, plan_restore,
+};
+use etcd_backup_core::model::store::contents::{Spec, UnreadableStore};
+use etcd_backup_etcd::etcd_manager::{ClusterSpec, Name, restore_command};
+use tokio::time::timeout_at;
+use tracing::info;
+
+use crate::Deadline;
+use crate::aws::error::{AwsError, Meaning};
+use crate::aws::s3::{self, Put};
+use crate::aws::time;
+use crate::export::Export;
+use crate::export::error::ExportError;
+use crate::export::store::object;
+
+/// A plan, and what is needed to write its command.
+pub(crate) struct PlannedRestore {
+    pub(crate) plan: RestorePlan,
+    /// The backup.
+    name: Name,
+    /// The spec that the command would contain. Without one, the plan has a refusal.
+    spec: Option<ClusterSpec>,
+}
+
+impl Export {
+    /// Reads the store and the whole backup, and makes the plan. `shown` is the id of the plan that
+    /// an apply names: its time and digest.
+    pub(crate) async fn plan_restore(
+        &self,
+        request: &RestoreRequest,
+        shown: Option<&str>,
+        deadline: Deadline,
+    ) -> Result<PlannedRestore, ExportError> {
+        let RestoreRequest {
+            etcd_cluster,
+            backup,
+            ..
+        } = request;
+        let name = Name::parse(backup).map_err(|why| {
+            Refusal::new(
+                RefusalKind::InvalidRequest,
+                about(field!(export.backup), why.to_string()),
+            )
+        })?;
+        let place = self.place(etcd_cluster);
+        let (store, spec_file, soundness) = tokio::try_join!(
+            Box::pin(self.list_store(etcd_cluster)),
+            Box::pin(self.spec(&place)),
+            Box::pin(self.read_back(&place, &name, deadline.stop_starting)),
+        )?;
+        let spec = spec_file.as_deref().map(ClusterSpec::read).transpose();
+        let observed = ObservedStore {
+            store: &store,
+            spec: match &spec {
+                Ok(Some(spec)) => Ok(spec_file.as_deref().map(|bytes| Spec {
+                    bytes,
+                    etcd_version: &spec.etcd_version,
+                })),
+                Ok(None) => Ok(None),
+                Err(why) => Err(UnreadableStore::because(why)),
+            },
+            backup: soundness,
+        };
+        let plan = plan_restore(request, observed, shown, time::now());
+        Ok(PlannedRestore {
+            plan,
+            name,
+            spec: spec.ok().flatten(),
+        })
+    }
+
+    /// Writes the command that a plan showed. A plan is applied once: etcd-manager deletes a
+    /// command that it has executed, and would execute a second one at its next start.
+    pub(crate) async fn apply_restore(
+        &self,
+        request: &RestoreRequest,
+        shown: &str,
+        deadline: Deadline,
+    ) -> Result<RestoreResponse, ExportError> {
+        let PlannedRestore { plan, name, spec } =
+            self.plan_restore(request, Some(shown), deadline).await?;
+        if let Some(refusal) = Refusal::all(&plan.refusals) {
+            return Err(refusal.into());
+        }
+        let Some(spec) = spec else {
+            let why = "the etcd cluster's spec could not be read";
+            return Err(ExportError::Failed(why.to_owned()));
+        };
+        let place = self.place(&request.etcd_cluster);
+        let now = time::now();
+        let command = restore_command(&spec, &name, now);
+
+        // The mark comes before the command, so that only one apply of this plan gets any further.
+        let mark = object(&place, place.applied(shown));
+        let marked = Box::pin(self.put_before_deadline(&mark, command.clone(), deadline)).await?;
+        if marked == Put::Exists {
+            return Err(already_applied().into());
+        }
+
+        // Reading the backup took a while. Somebody may have written another command meanwhile.
+        let store = Box::pin(self.list_store(&request.etcd_cluster))
+            .await
+            .map_err(|failure| ExportError::NotCommanded(failure.to_string()))?;
+        if let Some(refusal) = pending_command(&store) {
+            return Err(refusal.into());
+        }
+
+        let to = object(&place, place.command(now));
+        if self.put_command(&to, command, deadline).await? == Put::Exists {
+            return Err(command_exists(&to).into());
+        }
+        info!(backup = request.backup, command = %to, "Wrote the command");
+        Ok(plan.into_response(Some(to.to_string())))
+    }
+
+    /// Writes the command's file. The error says whether it may exist nevertheless.
+    async fn put_command(
+        &self,
+        to: &s3::ObjectAddress,
+        command: Vec<u8>,
+        deadline: Deadline,
+    ) -> Result<Put, ExportError> {
+        let putting = Box::pin(self.s3.put_once(to, command));
+        let failure = match timeout_at(deadline.stop_waiting, putting).await {
+            Ok(Ok(put)) => return Ok(put),
+            Ok(Err(failure)) => failure,
+            Err(_) => AwsError::no_response("PutObject"),
+        };
+        let why = failure.to_string();
+        if failure.meaning == Meaning::Unknown {
+            return Err(ExportError::CommandUnknown {
+                why,
+                place: to.to_string(),
+            });
+        }
+        Err(ExportError::NotCommanded(why))
+    }
+}
+
+fn command_exists(place: &s3::ObjectAddress) -> Refusal {
+    let message = text![
+        "{place} already exists. Wait until etcd-manager has executed it, then ",
+        Remedy::plan_again()
+    ];
+    Refusal::new(RefusalKind::CommandPending, message)
+}
+
+fn already_applied() -> Refusal {
+    let message = text![
+        "this plan was applied before. Check whether etcd-manager has restored the backup. If it \
+         has not, or if you want to restore it once more, ",
+        Remedy::plan_again(),
+    ];
+    Refusal::new(RefusalKind::AlreadyApplied, message)
+}

@@ -1,0 +1,124 @@
+//! Why an export stopped, and what to do then.
+
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{FailureKind, Refusal, RefusalKind};
+use etcd_backup_contract::export::{IncompleteResult, Outcome};
+use etcd_backup_contract::text;
+use etcd_backup_etcd::Unreadable;
+use etcd_backup_etcd::files::DataError;
+use serde_json::json;
+
+use crate::aws::error::AwsError;
+use crate::{Done, OperationError};
+
+/// Why a run ended without a result.
+#[derive(Debug)]
+pub(crate) enum ExportError {
+    /// The request was refused. No backup and no command was written.
+    Refused(Refusal),
+    /// The run failed. It wrote nothing that etcd-manager would use as a backup or a command.
+    Failed(String),
+    /// The run failed, and will fail again until somebody changes something. It wrote nothing
+    /// either.
+    Denied(String),
+    /// The last response was lost, so the backup or the command may exist.
+    Unknown(String),
+    /// The call that writes the command failed, and its effect is not known. The command may exist
+    /// at its place, or etcd-manager may have executed it already.
+    CommandUnknown { why: String, place: String },
+    /// The command was not written, for this reason. The plan cannot be applied again.
+    NotCommanded(String),
+}
+
+impl From<AwsError> for ExportError {
+    fn from(failure: AwsError) -> Self {
+        if failure.is_passing() {
+            Self::Failed(failure.to_string())
+        } else {
+            Self::Denied(failure.to_string())
+        }
+    }
+}
+
+impl From<Unreadable> for ExportError {
+    fn from(
+        Unreadable {
+            why, is_passing, ..
+        }: Unreadable,
+    ) -> Self {
+        if is_passing {
+            Self::Failed(why)
+        } else {
+            Self::Denied(why)
+        }
+    }
+}
+
+impl From<DataError> for ExportError {
+    fn from(fault: DataError) -> Self {
+        match fault {
+            DataError::Unreadable(unreadable) => unreadable.into(),
+            DataError::Etcd2 => Refusal::new(
+                RefusalKind::UnsupportedSnapshot,
+                format!("the snapshot cannot be exported: {fault}"),
+            )
+            .into(),
+            fault => Self::Failed(format!("the db could not be read: {fault}")),
+        }
+    }
+}
+
+impl From<std::io::Error> for ExportError {
+    fn from(error: std::io::Error) -> Self {
+        Self::Failed(error.to_string())
+    }
+}
+
+impl From<Refusal> for ExportError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<ExportError> for OperationError {
+    fn from(error: ExportError) -> Self {
+        let message = match error {
+            ExportError::Refused(refusal) => return refusal.into(),
+            ExportError::Failed(why) => text![
+                "{why}; no backup and no command was written. ",
+                Remedy::again()
+            ],
+            ExportError::Denied(why) => {
+                text![
+                    "{why}; no backup and no command was written. Correct that first, then ",
+                    Remedy::again()
+                ]
+            }
+            ExportError::Unknown(why) => {
+                text![
+                    "{why}; it is not known whether anything was written. ",
+                    Remedy::again(),
+                    " to find out"
+                ]
+            }
+            ExportError::CommandUnknown { why, place } => text![
+                "{why}; it is not known whether the command {place} was written. Do not apply \
+                 this plan again. Check whether that file exists, and whether etcd-manager has \
+                 restored the backup. If neither is so, ",
+                Remedy::plan_again(),
+            ],
+            ExportError::NotCommanded(why) => {
+                text![
+                    "{why}; no command was written. ",
+                    Remedy::plan_again(),
+                    ", because a plan can be applied only once"
+                ]
+            }
+        };
+        let nothing = IncompleteResult {
+            outcome: Outcome::Incomplete,
+            warnings: Vec::new(),
+        };
+        Self::failed(FailureKind::ExportIncomplete, message).after(Done::Other(json!(nothing)))
+    }
+}

@@ -1,0 +1,80 @@
+//! Finds the stores of etcd clusters, and reads and writes their files.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::store::contents::{Store, UnreadableStore};
+use etcd_backup_etcd::etcd_manager::{MOST_BYTES, StoreLocation};
+use futures::future::join_all;
+use tokio::time::timeout_at;
+
+use crate::Deadline;
+use crate::aws::error::{AwsError, Meaning};
+use crate::aws::s3;
+use crate::export::Export;
+use crate::export::error::ExportError;
+
+impl Export {
+    /// The place of an etcd cluster's store.
+    pub(crate) fn place(&self, etcd_cluster: &EtcdClusterId) -> StoreLocation {
+        self.config
+            .store
+            .of(etcd_cluster.cluster.as_str(), etcd_cluster.name.as_str())
+    }
+
+    /// The contents of an etcd cluster's store.
+    pub(crate) async fn list_store(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, AwsError> {
+        self.s3.list_store(&self.place(etcd_cluster)).await
+    }
+
+    /// The file with the etcd cluster's spec, as etcd-manager wrote it.
+    pub(crate) async fn spec(&self, place: &StoreLocation) -> Result<Option<Vec<u8>>, AwsError> {
+        self.s3
+            .get(&object(place, place.spec()), MOST_BYTES as u64)
+            .await
+    }
+
+    /// The contents of these etcd clusters' stores.
+    pub(crate) async fn stores(
+        &self,
+        etcd_clusters: BTreeSet<EtcdClusterId>,
+    ) -> BTreeMap<EtcdClusterId, Result<Store, UnreadableStore>> {
+        let listings = etcd_clusters
+            .iter()
+            .map(|etcd_cluster| self.list_store(etcd_cluster));
+        let listings = join_all(listings).await;
+        let mut stores = BTreeMap::new();
+        for (etcd_cluster, listing) in etcd_clusters.into_iter().zip(listings) {
+            stores.insert(etcd_cluster, listing.map_err(UnreadableStore::because));
+        }
+        stores
+    }
+
+    /// Writes the file that completes a backup or a command. If its response is lost, the file may
+    /// exist.
+    pub(crate) async fn put_before_deadline(
+        &self,
+        to: &s3::ObjectAddress,
+        bytes: Vec<u8>,
+        deadline: Deadline,
+    ) -> Result<s3::Put, ExportError> {
+        match timeout_at(deadline.stop_waiting, Box::pin(self.s3.put_new(to, bytes))).await {
+            Ok(Ok(put)) => Ok(put),
+            Ok(Err(failure)) if failure.meaning == Meaning::Unknown => {
+                Err(ExportError::Unknown(failure.to_string()))
+            }
+            Ok(Err(failure)) => Err(failure.into()),
+            Err(_) => Err(ExportError::Unknown(format!(
+                "S3 did not confirm in time that it stored {to}"
+            ))),
+        }
+    }
+}
+
+/// An object of a store.
+pub(crate) fn object(place: &StoreLocation, key: String) -> s3::ObjectAddress {
+    s3::ObjectAddress {
+        bucket: place.bucket.clone(),
+        key,
+    }
+}

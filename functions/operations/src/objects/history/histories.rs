@@ -1,0 +1,221 @@
+//! Goes back through etcd's history, one period after the other. Each costs a download, so whoever
+//! reads them stops as soon as she knows enough.
+
+use etcd_backup_contract::advice::{Remedy, Text, switch};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::Moment;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_core::model::reading::{self, WhichSnapshot};
+use etcd_backup_core::objects::not_found;
+use etcd_backup_kubernetes::Wanted;
+use jiff::{SignedDuration, Timestamp};
+
+use super::files;
+use super::period::HistoryPeriod;
+use super::points::PointCursor;
+use crate::blocks::blocking;
+use crate::objects::error::ObjectsError;
+use crate::objects::input::Opened;
+use crate::objects::reader::{Read, Reader, observe, unnamed};
+
+/// How far back the history is read, unless somebody names a moment. What has been gone for longer
+/// may have been deleted on purpose.
+pub const RECENT: SignedDuration = SignedDuration::from_hours(24);
+
+/// The periods that are still to be read, newest first.
+pub struct Histories<'a> {
+    reader: &'a Reader<'a>,
+    origin: Origin<'a>,
+}
+
+enum Origin<'a> {
+    Files {
+        /// Their only period, until it is given out.
+        period: Option<Box<HistoryPeriod>>,
+        /// The earlier database, if the period could not be replayed from it.
+        unjoined: Option<Opened>,
+    },
+    Points(Box<PointCursor<'a>>),
+}
+
+impl<'a> Reader<'a> {
+    /// The history in these files, or else in the points of the etcd cluster that `which` names.
+    pub async fn histories(
+        &'a self,
+        later: Option<Opened>,
+        earlier: Option<Opened>,
+        which: Option<WhichSnapshot>,
+    ) -> Result<Histories<'a>, ObjectsError> {
+        let origin = if let Some(later) = later {
+            let given = earlier.clone();
+            let period = blocking(move || files::period(&later, given.as_ref())).await??;
+            let unjoined = earlier.filter(|_| period.may_follow_restore());
+            Origin::Files {
+                unjoined,
+                period: Some(Box::new(period)),
+            }
+        } else {
+            let points = Box::pin(self.points(which.ok_or_else(unnamed)?)).await?;
+            Origin::Points(Box::new(points))
+        };
+        Ok(Histories {
+            reader: self,
+            origin,
+        })
+    }
+
+    /// It refuses an etcd cluster that has no point that can be read.
+    async fn points(&self, which: WhichSnapshot) -> Result<PointCursor<'a>, ObjectsError> {
+        let aws = self.aws.ok_or_else(unnamed)?;
+        let WhichSnapshot::Point { etcd_cluster, .. } = &which else {
+            return Err(unnamed().into());
+        };
+        let ec2 = &aws.objects.ec2;
+        let observed = observe(ec2, &which).await?;
+        match PointCursor::of(reading::ReadablePoints::of(&observed, etcd_cluster), aws) {
+            Ok(points) => Ok(points),
+            Err(skipped) => {
+                let refusal = not_found(etcd_cluster, None, 0, &skipped);
+                let deadline = aws.run.deadline.stop_waiting;
+                Err(ec2.or_instead(refusal, etcd_cluster, deadline).await.into())
+            }
+        }
+    }
+}
+
+impl Histories<'_> {
+    /// The objects whose history is read.
+    #[must_use]
+    pub fn wanted(&self) -> &Wanted {
+        self.reader.wanted
+    }
+
+    /// Whether it reads recovery points, and not the caller's files.
+    #[must_use]
+    pub fn is_of_points(&self) -> bool {
+        matches!(self.origin, Origin::Points(_))
+    }
+
+    /// For a refusal of what lies after the newest point.
+    pub(super) fn offer_of_fresh_point(&self) -> Option<Text> {
+        let again = Remedy::Again(switch(flag::FRESH));
+        (self.reader.may_take_point && self.is_of_points())
+            .then(|| text!["To take a recovery point first, ", again])
+    }
+
+    /// The next older period.
+    pub async fn next(&mut self) -> Result<Option<HistoryPeriod>, ObjectsError> {
+        match &mut self.origin {
+            Origin::Files { period, .. } => Ok(period.take().map(|period| *period)),
+            Origin::Points(points) => Box::pin(points.next_period()).await,
+        }
+    }
+
+    /// The objects in the point at which the next period ends. That period is still to come.
+    pub async fn next_point(&mut self) -> Result<Option<Read>, ObjectsError> {
+        match &mut self.origin {
+            Origin::Files {
+                period: Some(period),
+                ..
+            } => {
+                let wanted = self.reader.wanted;
+                let revision = period.history.reach().last;
+                let as_of = period.clock(wanted).await?.time_of(revision);
+                Ok(Some(period.read(Moment { revision, as_of }, wanted).await?))
+            }
+            Origin::Files { unjoined, .. } => match unjoined.take() {
+                Some(earlier) => Ok(Some(self.reader.read_file(earlier).await?)),
+                None => Ok(None),
+            },
+            Origin::Points(points) => Box::pin(points.next_point(self.reader)).await,
+        }
+    }
+
+    /// When the point was taken at which the next period ends. `None` for files, and at the end.
+    pub(super) fn next_taken(&self) -> Option<Timestamp> {
+        let Origin::Points(points) = &self.origin else {
+            return None;
+        };
+        points.next_taken()
+    }
+
+    /// Whether the next period, if there is one, is of the last day. The caller's own files always
+    /// count.
+    #[must_use]
+    pub fn has_recent_period(&self, now: Timestamp) -> bool {
+        let taken = self.next_taken();
+        taken.is_none_or(|taken| now.duration_since(taken) <= RECENT)
+    }
+
+    /// Passes over the next period without reading it.
+    pub fn skip(&mut self) {
+        match &mut self.origin {
+            Origin::Files { period, .. } => *period = None,
+            Origin::Points(points) => points.skip(),
+        }
+    }
+
+    /// Passes over the periods that begin after this time. Returns whether there were any.
+    pub(super) fn skip_after_time(&mut self, time: Timestamp) -> bool {
+        let Origin::Points(points) = &mut self.origin else {
+            return false;
+        };
+        points.skip_after_time(time)
+    }
+
+    /// Lets the progress say how much is left back to this time. `downloads` are the bytes of each
+    /// period so far.
+    pub(super) fn forecast(&mut self, since: Timestamp, downloads: &[u64]) {
+        if let Origin::Points(points) = &mut self.origin {
+            points.forecast(since, downloads);
+        }
+    }
+
+    /// Begins again with the newest period.
+    pub(super) fn rewind(&mut self) {
+        if let Origin::Points(points) = &mut self.origin {
+            points.go_to(0);
+        }
+    }
+
+    /// Passes over the periods that begin after this revision, but not beyond a restore, or a point
+    /// that was taken before `oldest`.
+    pub async fn skip_after_revision(
+        &mut self,
+        revision: i64,
+        oldest: Option<Timestamp>,
+    ) -> Result<(), ObjectsError> {
+        let Origin::Points(points) = &mut self.origin else {
+            return Ok(());
+        };
+        Box::pin(points.skip_after_revision(revision, oldest)).await
+    }
+
+    /// Passes over the periods that begin after this time, but not beyond a restore. Whoever reads
+    /// on then sees that the revisions before it were given out again.
+    pub(super) async fn skip_after_time_up_to_restore(
+        &mut self,
+        time: Timestamp,
+    ) -> Result<(), ObjectsError> {
+        self.skip_after_revision(0, Some(time)).await
+    }
+
+    /// Whether the volumes show a restore between any two points.
+    pub(super) fn has_restore(&self) -> bool {
+        let Origin::Points(points) = &self.origin else {
+            return false;
+        };
+        points.has_restore()
+    }
+
+    /// The warning about an earlier point that was passed over, because it was pruned meanwhile or
+    /// its key is denied.
+    #[must_use]
+    pub fn warning_of_withheld(&self) -> Option<Warning> {
+        let Origin::Points(points) = &self.origin else {
+            return None;
+        };
+        points.withheld.clone()
+    }
+}

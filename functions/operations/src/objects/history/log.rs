@@ -1,0 +1,241 @@
+//! Answers `log`: the deletions and the changes of some time, and the gaps between them.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::objects::{Gap, Log, What};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::{field, text};
+use etcd_backup_kubernetes::timeline::{Clock, LogScope, Timeline, Unseen};
+use jiff::Timestamp;
+
+use super::histories::{Histories, RECENT};
+use super::moment::check_is_dated;
+use super::period::{HistoryPeriod, Start};
+use super::so_far::{LogSoFar, LogWatcher, newest_burst};
+use crate::blocks::bytes_fetched;
+use crate::objects::error::ObjectsError;
+use crate::objects::reader::incomplete;
+
+/// Which part of the history is asked for.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogRequest {
+    /// Without it, the log has one day.
+    pub(crate) since: Option<Timestamp>,
+    /// Without it, that day ends now, or where the caller's files end.
+    pub(crate) until: Option<Timestamp>,
+    pub(crate) lists_routine: bool,
+}
+
+impl LogRequest {
+    /// Where the log begins. `end` is where it ends without `until`.
+    fn beginning(self, end: Option<Timestamp>) -> Option<Timestamp> {
+        self.since
+            .or_else(|| self.until.or(end)?.checked_sub(RECENT).ok())
+    }
+
+    /// Refuses a `since` that this clock cannot find.
+    fn check_since(self, clock: &Clock) -> Result<(), Refusal> {
+        let Some(since) = self.since else {
+            return Ok(());
+        };
+        check_is_dated(clock, since, text!["Leave out ", field!(objects.since)])
+    }
+
+    /// The same for `until`.
+    fn check_until(self, clock: &Clock) -> Result<(), Refusal> {
+        let Some(until) = self.until else {
+            return Ok(());
+        };
+        check_is_dated(clock, until, text!["Leave out ", field!(objects.until)])
+    }
+}
+
+/// A log in the making.
+#[derive(Clone)]
+struct Collector {
+    log: Log,
+    /// Its `since` is `None` only if the history has no clock, and nobody has named a time.
+    request: LogRequest,
+    /// Whether a restore lies between what is read now and the newest period.
+    is_before_restore: bool,
+    /// The wanted names that no part of the history has had. `None` before the first part.
+    unseen: Option<BTreeSet<Unseen>>,
+}
+
+impl Histories<'_> {
+    pub(crate) async fn log(
+        mut self,
+        request: LogRequest,
+        now: Timestamp,
+        watcher: Option<LogWatcher>,
+    ) -> Result<Log, ObjectsError> {
+        let is_of_points = self.is_of_points();
+        if let Some(until) = request.until {
+            self.skip_after_time_up_to_restore(until).await?;
+        }
+        let mut collector = Collector {
+            log: Log::default(),
+            request,
+            is_before_restore: false,
+            unseen: None,
+        };
+        let mut timeline = Timeline::new(self.wanted());
+        let mut downloads = Vec::new();
+        loop {
+            if let Some(since) = request.beginning(Some(now)) {
+                self.forecast(since, &downloads);
+            }
+            let fetched_before = bytes_fetched();
+            let Some(period) = self.next().await? else {
+                break;
+            };
+            let is_first = downloads.is_empty();
+            downloads.push(bytes_fetched() - fetched_before);
+            timeline = period.add_to(timeline).await?;
+            if is_first {
+                collector.begin(&timeline, is_of_points.then_some(now));
+            }
+            collector.warn(period.doubts());
+            let is_enough = match (self.next_taken(), collector.request.since) {
+                (Some(taken), Some(since)) => taken <= since,
+                (taken, _) => taken.is_none(),
+            };
+            if let Some(watcher) = &watcher
+                && !is_enough
+                && request.check_until(timeline.clock()).is_ok()
+            {
+                watcher.send_replace(Some(self.log_so_far(&collector, &timeline, &period)));
+            }
+            if period.start == Start::Joined && !is_enough {
+                continue;
+            }
+            request.check_until(timeline.clock())?;
+            if is_enough {
+                request.check_since(timeline.clock())?;
+            }
+            collector.add(&timeline, &period);
+            if period.start == Start::Oldest
+                && let Some(since) = request.since
+            {
+                collector.add_gap_before_history(&timeline, &period, since);
+            }
+            timeline = Timeline::new(self.wanted());
+            if is_enough {
+                break;
+            }
+        }
+        let unseen = collector.unseen.take().into_iter().flatten();
+        collector.warn(unseen.map(|name| incomplete(name.to_string().into())));
+        Ok(self.finish_log(collector))
+    }
+
+    /// The log back to this period. The collector does not have the timeline yet.
+    fn log_so_far(
+        &self,
+        collector: &Collector,
+        timeline: &Timeline,
+        oldest: &HistoryPeriod,
+    ) -> LogSoFar {
+        let mut with_timeline = collector.clone();
+        with_timeline.add(timeline, oldest);
+        let log = self.finish_log(with_timeline);
+        let mut unsettled = Vec::new();
+        for what in [What::Deleted, What::Changed] {
+            // What lies before a gap alters nothing after it.
+            let is_after_gap =
+                oldest.start != Start::Joined || newest_burst(&collector.log, what).is_some();
+            if !is_after_gap
+                && let Some(burst) = newest_burst(&log, what)
+                && !timeline.is_settled(&burst)
+            {
+                unsettled.push(what);
+            }
+        }
+        LogSoFar {
+            log,
+            start: timeline.clock().moment(*timeline.reach().start()),
+            since: collector.request.since,
+            unsettled,
+        }
+    }
+
+    fn finish_log(&self, mut collector: Collector) -> Log {
+        collector.warn(self.warning_of_withheld());
+        if self.wanted().name.is_some() {
+            collector.log.deletions.clear();
+        }
+        collector.log
+    }
+}
+
+impl Collector {
+    /// Finds the ends of the log, from the newest period. `now` is `None` for the caller's files.
+    fn begin(&mut self, timeline: &Timeline, now: Option<Timestamp>) {
+        let until = self.request.until;
+        let end_of_history = timeline.clock().end();
+        self.log.until = end_of_history.map(|end| end.min(until.unwrap_or(end)));
+        self.request.since = self.request.beginning(now.or(end_of_history));
+    }
+
+    /// Each period may repeat the warnings of another.
+    fn warn(&mut self, warnings: impl IntoIterator<Item = Warning>) {
+        for warning in warnings {
+            if !self.log.warnings.contains(&warning) {
+                self.log.warnings.push(warning);
+            }
+        }
+    }
+
+    /// Adds what a timeline has, and the gap before its oldest period.
+    fn add(&mut self, timeline: &Timeline, oldest: &HistoryPeriod) {
+        let LogRequest {
+            since,
+            until,
+            lists_routine,
+        } = self.request;
+        let clock = timeline.clock();
+        let first = since.map_or(0, |since| clock.first_revision_since(since));
+        let last = until.map_or(i64::MAX, |until| clock.last_revision_until(until));
+        self.log.add_earlier(timeline.log(&LogScope {
+            revisions: first..=last,
+            lists_routine,
+            is_before_restore: self.is_before_restore,
+        }));
+        let doubts = timeline.doubts().into_iter();
+        self.warn(doubts.map(|doubt| incomplete(doubt.into())));
+        let unseen = self.unseen.get_or_insert_with(|| timeline.unseen().clone());
+        unseen.retain(|name| timeline.unseen().contains(name));
+
+        if let Some(gap) = oldest.gap(clock) {
+            let is_too_old = gap.to.zip(since).is_some_and(|(to, since)| to < since);
+            let is_too_new = gap
+                .from
+                .zip(until)
+                .is_some_and(|(from, until)| from > until);
+            if !is_too_old && !is_too_new {
+                self.log.gaps.push(gap);
+            }
+        }
+        self.is_before_restore |= oldest.may_follow_restore();
+    }
+
+    /// Somebody has asked for more than there is.
+    fn add_gap_before_history(
+        &mut self,
+        timeline: &Timeline,
+        oldest: &HistoryPeriod,
+        since: Timestamp,
+    ) {
+        let revision = oldest.history.reach().first;
+        let beginning = timeline.clock().span().map(|span| *span.start());
+        if revision > 1 && beginning.is_none_or(|beginning| beginning > since) {
+            self.log.gaps.push(Gap {
+                from: Some(since),
+                to: beginning,
+                revision,
+                why: "there is no older snapshot".to_owned(),
+            });
+        }
+    }
+}

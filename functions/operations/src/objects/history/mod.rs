@@ -1,0 +1,22 @@
+//! Finds etcd's history: in the caller's files, or between the recovery points. Locates moments and
+//! periods in it, and answers `objects log`.
+
+mod bounds;
+mod files;
+mod forecast;
+mod histories;
+mod log;
+mod moment;
+mod part;
+mod period;
+mod points;
+mod snapshots;
+mod so_far;
+
+pub use bounds::{Bounds, Located};
+pub use histories::{Histories, RECENT};
+pub(super) use log::LogRequest;
+pub use part::HistoryPart;
+pub use period::{HistoryPeriod, Start, warning_of_gap};
+pub use so_far::LogSoFar;
+pub(crate) use so_far::LogWatcher;

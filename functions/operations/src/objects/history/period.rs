@@ -1,0 +1,169 @@
+//! A stretch of etcd's history without a gap, and how it joins what came before.
+
+use std::sync::Arc;
+
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::objects::{Gap, Moment, Source};
+use etcd_backup_contract::warning::Warning;
+use etcd_backup_etcd::files::{DataError, Files};
+use etcd_backup_etcd::history::{History, LogEntries, NoReplay, consistent_index};
+use etcd_backup_kubernetes::timeline::{Clock, Timeline};
+use etcd_backup_kubernetes::{Index, Wanted};
+use jiff::Timestamp;
+
+use crate::blocks::{LocalFile, blocking};
+use crate::objects::error::ObjectsError;
+use crate::objects::reader::{Read, incomplete};
+
+/// The history up to one recovery point, or up to the end of the caller's data directory.
+#[derive(Clone)]
+pub struct HistoryPeriod {
+    /// The versions of etcd's keys.
+    pub history: Arc<History>,
+    /// The snapshot in which it ends. `None` for a file.
+    pub(crate) source: Option<Source>,
+    /// What lies before it.
+    pub start: Start,
+    pub(crate) warnings: Vec<Warning>,
+}
+
+/// What lies before a period.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Start {
+    /// It was replayed from the point at which the next older period ends.
+    Joined,
+    /// Nothing older is there.
+    Oldest,
+    /// Something that cannot be seen.
+    Gap {
+        /// When the point before it was taken, if there is one.
+        from: Option<Timestamp>,
+        /// Why it cannot be seen.
+        why: String,
+        /// Whether what came before may be a history that was abandoned.
+        may_be_restore: bool,
+    },
+}
+
+impl HistoryPeriod {
+    pub(super) fn new(history: History, source: Option<Source>, start: Start) -> Self {
+        Self {
+            history: Arc::new(history),
+            source,
+            start,
+            warnings: Vec::new(),
+        }
+    }
+
+    pub(super) fn warn(&mut self, message: impl Into<Text>) {
+        self.warnings.push(incomplete(message.into()));
+    }
+
+    /// Its warnings, and what may be wrong with its history, such as an end that is not known.
+    #[must_use]
+    pub fn doubts(&self) -> Vec<Warning> {
+        let mut doubts = self.warnings.clone();
+        for doubt in self.history.doubts() {
+            doubts.push(incomplete(doubt.clone().into()));
+        }
+        doubts
+    }
+
+    /// Whether this revision lies in it.
+    #[must_use]
+    pub fn has(&self, revision: i64) -> bool {
+        let reach = self.history.reach();
+        (reach.first..=reach.last).contains(&revision)
+    }
+
+    /// What cannot be seen before it, by a clock that has its first revision.
+    #[must_use]
+    pub fn gap(&self, clock: &Clock) -> Option<Gap> {
+        let Start::Gap { from, why, .. } = &self.start else {
+            return None;
+        };
+        let revision = self.history.reach().first;
+        let first_tick = clock.span().map(|span| *span.start());
+        let to = clock.time_of(revision).or(first_tick);
+        // A database has the versions of its last minutes, which may begin before the earlier point.
+        let from = from.filter(|from| to.is_none_or(|to| *from <= to));
+        Some(Gap {
+            from,
+            to,
+            revision,
+            why: why.clone(),
+        })
+    }
+
+    /// Whether etcd may have been restored just before it.
+    #[must_use]
+    pub fn may_follow_restore(&self) -> bool {
+        matches!(
+            self.start,
+            Start::Gap {
+                may_be_restore: true,
+                ..
+            }
+        )
+    }
+
+    pub(crate) async fn clock(&self, wanted: &Wanted) -> Result<Clock, ObjectsError> {
+        let history = Arc::clone(&self.history);
+        let wanted = wanted.clone();
+        Ok(blocking(move || Clock::of(&history, &wanted)).await??)
+    }
+
+    /// Adds it to a timeline of newer periods.
+    pub(crate) async fn add_to(&self, mut timeline: Timeline) -> Result<Timeline, ObjectsError> {
+        let history = Arc::clone(&self.history);
+        let added = move || timeline.add_earlier(&history).map(|()| timeline);
+        Ok(blocking(added).await??)
+    }
+
+    /// The wanted objects at a moment that it has.
+    pub(crate) async fn read(&self, moment: Moment, wanted: &Wanted) -> Result<Read, ObjectsError> {
+        let history = Arc::clone(&self.history);
+        let wanted = wanted.clone();
+        let index = blocking(move || Index::at(history, moment.revision, &wanted)).await??;
+        let mut warnings = self.warnings.clone();
+        for doubt in &index.doubts {
+            warnings.push(incomplete(doubt.clone().into()));
+        }
+        Ok(Read {
+            index,
+            source: self.source.clone(),
+            moment: Some(moment),
+            taken: None,
+            warnings,
+        })
+    }
+}
+
+/// The warning that names a period that cannot be seen.
+#[must_use]
+pub fn warning_of_gap(gap: &Gap) -> Warning {
+    incomplete(gap.to_string().into())
+}
+
+/// What a member knows without an earlier database: its own versions, and the tail of its log. If
+/// that cannot be used, it also returns why. It blocks.
+pub(super) fn own_history(
+    db: Arc<LocalFile>,
+    files: &dyn Files,
+    data_dir: &str,
+) -> Result<(History, Option<Text>), DataError> {
+    let index = consistent_index(db.as_ref())?;
+    let with_tail = LogEntries::read(files, data_dir, index, LocalFile::spool()?)
+        .and_then(|log| History::with_tail(db.clone(), &log));
+    match with_tail {
+        Ok(history) => Ok((history, None)),
+        Err(NoReplay::Fault(DataError::Unreadable(unreadable))) => Err(unreadable.into()),
+        Err(why) => {
+            let doubt = format!(
+                "the writes of the last seconds may be missing, because etcd's log cannot be \
+                 used: {why}"
+            );
+            Ok((History::of_database(db)?, Some(doubt.into())))
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Starts the execution of a plan that still holds.
+
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use etcd_backup_core::recover::{Outcome, Proposal, Response};
+
+use super::clients::Recover;
+use super::request::{Confirmed, Step, event};
+use crate::recover::failure::NotBegun;
+use crate::recover::memory::Memory;
+use crate::recover::proposing::ReadLimit;
+use crate::recover::recovery::Recovery;
+use crate::{OperationError, Run};
+
+impl Recover {
+    pub(super) async fn apply(
+        &self,
+        confirmed: &Confirmed,
+        run: Run<'_>,
+    ) -> Result<Response, OperationError> {
+        let name = confirmed.execution();
+        // If this misses an execution, Step Functions still starts no second one.
+        if let Ok(described) = self.state_machine.describe(&name).await {
+            let mut response = self.report(&name, described, run).await?;
+            if response.outcome == Outcome::Running {
+                response.outcome = Outcome::Started;
+            }
+            return Ok(response);
+        }
+        let started = self.start(confirmed, run).await;
+        let response = started.or_else(NotBegun::into_result)?;
+        Ok(response.with_new_plans(&confirmed.confirmation.flags))
+    }
+
+    async fn start(&self, confirmed: &Confirmed, run: Run<'_>) -> Result<Response, NotBegun> {
+        let way = confirmed.asked.request.way();
+        let mut recovery = self
+            .recovery(&confirmed.cluster, &confirmed.asked, run)
+            .await;
+
+        let proposal = recovery.confirm(confirmed).await?;
+        recovery.ask_auto_scaling(&proposal).await?;
+
+        let name = confirmed.execution();
+        let first = Step {
+            recovery: proposal.record.id.clone(),
+            course: None,
+            memory: Memory::default(),
+        };
+        let input = event(&confirmed.confirmation, &confirmed.known, Some(&first));
+        match self.state_machine.start(&name, input.to_string()).await {
+            Ok(()) => Ok(Response {
+                outcome: Outcome::Started,
+                id: Some(first.recovery.to_string()),
+                execution: Some(self.state_machine.execution(&name)),
+                unchecked: Vec::new(),
+                warnings: Vec::new(),
+                ..proposal.response
+            }),
+            Err(failure) if failure.is_passing() => {
+                Err(NotBegun::Failed(OperationError::outside(text![
+                    failure.message,
+                    ". The execution may have started. The same event starts no second one, so send it again"
+                ])))
+            }
+            Err(failure) => {
+                let command = &confirmed.confirmation.flags;
+                let why = text![
+                    failure.message,
+                    ". The command needs no state machine: `{command}`"
+                ];
+                Err(recovery.refused(way, Refusal::new(RefusalKind::NotPermitted, why)))
+            }
+        }
+    }
+}
+
+impl Recovery<'_> {
+    /// The present proposal, if it is the one that the operator has confirmed.
+    pub(super) async fn confirm(&mut self, confirmed: &Confirmed) -> Result<Proposal, NotBegun> {
+        let Confirmed {
+            asked,
+            confirmation,
+            ..
+        } = confirmed;
+        let way = asked.request.way();
+        let observed = self.observe().await;
+        observed.map_err(|failure| self.not_permitted(way, failure, None))?;
+        confirmed.known.clone().add_to(&mut self.observed);
+        confirmation
+            .check_age(self.ec2.now())
+            .map_err(|refusal| self.refused(way, refusal))?;
+        let limit = ReadLimit::OfFunction(&confirmation.flags);
+        let present = match Box::pin(self.decide(&asked.request, limit)).await {
+            // That refusal would offer to give the survivor up, but a new plan takes a new probe.
+            Err(NotBegun::Answered(response))
+                if response.is_refused_for(RefusalKind::SnapshotNotCompleted) =>
+            {
+                return Err(self.refused(way, confirmation.outdated()));
+            }
+            present => present?,
+        };
+        confirmation
+            .check(&present, &self.observed)
+            .map_err(|refusal| self.refused(way, refusal))?;
+        Ok(present)
+    }
+}

@@ -1,0 +1,132 @@
+//! One step of an execution. It works until its deadline is near, and passes on what it remembers.
+//! After an error, the state machine sends the same event again.
+
+use std::time::Duration;
+
+use etcd_backup_core::recover::Response;
+use etcd_backup_core::recover::function::{
+    Known, Standing, next_in_execution, nodes, running, standing,
+};
+use tokio::time::{sleep, sleep_until};
+
+use super::clients::Recover;
+use super::follow::ABORTED;
+use super::request::{Confirmed, Step, event};
+use crate::aws::state_machine::State;
+use crate::recover::course::{Course, CredentialsExpired};
+use crate::recover::recovery::Recovery;
+use crate::{OperationError, Run};
+
+/// How often a step asks whether its execution was aborted.
+const ASK_EVERY: Duration = Duration::from_secs(3);
+
+impl Recover {
+    pub(super) async fn step(
+        &self,
+        confirmed: &Confirmed,
+        step: Step,
+        run: Run<'_>,
+    ) -> Result<Response, OperationError> {
+        let name = confirmed.execution();
+        let way = confirmed.asked.request.way();
+        let mut recovery = self
+            .recovery(&confirmed.cluster, &confirmed.asked, run)
+            .await;
+        recovery.memory = step.memory;
+        let observed = recovery.observe_to_go_on(&confirmed.known).await;
+        observed.map_err(|failure| OperationError::outside(failure.message))?;
+
+        let is_first = step.course.is_none();
+        let mut course = step
+            .course
+            .unwrap_or_else(|| recovery.new_course(&step.recovery, way));
+        // The work can be cancelled at any point, because a recovery survives a kill after any call.
+        let end = tokio::select! {
+            end = Box::pin(recovery.work(confirmed, &mut course, is_first)) => end?,
+            () = self.until_aborted(&name) => Some(recovery.stopped(&course.job, ABORTED)),
+            () = sleep_until(run.deadline.stop_waiting) => None,
+        };
+
+        let Recovery {
+            observed, memory, ..
+        } = recovery;
+        let execution = Some(self.state_machine.execution(&name));
+        if let Some(mut response) = end {
+            response.warnings.extend(memory.given_up);
+            return Ok(Response {
+                execution,
+                nodes: Some(nodes(&observed)),
+                ..response.with_new_plans(&confirmed.confirmation.flags)
+            });
+        }
+        let is_still_first = is_first && observed.record(&step.recovery).is_none();
+        let next = Step {
+            recovery: step.recovery,
+            course: if is_still_first { None } else { Some(course) },
+            memory,
+        };
+        let known = Known::of_step(&observed, &next.recovery);
+        Ok(Response {
+            execution,
+            then: Some(event(&confirmed.confirmation, &known, Some(&next))),
+            ..running(&observed, &next.recovery, way)
+        })
+    }
+
+    /// A recovery does not stop because Step Functions does not respond.
+    async fn until_aborted(&self, name: &str) {
+        loop {
+            if let Ok(described) = self.state_machine.describe(name).await
+                && matches!(described.state, State::Aborted)
+            {
+                return;
+            }
+            sleep(ASK_EVERY).await;
+        }
+    }
+}
+
+impl Recovery<'_> {
+    /// The execution's result. `None` if the next step is to go on.
+    async fn work(
+        &mut self,
+        confirmed: &Confirmed,
+        course: &mut Course,
+        is_first: bool,
+    ) -> Result<Option<Response>, OperationError> {
+        let has_begun = match standing(&self.observed, &course.job, self.ec2.now()) {
+            Standing::Ended => return Ok(Some(self.ended(&course.job).await)),
+            Standing::Overtaken(why) => {
+                let own_reason = course.giving_up.take().map(|giving_up| giving_up.why);
+                return Ok(Some(
+                    self.stopped(&course.job, own_reason.unwrap_or_else(|| why.into())),
+                ));
+            }
+            Standing::Missing => !is_first,
+            Standing::UndoNotBegun => false,
+            Standing::Open => true,
+        };
+        if !has_begun {
+            let proposal = match self.confirm(confirmed).await {
+                Ok(proposal) => proposal,
+                Err(not_begun) => return not_begun.into_result().map(Some),
+            };
+            // The step that writes the record does nothing else. If it is repeated while EC2 does
+            // not list the record yet, it finds the groups as they were, and writes the same.
+            if !proposal.begin.is_empty() {
+                return match self.begin(&proposal).await {
+                    Ok(()) => Ok(None),
+                    Err(failure) if failure.is_passing() => {
+                        Err(OperationError::outside(failure.message))
+                    }
+                    Err(failure) => Ok(Some(self.stopped(&course.job, failure.message))),
+                };
+            }
+        }
+        match self.go_on(&next_in_execution, course, &drop).await {
+            Ok(response) => Ok(Some(response)),
+            // Lambda renews a function's credentials, so the next try can work.
+            Err(CredentialsExpired(why)) => Err(OperationError::outside(why)),
+        }
+    }
+}

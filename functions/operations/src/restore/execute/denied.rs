@@ -1,0 +1,139 @@
+//! Adds a warning to a plan for each call that EC2 would refuse. Dry runs (`DryRun`) show this, and
+//! change nothing.
+
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::ec2::ids::MemberRef;
+use etcd_backup_core::model::ec2::volume::Volume;
+use etcd_backup_core::model::restore_marks::retirement::TagChange;
+use etcd_backup_core::restore::{MemberPlan, RestorePlan};
+use futures::future::{join, join_all};
+
+use super::calls::answered_in_time;
+use crate::Deadline;
+use crate::aws::ec2::Ec2;
+use crate::aws::error::{AwsError, Meaning};
+use crate::aws::time;
+
+/// Asks EC2 whether it would make the plan's volumes, and would allow retiring the old ones.
+pub(crate) async fn denied(
+    plan: &RestorePlan,
+    volumes: &[Volume],
+    ec2: &Ec2,
+    deadline: Deadline,
+) -> Vec<Warning> {
+    let dry_runs = DryRuns { ec2, deadline };
+    let mut creations = Vec::new();
+    for member in &plan.members {
+        if member.made.is_none() {
+            creations.push(dry_runs.create(member));
+        }
+    }
+    let mut retirements = Vec::new();
+    for (member, change) in plan.would_retire(volumes, time::now()) {
+        let member_ref = MemberRef {
+            etcd_cluster: plan.etcd_cluster.clone(),
+            member,
+        };
+        retirements.push(dry_runs.retire(member_ref, change));
+    }
+    let (creations, retirements) = join(join_all(creations), join_all(retirements)).await;
+
+    let mut warnings = Vec::new();
+    let mut last_unanswered = None;
+    for response in creations.into_iter().chain(retirements) {
+        match response {
+            Ok(warning) => warnings.extend(warning),
+            Err(failure) => last_unanswered = Some(failure),
+        }
+    }
+    if let Some(failure) = last_unanswered {
+        let message = format!(
+            "for some changes, EC2 did not say whether a policy would deny them, so plan again \
+             before you stop the control-plane nodes: {failure}"
+        );
+        warnings.push(
+            plan.etcd_cluster
+                .warning(WarningType::AnswerIncomplete, message),
+        );
+    }
+    warnings
+}
+
+struct DryRuns<'a> {
+    ec2: &'a Ec2,
+    deadline: Deadline,
+}
+
+/// The warning, if EC2 would refuse. An error if EC2 did not say.
+type Response = Result<Option<Warning>, AwsError>;
+
+impl DryRuns<'_> {
+    /// Asks whether EC2 would make the member's volume.
+    async fn create(&self, plan: &MemberPlan) -> Response {
+        let member_ref = &plan.member_ref;
+        let member = &member_ref.member;
+        let permit = self.ec2.permit().await;
+        let dry_run = Box::pin(self.ec2.would_create_volume(&plan.new, &permit));
+        let refusal = self.refusal(dry_run).await?;
+        let Some(refusal) = refusal else {
+            return Ok(None);
+        };
+
+        // If a policy only objects to a custom tag, the apply makes the volume without custom tags.
+        if refusal.meaning == Meaning::Denied && !plan.new.custom_tags.is_empty() {
+            let bare = plan.new.without_custom_tags();
+            let dry_run = Box::pin(self.ec2.would_create_volume(&bare, &permit));
+            let refusal_of_bare = self.refusal(dry_run).await?;
+            if refusal_of_bare.is_none() {
+                let message = format!(
+                    "member {member}: its volume will be made without custom tags, because a \
+                     policy refuses one: {refusal}"
+                );
+                return Ok(Some(
+                    member_ref.warning(WarningType::LabelsRefused, message),
+                ));
+            }
+        }
+        let message = format!("member {member}: EC2 would refuse to make its volume: {refusal}");
+        Ok(Some(
+            member_ref.warning(WarningType::ApplyWouldFail, message),
+        ))
+    }
+
+    /// Asks whether EC2 would allow the change that retires an old volume of the member.
+    async fn retire(&self, member_ref: MemberRef, change: TagChange) -> Response {
+        let TagChange {
+            volume,
+            write,
+            take,
+        } = &change;
+        let permit = self.ec2.permit().await;
+        let refusal = self
+            .refusal(self.ec2.would_change_tags(volume, write, take, &permit))
+            .await?;
+        let Some(refusal) = refusal else {
+            return Ok(None);
+        };
+        let message = format!(
+            "member {}: EC2 would not allow {volume} to be retired, so the apply would stop \
+             there: {refusal}",
+            member_ref.member
+        );
+        Ok(Some(
+            member_ref.warning(WarningType::ApplyWouldFail, message),
+        ))
+    }
+
+    /// Why EC2 would refuse a call for good. `None` if it would accept the call. An error if it did
+    /// not say.
+    async fn refusal(
+        &self,
+        dry_run: impl Future<Output = Result<(), AwsError>>,
+    ) -> Result<Option<AwsError>, AwsError> {
+        match answered_in_time(self.deadline, dry_run).await {
+            Ok(()) => Ok(None),
+            Err(failure) if failure.is_passing() => Err(failure),
+            Err(refusal) => Ok(Some(refusal)),
+        }
+    }
+}

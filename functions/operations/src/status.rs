@@ -1,0 +1,135 @@
+//! The state of each etcd cluster. It has the same settings as `backup`, so it knows what the next
+//! run will keep. It changes nothing.
+
+use std::time::Duration;
+
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::console::Event;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::groups::Group;
+use etcd_backup_core::model::inventory::listing::Listing;
+use etcd_backup_core::model::store::contents::UnreadableStore;
+use etcd_backup_core::status::{ListedStores, Status, assess, stores_to_list};
+use etcd_backup_etcd::etcd_manager::Template;
+use futures::future::join_all;
+use tokio::sync::OnceCell;
+use tokio::time::{timeout, timeout_at};
+
+use super::sink::Progress;
+use super::{Operation, OperationError, Run};
+use crate::aws::autoscaling::AutoScaling;
+use crate::aws::clients::SdkConfig;
+use crate::aws::config::BackupConfig;
+use crate::aws::ec2::Ec2;
+use crate::aws::error::{AwsError, Meaning};
+use crate::aws::s3::S3;
+use crate::aws::store::place_of;
+
+/// A status is still worth having without the groups, so it does not wait long for them.
+const GROUPS_WITHIN: Duration = Duration::from_secs(5);
+/// The same holds for the stores.
+const STORES_WITHIN: Duration = Duration::from_secs(5);
+
+/// The operation, ready for its requests.
+pub struct Overview {
+    /// The settings of `backup`, by which the backups are judged.
+    pub config: BackupConfig,
+    /// Lists the volumes and the snapshots.
+    pub ec2: Ec2,
+    /// Lists the groups of the control planes.
+    pub auto_scaling: AutoScaling,
+}
+
+impl Operation for Overview {
+    type Config = BackupConfig;
+    type Event = Event;
+    type Request = Scope;
+    type Response = Status;
+
+    fn new(config: BackupConfig, sdk: &SdkConfig) -> Self {
+        Self {
+            ec2: Ec2::new(sdk, config.shared.concurrency),
+            auto_scaling: AutoScaling::new(sdk),
+            config,
+        }
+    }
+
+    fn accept(&self, event: Event, _: Run<'_>) -> Result<Scope, Text> {
+        self.config
+            .shared
+            .clusters
+            .narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
+    }
+
+    async fn run(&self, scope: Scope, run: Run<'_>) -> Result<Status, OperationError> {
+        Ok(self.judge(&observe(&self.ec2, &self.auto_scaling, run).await?, &scope))
+    }
+}
+
+impl Overview {
+    /// The status of the etcd clusters in the scope, by EC2's clock.
+    #[must_use]
+    pub fn judge(&self, listing: &Listing, scope: &Scope) -> Status {
+        let now = self.ec2.now();
+        assess(listing, scope, &self.config.settings, now).status(now)
+    }
+}
+
+/// Lists everything in one round of calls. That needs no settings, so a caller can fetch those
+/// meanwhile.
+pub async fn observe(
+    ec2: &Ec2,
+    auto_scaling: &AutoScaling,
+    run: Run<'_>,
+) -> Result<Listing, OperationError> {
+    run.sink.progress(Progress::LISTING);
+    let both = Box::pin(async {
+        let groups = async { Ok(groups(auto_scaling).await) };
+        tokio::try_join!(ec2.list_for_dashboard(), groups)
+    });
+    let Ok(listed) = timeout_at(run.deadline.stop_waiting, both).await else {
+        return Err(OperationError::outside(
+            "EC2 did not respond in time: try again",
+        ));
+    };
+    let (mut listing, groups) =
+        listed.map_err(|failure| OperationError::outside(failure.message))?;
+    match groups {
+        Ok(groups) => listing.groups = groups,
+        // The roles of version 0.5 lack this permission.
+        Err(failure) if failure.meaning == Meaning::Denied => {
+            let advice = "Allow autoscaling:DescribeAutoScalingGroups, or update the stack";
+            listing.groups_unknown = Some(advice.to_owned());
+        }
+        Err(failure) => listing.groups_unknown = Some(failure.to_string()),
+    }
+    Ok(listing)
+}
+
+async fn groups(auto_scaling: &AutoScaling) -> Result<Vec<Group>, AwsError> {
+    timeout(GROUPS_WITHIN, auto_scaling.groups_with_etcd())
+        .await
+        .unwrap_or_else(|_| Err(AwsError::no_response("DescribeAutoScalingGroups")))
+}
+
+/// Lists the control files in the stores that matter for this status.
+pub async fn list_stores(sdk: &SdkConfig, template: &Template, status: &Status) -> ListedStores {
+    // The search for the bucket's region is a call too, and counts towards the time limit.
+    let s3 = OnceCell::new();
+    let list = async |etcd_cluster: &EtcdClusterId| {
+        let s3 = s3
+            .get_or_init(|| S3::for_bucket(sdk, template.bucket()))
+            .await;
+        let location = template.of(etcd_cluster.cluster.as_str(), etcd_cluster.name.as_str());
+        Ok((place_of(&location), s3.list_control(&location).await?))
+    };
+    let list_in_time = async |etcd_cluster: EtcdClusterId| {
+        let listed = timeout(STORES_WITHIN, Box::pin(list(&etcd_cluster)))
+            .await
+            .unwrap_or_else(|_| Err(AwsError::no_response("ListObjectsV2")));
+        (etcd_cluster, listed.map_err(UnreadableStore::because))
+    };
+    let listings = join_all(stores_to_list(status).into_iter().map(list_in_time)).await;
+    listings.into_iter().collect()
+}

@@ -1,0 +1,14 @@
+//! What every run of `verify` works with.
+
+use crate::aws::config::VerifyConfig;
+use crate::aws::ebs::Ebs;
+use crate::aws::ec2::Ec2;
+use crate::aws::events::Events;
+
+/// The operation, ready for its requests.
+pub struct Verify {
+    pub(super) config: VerifyConfig,
+    pub(super) ec2: Ec2,
+    pub(super) ebs: Ebs,
+    pub(super) events: Events,
+}

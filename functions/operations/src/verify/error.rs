@@ -1,0 +1,19 @@
+//! The error of a run that has examined nothing.
+
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_core::verify::{Outcome, Response, SweepResult};
+
+use crate::{Done, OperationError};
+
+/// The error if nothing was examined.
+pub fn failed(why: impl Into<Text>) -> OperationError {
+    let nothing = SweepResult {
+        outcome: Outcome::Incomplete,
+        recovery_points: Vec::new(),
+        left: 0,
+        warnings: Vec::new(),
+    };
+    OperationError::failed(FailureKind::VerifyIncomplete, why)
+        .after(Done::Verify(Response::Sweep(nothing)))
+}

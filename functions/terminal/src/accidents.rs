@@ -1,0 +1,432 @@
+//! An accident in words, with the commands that take it back. `objects log` and `undelete` show
+//! both.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use etcd_backup_contract::advice::{Fields, Text, valued};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Change, Deletion, Log, Moment, Named, What};
+use etcd_backup_contract::{field, printable, text};
+use etcd_backup_operations::aws::time;
+use jiff::Timestamp;
+
+use super::filter::CHOICE;
+use super::line::{Line, Stack};
+use super::screen::{Screen, count, moment, moment_text};
+
+/// The most objects, fields or field managers that one sentence names, and the most kinds.
+const MOST_NAMED: usize = 3;
+const MOST_KINDS: usize = 8;
+/// Stands for the last revision of a deletion, which the function of 0.5 does not give.
+const UNKNOWN_END: i64 = 0;
+/// Of more namespaces, a command names the kinds instead.
+const MOST_NAMESPACES: usize = 6;
+/// The most fields in a row of a table.
+const MOST_FIELDS_IN_ROW: usize = 5;
+
+/// Deletions, changes or creations that followed each other within a minute.
+pub(super) struct Burst<'l> {
+    pub(super) what: What,
+    pub(super) period: RevisionRange,
+    /// Each once.
+    objects: Vec<&'l Named>,
+    /// Newest first. A burst of deletions has none.
+    changes: Vec<&'l Change>,
+    /// The deleted objects that the command for changes may bring back too.
+    deleted_among: Vec<&'l Named>,
+}
+
+/// From the first revision of something to its last.
+#[derive(Debug, Clone)]
+pub(super) struct RevisionRange {
+    pub(super) revisions: RangeInclusive<i64>,
+    pub(super) since: Option<Timestamp>,
+    pub(super) until: Option<Timestamp>,
+    pub(super) is_before_restore: bool,
+}
+
+impl RevisionRange {
+    /// The flags that name it. If etcd was restored since, only times can do that.
+    pub(super) fn flags(&self) -> Fields {
+        let (mut flags, until) = match (self.since, self.until) {
+            (Some(since), Some(until)) if self.is_before_restore => (
+                valued(field!(objects.since), since),
+                valued(field!(objects.until), until),
+            ),
+            _ => (
+                valued(flag::SINCE_REVISION, self.revisions.start()),
+                valued(flag::UNTIL_REVISION, self.revisions.end()),
+            ),
+        };
+        flags.0.extend(until.0);
+        flags
+    }
+
+    /// Sorts by the beginning. Times may be missing, so they count only before a restore, where the
+    /// revisions may repeat.
+    pub(super) fn order_of_start(&self) -> impl Ord + use<> {
+        let time = self.since.filter(|_| self.is_before_restore);
+        (!self.is_before_restore, time, *self.revisions.start())
+    }
+
+    /// The same by the end, or by the beginning if the end is unknown.
+    pub(super) fn order_of_end(&self) -> impl Ord + use<> {
+        let time = self.until.filter(|_| self.is_before_restore);
+        let last = self.revisions.end().max(self.revisions.start());
+        (!self.is_before_restore, time, *last)
+    }
+
+    fn overlaps(&self, other: &Self) -> bool {
+        self.is_before_restore == other.is_before_restore
+            && self.revisions.start() <= other.revisions.end()
+            && other.revisions.start() <= self.revisions.end()
+    }
+}
+
+/// All bursts of a log. The one that began last comes first.
+pub(super) fn bursts_of(log: &Log) -> Vec<Burst<'_>> {
+    let mut bursts: Vec<Burst<'_>> = log.deletions.iter().map(Burst::of_deletion).collect();
+    let mut of_changes = Vec::new();
+    let mut by_burst = BTreeMap::<_, Vec<&Change>>::new();
+    for change in &log.changes {
+        if let Some(burst) = change.burst {
+            let changes = by_burst.entry((change.before_restore, burst));
+            changes.or_default().push(change);
+        }
+    }
+    for changes in by_burst.into_values() {
+        let mut burst = Burst::of_changes(changes);
+        // A single revision has no room for a deletion.
+        if burst.changes.len() > 1 {
+            let deletions = bursts
+                .iter()
+                .filter(|deletion| deletion.period.overlaps(&burst.period));
+            burst.deleted_among = deletions
+                .flat_map(|deletion| deletion.objects.clone())
+                .collect();
+        }
+        of_changes.push(burst);
+    }
+    bursts.extend(of_changes);
+    bursts.sort_by_key(|Burst { period, .. }| Reverse(period.order_of_start()));
+    bursts
+}
+
+impl<'l> Burst<'l> {
+    fn of_deletion(deletion: &'l Deletion) -> Self {
+        let first = deletion.revision + 1;
+        Self {
+            what: What::Deleted,
+            period: RevisionRange {
+                revisions: first..=deletion.last_revision.unwrap_or(UNKNOWN_END),
+                since: deletion.time,
+                until: deletion.last_time.or(deletion.time),
+                is_before_restore: deletion.before_restore,
+            },
+            objects: deletion.objects.iter().collect(),
+            changes: Vec::new(),
+            deleted_among: Vec::new(),
+        }
+    }
+
+    /// They come newest first, and there is at least one.
+    fn of_changes(changes: Vec<&'l Change>) -> Self {
+        let (newest, oldest) = (changes[0], changes[changes.len() - 1]);
+        let mut objects: Vec<&Named> = changes.iter().map(|change| &change.object).collect();
+        objects.sort_by_key(|object| (&object.kind, &object.namespace, &object.name));
+        objects.dedup();
+        Self {
+            what: newest.what,
+            period: RevisionRange {
+                revisions: oldest.revision..=newest.revision,
+                since: oldest.time,
+                until: newest.time,
+                is_before_restore: newest.before_restore,
+            },
+            objects,
+            changes,
+            deleted_among: Vec::new(),
+        }
+    }
+
+    /// `2026-11-23 14:40 UTC (5m ago): changed ConfigMap shop/limits (data.cpu), by kubectl-edit`.
+    pub(super) fn in_words(&self) -> Text {
+        let mut words = match self.period.since {
+            Some(time) => moment_text(time, time::now()),
+            None => format!("At the revision {}", self.period.revisions.start()).into(),
+        };
+        if let (Some(since), Some(until)) = (self.period.since, self.period.until)
+            && let minutes @ 2.. = until.duration_since(since).as_mins()
+        {
+            words.push(format!(", for {minutes} minutes"));
+        }
+        words.push(format!(
+            ": {} {}",
+            self.what,
+            objects_in_words(&self.objects)
+        ));
+        let fields = self.changes.iter().flat_map(|change| &change.fields);
+        if let Some(fields) = commonest(fields) {
+            words.push(format!(". Fields: {fields}"));
+        }
+        let managers = self.changes.iter().flat_map(|change| &change.manager);
+        if let Some(managers) = commonest(managers) {
+            words.push(format!(". By: {managers}"));
+            if self.changes.iter().any(|change| change.manager.is_none()) {
+                words.push(", and in part unknown");
+            }
+        }
+        words
+    }
+
+    /// Whether a period leaves its changes alone.
+    pub(super) fn is_spared(&self) -> bool {
+        self.changes.iter().any(|change| change.spared)
+    }
+
+    /// Whether a command takes it back.
+    pub(super) fn is_accident(&self) -> bool {
+        self.what != What::Created && !self.is_spared()
+    }
+
+    /// Adds it to a screen, with its commands. `asked` is the current command.
+    pub(super) fn say(&self, screen: &mut Screen, asked: &Line) {
+        let mut line = match *self.period.revisions.end() {
+            UNKNOWN_END => {
+                let before = Moment {
+                    revision: self.period.revisions.start() - 1,
+                    as_of: self.period.since,
+                };
+                undelete_at(asked, before, self.period.is_before_restore)
+            }
+            _ => as_undelete(asked).with(&self.period.flags()),
+        };
+        let mut purpose = text![self.in_words(), ". To take that back"];
+        match self.what {
+            What::Created => return screen.say(self.in_words()),
+            What::Changed if self.is_spared() => {
+                let advice = ". A period leaves that alone. With the object's --name, `objects \
+                              log` shows how to take it back";
+                return screen.say(text![self.in_words(), advice]);
+            }
+            What::Changed => line = line.switch(flag::OVERWRITE),
+            // With a name, `--overwrite` can only mean that object.
+            What::Deleted if asked.has(field!(objects.name)) => {}
+            What::Deleted | What::DeletionBegun => line = line.without(flag::OVERWRITE),
+        }
+        if !self.deleted_among.is_empty() {
+            purpose.push(format!(
+                ", and any deletion in between of {}",
+                objects_in_words(&self.deleted_among)
+            ));
+        }
+        self.offer(screen, purpose, &line);
+        self.offer_by_manager(screen, &line);
+    }
+
+    /// A burst may join an accident with somebody else's good work.
+    fn offer_by_manager(&self, screen: &mut Screen, line: &Line) {
+        let mut by_manager = BTreeMap::<_, Vec<&Change>>::new();
+        for change in &self.changes {
+            by_manager.entry(&change.manager).or_default().push(change);
+        }
+        if by_manager.len() < 2 {
+            return;
+        }
+        for (manager, changes) in by_manager {
+            let Some(manager) = manager else { continue };
+            let part = Self::of_changes(changes);
+            let purpose = format!(
+                "Only what {} changed, in {}",
+                printable::value(manager),
+                objects_in_words(&part.objects)
+            );
+            part.offer(
+                screen,
+                purpose.into(),
+                &line.clone().flag(field!(objects.changed_by), Some(manager)),
+            );
+        }
+    }
+
+    /// Adds the command. If it chooses no objects yet, it gets those of this burst.
+    fn offer(&self, screen: &mut Screen, mut purpose: Text, line: &Line) {
+        if has_choice(line) {
+            screen.command(purpose, line.clone());
+            return;
+        }
+        for mut line in choosing(&self.objects, line) {
+            // A name would also take back the changes that a period leaves alone.
+            if self.what == What::Changed {
+                line = line.without(field!(objects.name));
+            }
+            screen.command(purpose, line);
+            purpose = "To take back the cluster-wide objects too".into();
+        }
+    }
+
+    /// Names each of its objects.
+    pub(super) fn say_objects(&self, screen: &mut Screen) {
+        if self.changes.is_empty() {
+            let rows = self.objects.iter().map(|object| [in_words(object)]);
+            screen.table(None, ["DELETED"], rows);
+        } else {
+            table_of_changes(screen, self.changes.iter().copied());
+        }
+    }
+}
+
+/// Whether the command says which objects it is about.
+pub(super) fn has_choice(line: &Line) -> bool {
+    CHOICE.iter().any(|field| line.has(*field)) || line.has(flag::HELM_RELEASE)
+}
+
+/// `undelete` with the choice and the files of this command, but without a moment or a period.
+pub(super) fn as_undelete(asked: &Line) -> Line {
+    Line {
+        command: "undelete".to_owned(),
+        stack: Stack::Never,
+        ..asked.clone()
+    }
+    .without(field!(objects.since))
+    .without(field!(objects.until))
+    .without(flag::SINCE_REVISION)
+    .without(flag::UNTIL_REVISION)
+    .without(field!(objects.as_of))
+    .without(field!(objects.revision))
+    .without(field!(objects.recovery_point))
+}
+
+/// The same for the objects at one moment. If etcd was restored since, only a time can name that.
+pub(super) fn undelete_at(asked: &Line, moment: Moment, is_before_restore: bool) -> Line {
+    let line = as_undelete(asked).without(field!(objects.changed_by));
+    match moment.as_of {
+        Some(time) if is_before_restore => line.flag(field!(objects.as_of), Some(time)),
+        _ => line.flag(field!(objects.revision), Some(moment.revision)),
+    }
+}
+
+pub(super) fn table_of_changes<'c>(screen: &mut Screen, changes: impl Iterator<Item = &'c Change>) {
+    let rows = changes.map(|change| {
+        let time = change.time.map(|time| moment(time, time::now()));
+        [
+            time.unwrap_or_default(),
+            change.revision.to_string(),
+            change.what.name().replace('_', " "),
+            in_words(&change.object),
+            change.manager.clone().unwrap_or_default(),
+            printable::first_of(&change.fields, MOST_FIELDS_IN_ROW, ", "),
+        ]
+    });
+    screen.table(
+        None,
+        ["TIME", "REVISION", "CHANGE", "OBJECT", "BY", "FIELDS"],
+        rows,
+    );
+}
+
+/// The most frequent of these names, and how many others there are.
+fn commonest<'n>(names: impl Iterator<Item = &'n String>) -> Option<String> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for name in names {
+        *counts.entry(name).or_default() += 1;
+    }
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, count)| Reverse(*count));
+    let names: Vec<String> = counts
+        .iter()
+        .map(|(name, _)| printable::value(name).to_string())
+        .collect();
+    (!names.is_empty()).then(|| printable::first_of(&names, MOST_NAMED, ", "))
+}
+
+/// A few objects by their names, and more as `5 objects in shop (4 ConfigMap, 1 Secret)`.
+fn objects_in_words(objects: &[&Named]) -> String {
+    if objects.len() <= MOST_NAMED {
+        let names: Vec<String> = objects.iter().copied().map(in_words).collect();
+        return names.join(", ");
+    }
+    let mut by_kind = BTreeMap::<&str, usize>::new();
+    for object in objects {
+        *by_kind.entry(&object.kind).or_default() += 1;
+    }
+    let kinds: Vec<String> = by_kind
+        .iter()
+        .map(|(kind, number)| format!("{number} {}", printable::value(kind)))
+        .collect();
+    let kinds = printable::first_of(&kinds, MOST_KINDS, ", ");
+    let namespaces = Vec::from_iter(namespaces_of(objects));
+    let place = match namespaces[..] {
+        [] => String::new(),
+        [only] => format!(" in {only}"),
+        _ => format!(" in {}", count(namespaces.len(), "namespace")),
+    };
+    format!("{}{place} ({kinds})", count(objects.len(), "object"))
+}
+
+/// `Deployment payments/checkout`.
+pub(super) fn in_words(object: &Named) -> String {
+    match &object.namespace {
+        Some(namespace) => format!("{} {namespace}/{}", object.kind, object.name),
+        None => format!("{} {}", object.kind, object.name),
+    }
+}
+
+/// The commands that choose these objects, and few others: one for their namespaces, and one for
+/// the rest.
+fn choosing(objects: &[&Named], line: &Line) -> Vec<Line> {
+    let namespaces = Vec::from_iter(namespaces_of(objects));
+    let is_single = matches!(objects, [only] if !only.is_namespace());
+    if is_single || namespaces.len() > MOST_NAMESPACES {
+        return vec![by_kind(objects, line)];
+    }
+    let mut lines = Vec::new();
+    if !namespaces.is_empty() {
+        lines.push(
+            line.clone()
+                .flag(field!(objects.namespace), Some(namespaces.join(","))),
+        );
+    }
+    let mut outside = objects.to_vec();
+    outside.retain(|object| object.namespace.is_none() && !object.is_namespace());
+    if !outside.is_empty() {
+        lines.push(by_kind(&outside, line));
+    }
+    lines
+}
+
+/// The command with the kinds of these objects. A single one is also chosen by its name.
+pub(super) fn by_kind(objects: &[&Named], line: &Line) -> Line {
+    let mut kinds = BTreeSet::new();
+    for object in objects {
+        kinds.insert(match object.api_version.split_once('/') {
+            Some((group, _)) => format!("{}.{group}", object.kind),
+            None => object.kind.clone(),
+        });
+    }
+    let kinds = Vec::from_iter(kinds).join(",");
+    let line = line.clone().flag(field!(objects.kind), Some(kinds));
+    match objects {
+        [only] => line
+            .without(field!(objects.namespaces))
+            .without(field!(objects.selector))
+            .without(flag::HELM_RELEASE)
+            .flag(field!(objects.namespace), only.namespace.as_ref())
+            .flag(field!(objects.name), Some(&only.name)),
+        _ => line,
+    }
+}
+
+/// Those in which the objects are, and those that are among them.
+fn namespaces_of<'o>(objects: &[&'o Named]) -> BTreeSet<&'o str> {
+    let mut namespaces = BTreeSet::new();
+    for object in objects {
+        if object.is_namespace() {
+            namespaces.insert(object.name.as_str());
+        }
+        namespaces.extend(object.namespace.as_deref());
+    }
+    namespaces
+}

@@ -1,0 +1,44 @@
+//! `etcd-backup completions`.
+
+use clap::Args;
+use clap_complete::{Shell, generate};
+use etcd_backup_operations::OperationError;
+
+use crate::command::Command;
+use crate::output::Shown;
+use crate::saved::Saved;
+use crate::session::Session;
+
+/// Prints a script for tab completion in your shell
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  source <(etcd-backup completions bash)    # in ~/.bashrc
+  source <(etcd-backup completions zsh)     # in ~/.zshrc, after compinit
+  etcd-backup completions fish | source     # in config.fish")]
+pub(crate) struct Completions {
+    /// Your shell
+    #[arg(ignore_case = true)]
+    shell: Shell,
+}
+
+impl Command for Completions {
+    fn name(&self) -> &'static str {
+        "completions"
+    }
+
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
+        let mut script = Vec::new();
+        generate(
+            self.shell,
+            &mut session.grammar.as_shown(),
+            "etcd-backup",
+            &mut script,
+        );
+        // For bash, clap_complete spells a program with a hyphen in two ways, and then completes no
+        // flag.
+        let script =
+            String::from_utf8_lossy(&script).replace("etcd__subcmd__backup", "etcd__backup");
+        Ok(Shown::Script(script.into_bytes()))
+    }
+}

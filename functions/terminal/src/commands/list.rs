@@ -1,0 +1,291 @@
+//! `etcd-backup list`.
+
+use std::path::Path;
+
+use clap::Args;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, ListedState, Mode};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::warning::WarningType;
+use etcd_backup_core::model::point::at::is_usable;
+use etcd_backup_operations::aws::config::RestoreConfig;
+use etcd_backup_operations::aws::time;
+use etcd_backup_operations::{Done, OperationError};
+use jiff::Timestamp;
+
+use super::status;
+use crate::choose::now_of;
+use crate::command::Command;
+use crate::flags::{FromFile, Only, text};
+use crate::line::Line;
+use crate::output::Shown;
+use crate::saved::{Saved, parse_event};
+use crate::screen::{Screen, Tone, age, count};
+use crate::session::{ResponseWithJson, Session};
+use crate::settings::{Given, Settings};
+
+/// Lists the recovery points, newest first
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  etcd-backup list
+  etcd-backup list --cluster k8s.example.com --etcd-cluster main --limit 50")]
+pub(crate) struct List {
+    #[command(flatten)]
+    only: Only,
+    /// The maximum number of recovery points to show for each etcd cluster [default: 10]
+    #[arg(long, value_name = "NUMBER")]
+    limit: Option<u32>,
+    #[command(flatten)]
+    settings: Settings<RestoreConfig>,
+    #[command(flatten)]
+    file: FromFile,
+}
+
+impl Command for List {
+    fn name(&self) -> &'static str {
+        "list"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    fn input(&self) -> Option<&Path> {
+        self.file.path.as_deref()
+    }
+
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, OperationError> {
+        let event = Event {
+            mode: Some(Mode::List),
+            cluster: text(self.only.cluster),
+            etcd_cluster: text(self.only.etcd_cluster),
+            limit: self.limit,
+            ..Event::default()
+        };
+        let event = event.or(parse_event(saved, Event::FIELDS)?);
+        session.related.asked = Line::of(event.clone());
+        let names_cluster = event.cluster.is_some();
+        let ResponseWithJson { response, json } = session.list(event).await?;
+        // A function only warns of a name that it does not find, but a script must not go on after
+        // a mistyped one.
+        let is_trouble = names_cluster
+            && response.recovery_points.is_empty()
+            && matches!(&response.warnings[..], [only] if only.kind == WarningType::NotFound);
+        if is_trouble && response.etcd_clusters.is_empty() {
+            let unknown = Refusal::new(
+                RefusalKind::NoSuchRecoveryPoint,
+                &response.warnings[0].message,
+            );
+            return Err(OperationError::from(unknown).after(Done::Other(json)));
+        }
+        Ok(Shown::Result {
+            screen: screen(&response, session),
+            json,
+            is_trouble,
+        })
+    }
+}
+
+fn screen(result: &ListResult, session: &Session) -> Screen {
+    let ListResult {
+        recovery_points,
+        etcd_clusters,
+        warnings,
+        ..
+    } = result;
+    let now = recovery_points.first().map_or_else(time::now, now_of);
+    let mut screen = match status::verdict(etcd_clusters, warnings, now) {
+        Some(screen) => screen,
+        None if recovery_points.is_empty() => {
+            let mut screen = status::nothing(warnings);
+            screen.warn(
+                warnings
+                    .iter()
+                    .filter(|warning| warning.kind != WarningType::NotFound),
+            );
+            return screen;
+        }
+        None => {
+            let points = count(recovery_points.len(), "recovery point");
+            Screen::new(
+                Tone::Attention,
+                format!("{points} found. The volumes were not checked"),
+            )
+        }
+    };
+
+    let mut limit_for_all = None;
+    for points in
+        recovery_points.chunk_by(|a, b| a.cluster == b.cluster && a.etcd_cluster == b.etcd_cluster)
+    {
+        let state = etcd_clusters.iter().find(|state| {
+            state.cluster == points[0].cluster && state.etcd_cluster == points[0].etcd_cluster
+        });
+        add_points(&mut screen, points, state, now);
+        if let Some(state) = state
+            && state.points > points.len()
+        {
+            limit_for_all = limit_for_all.max(Some(state.points));
+        }
+    }
+    if limit_for_all.is_some() {
+        let asked = session.related.asked.clone();
+        screen.command(
+            "To see all recovery points",
+            asked.flag(field!(restore.limit), limit_for_all),
+        );
+    }
+    screen.warn(warnings);
+    add_next_step(&mut screen, result, session);
+    screen
+}
+
+/// The table of one etcd cluster's points, and their flaws. There is at least one point.
+fn add_points(
+    screen: &mut Screen,
+    points: &[ListedPoint],
+    state: Option<&EtcdClusterStatus>,
+    now: Timestamp,
+) {
+    let ListedPoint {
+        cluster,
+        etcd_cluster,
+        ..
+    } = &points[0];
+    let title = match state {
+        None => format!("{etcd_cluster} of {cluster}"),
+        Some(state) => {
+            let volumes = status::volumes(state);
+            let mut shown = count(state.points, "point");
+            if state.points > points.len() {
+                shown = format!("the newest {} of {shown}", points.len());
+            }
+            format!("{etcd_cluster} of {cluster}: volumes {volumes}, {shown}")
+        }
+    };
+    let rows = points.iter().map(|point| {
+        let verified = point
+            .verified
+            .map_or("not yet".to_owned(), |verdict| verdict.to_string());
+        [
+            point.recovery_point.to_string(),
+            age(point.recovery_point, now),
+            point.state.to_string(),
+            verified,
+            notes(point),
+        ]
+    });
+    screen.table(
+        Some(title),
+        ["RECOVERY POINT", "AGE", "STATE", "VERIFIED", "NOTES"],
+        rows,
+    );
+    for point in points {
+        if let Some(flaw) = &point.flaw {
+            screen.say(format!("The flaw of {}: {flaw}", point.recovery_point));
+        }
+    }
+}
+
+/// Ends the screen with what is most urgent. If nothing is, and all points are of one cluster, it
+/// offers a dry run of a recovery, of `main` if possible.
+fn add_next_step(screen: &mut Screen, result: &ListResult, session: &Session) {
+    let ListResult {
+        recovery_points,
+        etcd_clusters,
+        warnings,
+        ..
+    } = result;
+    // The warning about an unfinished restore has its commands.
+    let is_restoring = etcd_clusters
+        .first()
+        .is_some_and(|first| first.need == Need::FinishRestore);
+    if is_restoring
+        && warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::RestoreUnderWay)
+    {
+        return;
+    }
+    let has_step = status::next_step(screen, etcd_clusters, session);
+    let has_several_clusters = recovery_points
+        .iter()
+        .any(|point| point.cluster != recovery_points[0].cluster);
+    if has_step || has_several_clusters {
+        return;
+    }
+    let newest = recovery_points
+        .iter()
+        .filter(|point| is_usable(point))
+        .min_by_key(|point| point.etcd_cluster != "main");
+    let Some(point) = newest else {
+        return;
+    };
+    // Who may only invoke functions cannot run `recover`.
+    if session.options.invoke {
+        plan_of(
+            screen,
+            &point.cluster,
+            &point.etcd_cluster,
+            point.recovery_point,
+        );
+        return;
+    }
+    let roll_back = Recover {
+        cluster: Some(point.cluster.clone()),
+        etcd_cluster: Some(point.etcd_cluster.clone()),
+        at: Some(point.recovery_point),
+        replace: true,
+        ..Recover::default()
+    };
+    screen.otherwise(
+        "To see what going back to the newest point would do (this changes nothing)",
+        Line::recover(&roll_back).switch(flag::DRY_RUN),
+    );
+}
+
+/// Ends the screen with the command that plans the restore of a point.
+pub(super) fn plan_of(screen: &mut Screen, cluster: &str, etcd_cluster: &str, point: Timestamp) {
+    let plan = Line::of(Event {
+        cluster: Some(cluster.to_owned()),
+        etcd_cluster: Some(etcd_cluster.to_owned()),
+        recovery_point: Some(point.to_string()),
+        replace: Some(true),
+        ..Event::default()
+    });
+    screen.otherwise(
+        "To see what a restore would do (this changes nothing)",
+        plan,
+    );
+}
+
+fn notes(point: &ListedPoint) -> String {
+    let is_missing = |state| !matches!(state, ListedState::Completed | ListedState::Pending);
+    let missing: Vec<&str> = point
+        .members
+        .iter()
+        .filter(|member| is_missing(member.state))
+        .map(|member| member.member.as_str())
+        .collect();
+    let mut notes = Vec::new();
+    if point.flaw.is_some() {
+        notes.push("FLAWED".to_owned());
+    }
+    if point.set.set.as_ref().is_some_and(|set| set.contradicts) {
+        notes.push("members disagree".to_owned());
+    }
+    if !missing.is_empty() {
+        notes.push(format!("lacks {}", missing.join(", ")));
+    }
+    if point.skewed {
+        notes.push("skewed".to_owned());
+    }
+    if point.pinned {
+        notes.push("pinned".to_owned());
+    }
+    notes.join("; ")
+}

@@ -1,0 +1,328 @@
+//! The commands of `objects`, with their flags.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, Subcommand};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Event, Mode};
+use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::objects::WhichPoint;
+use etcd_backup_operations::aws::config::Shared;
+
+use crate::filter::{EarlierDb, Filter, SourceFlags, manager};
+use crate::flags::{FromFile, any_text, named, point, text, trimmed};
+use crate::line::Line;
+use crate::settings::Settings;
+
+/// Reads individual Kubernetes objects out of a snapshot
+#[derive(Debug, Args)]
+#[command(
+    arg_required_else_help = true,
+    after_help = "\
+Examples:
+  etcd-backup objects log -n payments
+  etcd-backup objects find --kind namespace --name payments
+  etcd-backup objects get -n payments --at '2h ago' > payments.yaml"
+)]
+pub(crate) struct Objects {
+    #[command(subcommand)]
+    command: OfObjects,
+}
+
+#[derive(Debug, Subcommand)]
+enum OfObjects {
+    /// Says what was deleted and changed, when, and by which program
+    #[command(after_help = "\
+Each accident comes with the command that takes it back. The log leaves out
+routine, such as finished Pods, which --verbose lists. It names fields, and
+never shows their values.
+
+Examples:
+  etcd-backup objects log --fresh
+  etcd-backup objects log -n payments --since 14:00 --fresh
+  etcd-backup objects log -n payments --kind secret --name db --since '3h ago'")]
+    Log {
+        #[command(flatten)]
+        common: Common,
+        /// Shows only what has happened since this time, such as 14:00 or '3h ago' [default: 24h
+        /// ago]
+        #[arg(long, value_name = "TIME")]
+        since: Option<String>,
+        /// Shows only what has happened up to this time [default: now]
+        #[arg(long, value_name = "TIME")]
+        until: Option<String>,
+        /// Shows only the changes of this field manager, such as kubectl-edit
+        #[arg(long, value_name = "MANAGER", value_parser = trimmed(manager))]
+        changed_by: Option<String>,
+        /// First takes a recovery point, so that the newest changes are shown too
+        #[arg(long, conflicts_with = "db")]
+        fresh: bool,
+        /// Reads a snapshot or the data directory of any etcd instead of the recovery points
+        #[arg(long, value_name = "FILE")]
+        db: Option<PathBuf>,
+        #[command(flatten)]
+        earlier: EarlierDb,
+    },
+    /// Finds the newest recovery point that contains a given object
+    #[command(after_help = "\
+Examples:
+  etcd-backup objects find --kind namespace --name payments
+  etcd-backup objects find -n payments --kind deploy --name api")]
+    Find {
+        #[command(flatten)]
+        common: Common,
+        /// Searches only recovery points before this time, such as 2026-11-23T14:20. A time without
+        /// an offset is in UTC, not in local time
+        #[arg(long, value_name = "TIME", value_parser = any_text())]
+        before: Option<String>,
+    },
+    /// Writes objects as YAML, for `kubectl apply`
+    #[command(after_help = "\
+Apply the objects with `kubectl apply --server-side --field-manager=undelete`.
+To bring back their owner references and field managers too, use
+`etcd-backup undelete` instead.
+
+Examples:
+  etcd-backup objects get -n payments --at 'yesterday 14:00' > payments.yaml
+  etcd-backup objects get --db snapshot.db --kind cm --name settings -o json")]
+    Get {
+        #[command(flatten)]
+        common: Common,
+        #[command(flatten)]
+        from: SourceFlags,
+        /// First takes a recovery point, so that the newest changes can be read
+        #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
+        fresh: bool,
+        /// Also writes Secrets, with their contents
+        #[arg(long)]
+        secrets: Option<bool>,
+        /// Writes all objects exactly as etcd stored them, including the objects that Kubernetes
+        /// creates by itself
+        #[arg(long, hide_short_help = true)]
+        as_stored: Option<bool>,
+    },
+    /// Counts the objects of each kind and namespace
+    #[command(after_help = "\
+Examples:
+  etcd-backup objects list --at 19:00
+  etcd-backup objects list --db snapshot.db -n payments")]
+    List {
+        #[command(flatten)]
+        common: Common,
+        #[command(flatten)]
+        from: SourceFlags,
+        /// First takes a recovery point, so that the newest changes can be read
+        #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
+        fresh: bool,
+    },
+    /// Says which objects were added, removed and changed between two points
+    #[command(after_help = "\
+This command names the fields that differ. With --verbose, it also shows their
+values, except the data and annotations of Secrets. With --exit-code, it exits
+with 1 if any object differs.
+
+Examples:
+  etcd-backup objects diff --at 'yesterday 14:00' --to latest
+  etcd-backup objects diff --db old.db --to-db new.db -n payments")]
+    Diff {
+        #[command(flatten)]
+        common: Common,
+        #[command(flatten)]
+        from: SourceFlags,
+        /// First takes a recovery point. Unless you name something else, it compares with that
+        #[arg(long, conflicts_with_all = ["db", "snapshot", "to_at", "to_snapshot", "to_db"])]
+        fresh: bool,
+        /// The recovery point to compare with, or latest
+        #[arg(long, value_name = "POINT", value_parser = point)]
+        to: Option<WhichPoint>,
+        /// Compares with the last recovery point up to this time
+        #[arg(long, value_name = "TIME", conflicts_with_all = ["to", "to_snapshot", "to_db"])]
+        to_at: Option<String>,
+        /// Compares with the objects as they were at this second
+        #[arg(long, value_name = "TIME", conflicts_with_all = ["to", "to_at", "to_snapshot", "to_db", "to_revision"])]
+        to_as_of: Option<String>,
+        /// Compares with the objects at this revision of etcd
+        #[arg(long, value_name = "N", value_parser = trimmed(str::parse::<u64>), conflicts_with_all = ["to", "to_at", "to_snapshot", "to_db"])]
+        to_revision: Option<u64>,
+        /// Compares with this EBS snapshot
+        #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+        to_snapshot: Option<SnapshotId>,
+        /// Compares with this etcd snapshot, given as for --db
+        #[arg(long, value_name = "FILE")]
+        to_db: Option<PathBuf>,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Common {
+    #[command(flatten)]
+    filter: Filter,
+    /// Exits with 1 if nothing is found
+    #[arg(long)]
+    exit_code: bool,
+    #[command(flatten)]
+    pub(super) settings: Settings<Shared>,
+    #[command(flatten)]
+    pub(super) file: FromFile,
+}
+
+/// What the flags ask for.
+#[derive(Default)]
+pub(super) struct Wanted {
+    pub(super) event: Event,
+    pub(super) db: Option<PathBuf>,
+    pub(super) earlier_db: Option<PathBuf>,
+    /// The database to compare with.
+    pub(super) to_db: Option<PathBuf>,
+    pub(super) encryption: Option<PathBuf>,
+    pub(super) at: Option<String>,
+    pub(super) to_at: Option<String>,
+    /// These four are times as they were typed.
+    pub(super) as_of: Option<String>,
+    pub(super) to_as_of: Option<String>,
+    pub(super) since: Option<String>,
+    pub(super) until: Option<String>,
+    pub(super) fresh: bool,
+    pub(super) exit_code: bool,
+}
+
+impl Objects {
+    pub(super) fn command_name(&self) -> &'static str {
+        match &self.command {
+            OfObjects::Log { .. } => "objects log",
+            OfObjects::Find { .. } => "objects find",
+            OfObjects::Get { .. } => "objects get",
+            OfObjects::List { .. } => "objects list",
+            OfObjects::Diff { .. } => "objects diff",
+        }
+    }
+
+    /// The flags that all commands have.
+    pub(super) fn common(&self) -> &Common {
+        match &self.command {
+            OfObjects::Log { common, .. }
+            | OfObjects::Find { common, .. }
+            | OfObjects::Get { common, .. }
+            | OfObjects::List { common, .. }
+            | OfObjects::Diff { common, .. } => common,
+        }
+    }
+
+    pub(super) fn wanted(self) -> Wanted {
+        let none = Event::default();
+        match self.command {
+            OfObjects::Log {
+                common,
+                since,
+                until,
+                changed_by,
+                fresh,
+                db,
+                earlier,
+            } => Wanted {
+                db,
+                earlier_db: earlier.path,
+                since,
+                until,
+                fresh,
+                ..common.wanted(Mode::Log, None, Event { changed_by, ..none })
+            },
+            OfObjects::Find { common, before } => {
+                common.wanted(Mode::Find, None, Event { before, ..none })
+            }
+            OfObjects::Get {
+                common,
+                from,
+                fresh,
+                secrets,
+                as_stored,
+            } => Wanted {
+                fresh,
+                ..common.wanted(
+                    Mode::Get,
+                    Some(from),
+                    Event {
+                        secrets,
+                        as_stored,
+                        ..none
+                    },
+                )
+            },
+            OfObjects::List {
+                common,
+                from,
+                fresh,
+            } => Wanted {
+                fresh,
+                ..common.wanted(Mode::List, Some(from), none)
+            },
+            OfObjects::Diff {
+                common,
+                from,
+                fresh,
+                to,
+                to_at,
+                to_as_of,
+                to_revision,
+                to_snapshot,
+                to_db,
+            } => {
+                let names_moment = to_as_of.is_some() || to_revision.is_some();
+                let fresh_point = (fresh && !names_moment).then_some(WhichPoint::Latest);
+                let to = Event {
+                    to: to.or(fresh_point).map(named),
+                    to_snapshot: text(to_snapshot),
+                    to_revision,
+                    ..none
+                };
+                Wanted {
+                    to_db,
+                    to_at,
+                    to_as_of,
+                    fresh,
+                    ..common.wanted(Mode::Diff, Some(from), to)
+                }
+            }
+        }
+    }
+}
+
+impl Common {
+    /// `own` has the fields that only this mode takes.
+    fn wanted(self, mode: Mode, from: Option<SourceFlags>, own: Event) -> Wanted {
+        let event = Event {
+            mode: Some(mode),
+            ..self.filter.event(from.as_ref())
+        };
+        let mut wanted = Wanted {
+            event: event.or(own),
+            encryption: self.filter.encryption_config,
+            exit_code: self.exit_code,
+            ..Wanted::default()
+        };
+        if let Some(place) = from {
+            wanted.at = place.when.at;
+            wanted.as_of = place.as_of;
+            wanted.db = place.db;
+            wanted.earlier_db = place.earlier.path;
+        }
+        wanted
+    }
+}
+
+impl Wanted {
+    /// The command for this event, with the same files.
+    pub(super) fn line(&self, event: &Event) -> Line {
+        Line::of(event.clone())
+            .flag(flag::DB, self.db.as_deref().map(Path::display))
+            .flag(
+                flag::EARLIER_DB,
+                self.earlier_db.as_deref().map(Path::display),
+            )
+            .flag(flag::TO_DB, self.to_db.as_deref().map(Path::display))
+            .flag(
+                flag::ENCRYPTION_CONFIG,
+                self.encryption.as_deref().map(Path::display),
+            )
+    }
+}

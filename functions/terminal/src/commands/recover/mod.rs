@@ -1,0 +1,295 @@
+//! `etcd-backup recover`: its flags, and how they become a request.
+
+mod confirmation;
+mod invoked;
+mod question;
+mod screen;
+
+use clap::Args;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
+use etcd_backup_core::recover::{self, Request, Response, initialization_rate};
+use etcd_backup_etcd::etcd_manager::Template;
+use etcd_backup_operations::OperationError;
+use etcd_backup_operations::aws::config::{BackupConfig, RestoreConfig, StoreConfig};
+use etcd_backup_operations::aws::time;
+use etcd_backup_operations::recover::{Recovery, Setup};
+use jiff::Timestamp;
+use serde_json::json;
+
+use self::confirmation::{Dialogue, Probes};
+use self::question::Consent;
+use crate::choose::cluster_of_kops;
+use crate::command::Command;
+use crate::failure::interrupted_while_reading;
+use crate::flags::trimmed;
+use crate::line::{Line, Stack};
+use crate::output::Shown;
+use crate::saved::Saved;
+use crate::session::{Pruning, Session};
+use crate::settings::{Given, Settings};
+use crate::times::read_time_of;
+use crate::workflows::ctrl_c::unless_stopped;
+
+/// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
+#[derive(Debug, Args)]
+#[command(after_help = "\
+If a member has survived, etcd continues from its data. Otherwise etcd gets the
+data of a recovery point.
+
+This command shows what it would do, and asks for confirmation. If it is
+interrupted, run it again, on any machine, and it continues where it stopped.
+It also checks etcd-manager's backup store, whose location it takes from
+--store, from the deployed stack, or from $KOPS_STATE_STORE.
+
+With --invoke, the stack does the work, and Ctrl-C only stops following it.
+That needs its parameter Recover=on.
+
+Examples:
+  etcd-backup recover                       # The volumes are lost
+  etcd-backup recover --replace --at 19:00  # etcd must go back in time
+  etcd-backup recover --undo                # The recovery was a mistake")]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+pub(crate) struct Recover {
+    /// The kops cluster [default: `$KOPS_CLUSTER_NAME`, or the only cluster]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
+    cluster: Option<Cluster>,
+    /// The etcd clusters to restore [default: all that are lost; with --replace, the etcd cluster
+    /// `main`]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',', value_parser = trimmed(EtcdCluster::parse))]
+    etcd_cluster: Vec<EtcdCluster>,
+    /// Uses the last recovery point at or before this time: 19:00, '2h ago', 'yesterday 14:00',
+    /// '2026-12-25 19:00'. A time without a UTC offset is local time [default: the data of a surviving
+    /// member, or else the newest point]
+    #[arg(long, value_name = "TIME")]
+    at: Option<String>,
+    /// Replaces existing volumes, to roll etcd back
+    ///
+    /// Without this flag, `recover` restores an etcd only if too few of its volumes are left for a
+    /// quorum. The replaced volumes are kept, so that you can undo the recovery.
+    #[arg(long)]
+    replace: bool,
+    /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300 MiB/s.
+    /// AWS charges a fee for it. A recovery that has already begun keeps its original rate
+    #[arg(long, value_name = "MIB/S", value_parser = trimmed(initialization_rate), hide_short_help = true)]
+    initialization_rate: Option<u32>,
+    /// Begins a new recovery even though the last recovery ended less than an hour ago, stopped
+    /// before it had its new volumes, or restored an etcd that does not start
+    #[arg(long, hide_short_help = true)]
+    again: bool,
+    /// Undoes the last recovery
+    #[arg(long, conflicts_with_all = ["etcd_cluster", "at", "replace", "initialization_rate", "again"])]
+    undo: bool,
+    /// Skips the check of etcd-manager's backup store. This is dangerous: a wrong file in the store
+    /// makes etcd-manager destroy the restored data
+    #[arg(long, conflicts_with = "STORE", hide_short_help = true)]
+    skip_store_check: bool,
+    /// Shows what the command would do and whether it would be refused, and changes nothing
+    #[arg(long)]
+    dry_run: bool,
+    /// Does not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    settings: Settings<StoreConfig>,
+}
+
+impl Command for Recover {
+    const HANDLES_CTRL_C: bool = true;
+
+    fn name(&self) -> &'static str {
+        "recover"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
+        // Messages suggest the same command again. It becomes more exact as more is known.
+        session.related.asked = self.command_line();
+        // A flag that is wrong costs no call.
+        if let Some(typed) = &self.at {
+            read_time_of(flag::AT, typed, time::now())?;
+        }
+        let response = if session.options.invoke {
+            Box::pin(self.in_the_stack(session)).await?
+        } else {
+            Box::pin(self.here(session)).await?
+        };
+        let screen = screen::of(
+            &response,
+            &session.related.asked,
+            session.options.verbose,
+            time::now(),
+        );
+        Ok(Shown::Result {
+            screen,
+            is_trouble: !response.is_success() || invoked::is_under_way(&response),
+            json: json!(response),
+        })
+    }
+}
+
+impl Recover {
+    async fn here(&self, session: &mut Session) -> Result<Response, OperationError> {
+        let dialogue = unless_stopped(Box::pin(self.prepare(session))).await;
+        let dialogue = dialogue.ok_or_else(interrupted_while_reading)??;
+        Box::pin(dialogue.hold(self.consent())).await
+    }
+
+    async fn in_the_stack(&self, session: &mut Session) -> Result<Response, OperationError> {
+        let mut flags = self.flags();
+        if flags.cluster.is_none() {
+            flags.cluster = cluster_of_kops()?.map(|cluster| cluster.to_string());
+        }
+        flags.at = self.time(session)?;
+        invoked::recover(flags, self.consent(), session).await
+    }
+
+    /// Finds the cluster and the settings, and makes the request.
+    async fn prepare<'s>(&self, session: &'s mut Session) -> Result<Dialogue<'s>, OperationError> {
+        let cluster = self.cluster(session).await?;
+        session.related.asked = session
+            .related
+            .asked
+            .clone()
+            .flag(field!(restore.cluster), Some(&cluster));
+
+        let setup = self.setup(cluster, session).await?;
+        // The time is read again, because `2h ago` counts from EC2's time, which is known by now.
+        let at = self.time(session)?;
+        let request = Request {
+            etcd_clusters: self.etcd_cluster.iter().cloned().collect(),
+            at,
+            initialization_rate: self.initialization_rate,
+            replace: self.replace,
+            again: self.again,
+            undo: self.undo,
+            dry_run: !self.consent().can_be_had(),
+            id: None,
+            lacks_store: setup.stores.is_none() && !self.skip_store_check,
+        };
+
+        let recovery = Recovery::new(session.sdk().await?, setup, &session.spinner).await;
+        Ok(Dialogue {
+            recovery,
+            request,
+            session,
+            probes: Probes::NotTaken,
+        })
+    }
+
+    /// The command as it was typed, without `--dry-run` and `--yes`.
+    fn command_line(&self) -> Line {
+        let line = Line {
+            stack: Stack::AsNow,
+            ..Line::recover(&self.flags())
+        };
+        line.flag(flag::AT, self.at.as_ref())
+    }
+
+    /// The same without `--at`.
+    fn flags(&self) -> recover::Recover {
+        let mut flags = recover::Recover {
+            cluster: self.cluster.as_ref().map(ToString::to_string),
+            etcd_cluster: None,
+            at: None,
+            initialization_rate: self.initialization_rate,
+            replace: self.replace,
+            again: self.again,
+            undo: self.undo,
+            skip_store_check: self.skip_store_check,
+        };
+        if !self.etcd_cluster.is_empty() {
+            let names: Vec<&str> = self.etcd_cluster.iter().map(EtcdCluster::as_str).collect();
+            flags.etcd_cluster = Some(names.join(","));
+        }
+        flags
+    }
+
+    /// The time of `--at`.
+    fn time(&self, session: &mut Session) -> Result<Option<Timestamp>, OperationError> {
+        let at = self.at.as_ref();
+        let at = at
+            .map(|typed| session.read_time(flag::AT, typed, time::now()))
+            .transpose()?;
+        // As a whole time, it means the same point when the command is repeated.
+        session.related.asked = session
+            .related
+            .asked
+            .clone()
+            .flag(flag::AT, at.map(|at| at.strftime("%FT%TZ")));
+        Ok(at)
+    }
+
+    async fn cluster(&self, session: &mut Session) -> Result<Cluster, OperationError> {
+        if let Some(cluster) = &self.cluster {
+            return Ok(cluster.clone());
+        }
+        let name = session.default_cluster().await?;
+        Cluster::parse(&name).map_err(|why| OperationError::invalid(why.to_string()))
+    }
+
+    /// A recovery does the work of three functions, so it takes their settings.
+    async fn setup(&self, cluster: Cluster, session: &Session) -> Result<Setup, OperationError> {
+        let (restore, backup, stores) = tokio::try_join!(
+            session.config::<RestoreConfig>("restore", Pruning::OnlyShown),
+            session.config::<BackupConfig>("backup", Pruning::OnlyShown),
+            self.stores(session)
+        )?;
+        restore
+            .shared
+            .clusters
+            .named(cluster.as_str())
+            .map_err(OperationError::invalid)?;
+        let settings = recover::Settings {
+            restore: restore.settings,
+            backup: backup.settings,
+        };
+        Ok(Setup {
+            cluster,
+            settings,
+            concurrency: restore.shared.concurrency,
+            stores,
+        })
+    }
+
+    async fn stores(&self, session: &Session) -> Result<Option<Template>, OperationError> {
+        if self.skip_store_check {
+            return Ok(None);
+        }
+        Ok(session
+            .config::<StoreConfig>("export", Pruning::OnlyShown)
+            .await?
+            .store)
+    }
+
+    fn consent(&self) -> Consent {
+        if self.dry_run {
+            Consent::OnlyShow
+        } else if self.yes {
+            Consent::Given
+        } else {
+            Consent::MustAsk
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::commands::Commands;
+    use crate::repeated_flags::lost_flags;
+
+    #[test]
+    fn a_suggested_recovery_has_every_flag_that_says_what_is_restored() {
+        let lost = lost_flags("recover", |typed, _| {
+            let Commands::Recover(flags) = typed else {
+                panic!("another command")
+            };
+            flags.command_line()
+        });
+        assert_eq!(lost, ["dry-run", "yes"]);
+    }
+}

@@ -1,0 +1,171 @@
+//! The screens of a plan that is ready, and of an apply or an undo that finished.
+
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::restore::{Outcome, Response, RestoreResult};
+use etcd_backup_contract::text;
+use etcd_backup_operations::OperationError;
+
+use super::refused::refused;
+use super::sections::{NEXT_STEPS, WITH_DETAILS, etcd_cluster, overview, steps, to_point};
+use crate::line::Line;
+use crate::output::Shown;
+use crate::screen::{Screen, Tone};
+use crate::session::{ResponseWithJson, Session};
+
+/// How the command ends if its response is a refused plan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfRefused {
+    /// With the exit code 0.
+    Succeed,
+    /// With the exit code 1.
+    Fail,
+}
+
+/// The screen for a response.
+pub(crate) fn shown(
+    answered: ResponseWithJson<Response>,
+    session: &Session,
+    if_refused: IfRefused,
+) -> Result<Shown, OperationError> {
+    let ResponseWithJson { response, json } = answered;
+    let Response::Restore(result) = response else {
+        return Err(OperationError::outside("the function returned a list"));
+    };
+    let in_full = session.options.verbose;
+    let has_refusals = !result.refusals.is_empty();
+    let screen = match result.outcome {
+        Outcome::Planned if has_refusals => refused(&result, session),
+        Outcome::Planned => ready(&result, in_full),
+        Outcome::Applied | Outcome::Interrupted => applied(&result, in_full),
+        Outcome::Undone => undone(&result),
+    };
+    Ok(Shown::Result {
+        screen,
+        json,
+        is_trouble: has_refusals && if_refused == IfRefused::Fail,
+    })
+}
+
+/// A plan that can be applied.
+fn ready(result: &RestoreResult, in_full: bool) -> Screen {
+    let etcd = etcd_cluster(result);
+    let to = to_point(result);
+    // kops' programs get no volumes for inspection, so such a plan has no acceptance.
+    let is_for_inspection = result.acceptance.is_none();
+    let verdict = if !is_for_inspection {
+        text![
+            "Ready: {etcd} can be restored",
+            to,
+            ". Anything written later will be lost"
+        ]
+    } else if to.is_empty() {
+        text!["Ready: volumes for inspection can be made of {etcd}, going back to the snapshot"]
+    } else {
+        text![
+            "Ready: volumes for inspection can be made of {etcd}, going back",
+            to
+        ]
+    };
+    let verdict = text![verdict, ". Nothing was changed yet"];
+    let mut screen = overview(Tone::Good, verdict, result);
+    steps(
+        &mut screen,
+        &result.next_steps,
+        Some(Remedy::Apply),
+        in_full,
+    );
+    screen
+}
+
+/// An apply that has finished its stage.
+fn applied(result: &RestoreResult, in_full: bool) -> Screen {
+    let mut screen = overview_of_applied(result);
+    let a_volume_was_lost = result
+        .members
+        .iter()
+        .any(|member| member.old_volume.is_none());
+    if result.stage == Some(1) && a_volume_was_lost {
+        screen
+            .say("If another etcd cluster is lost too, restore it before you take the steps below");
+    }
+    if result.undo.is_some() && !in_full {
+        screen.say(text![
+            "Only if you change your mind: stop the control-plane nodes, and then ",
+            Remedy::Undo
+        ]);
+    }
+
+    if result.then.is_some() {
+        steps(
+            &mut screen,
+            &result.next_steps,
+            Some(Remedy::NextStage),
+            in_full,
+        );
+        return screen;
+    }
+    screen.steps(NEXT_STEPS, &result.next_steps, in_full);
+    let has_details = result
+        .next_steps
+        .iter()
+        .any(|step| !step.details.is_empty());
+    if has_details && !in_full {
+        screen.say(
+            "The same command with --verbose shows the details of each step. It repeats no work \
+             that is already done",
+        );
+    }
+    suggest_status(&mut screen, result);
+    screen
+}
+
+fn overview_of_applied(result: &RestoreResult) -> Screen {
+    let etcd = etcd_cluster(result);
+    let to = to_point(result);
+    if let Some(acceptance) = &result.acceptance
+        && !acceptance.is_ok()
+    {
+        let verdict = format!("Applied, but {etcd} would not start correctly with these volumes");
+        return overview(Tone::Bad, verdict, result);
+    }
+    // Only volumes for inspection have no stages.
+    let (Some(stage), Some(stages)) = (result.stage, result.of_stages) else {
+        let verdict = format!("The volumes for inspecting {etcd} are ready");
+        return overview(Tone::Good, verdict, result);
+    };
+    if stage < stages {
+        let verdict = text![
+            "Stage {stage} of {stages} is done: {etcd} is being restored",
+            to
+        ];
+        return overview(Tone::Attention, verdict, result);
+    }
+    let verdict = text!["Restored: the volumes of {etcd} are back", to];
+    overview(Tone::Good, verdict, result)
+}
+
+/// An undo that has finished.
+fn undone(result: &RestoreResult) -> Screen {
+    let etcd = etcd_cluster(result);
+    let all_have_a_volume = result
+        .members
+        .iter()
+        .all(|member| member.old_volume.is_some());
+    let mut screen = if all_have_a_volume {
+        let verdict = format!("Undone: {etcd} has its old volumes again");
+        overview(Tone::Good, verdict, result)
+    } else {
+        let verdict = format!("Undone: {etcd} is as it was before the restore");
+        overview(Tone::Attention, verdict, result)
+    };
+    screen.steps(NEXT_STEPS, &result.next_steps, WITH_DETAILS);
+    suggest_status(&mut screen, result);
+    screen
+}
+
+fn suggest_status(screen: &mut Screen, result: &RestoreResult) {
+    screen.command(
+        "To see how things stand",
+        Line::status(Some(&result.cluster)),
+    );
+}

@@ -1,0 +1,129 @@
+//! The sections that several screens of a restore have.
+
+use etcd_backup_contract::advice::{Part, Remedy, Step, Text};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::restore::{Outcome, RestoreResult};
+use etcd_backup_contract::text;
+use etcd_backup_operations::aws::time;
+
+use crate::screen::{Screen, Tone, moment_text};
+
+pub(super) const NEXT_STEPS: &str = "Next steps";
+/// For [`Screen::steps`]: with the details of each step.
+pub(super) const WITH_DETAILS: bool = true;
+
+/// `main of k8s.example.com`
+pub(super) fn etcd_cluster(result: &RestoreResult) -> String {
+    format!("{} of {}", result.etcd_cluster, result.cluster)
+}
+
+/// ` to 2026-11-23 02:00 UTC (30m ago)`. Empty if no recovery point is restored.
+pub(super) fn to_point(result: &RestoreResult) -> Text {
+    match result.recovery_point {
+        Some(point) => text![" to ", moment_text(point, time::now())],
+        None => Text::default(),
+    }
+}
+
+/// The beginning of every screen: the verdict, the table of members, and the warnings.
+pub(super) fn overview(tone: Tone, verdict: impl Into<Text>, result: &RestoreResult) -> Screen {
+    let mut screen = Screen::new(tone, verdict);
+    members(&mut screen, result);
+    screen.warn(&result.warnings);
+    screen
+}
+
+pub(super) fn members(screen: &mut Screen, result: &RestoreResult) {
+    let columns = match result.outcome {
+        Outcome::Planned => ["MEMBER", "ZONE", "SNAPSHOT", "OLD VOLUME", "STAGE"],
+        Outcome::Applied | Outcome::Interrupted => {
+            ["MEMBER", "ZONE", "NEW VOLUME", "OLD VOLUME", "STAGE"]
+        }
+        Outcome::Undone => ["MEMBER", "ZONE", "RETIRED VOLUME", "VOLUME", "STAGE"],
+    };
+    let has_several_stages = result.members.iter().any(|member| member.stage > Some(1));
+    let mut rows = Vec::new();
+    for member in &result.members {
+        let snapshot_or_volume = if result.outcome == Outcome::Planned {
+            &member.snapshot
+        } else {
+            &member.new_volume
+        };
+        let stage = match member.stage {
+            Some(stage) if has_several_stages => stage.to_string(),
+            _ => String::new(),
+        };
+        rows.push([
+            member.member.clone(),
+            member.zone.clone().unwrap_or_default(),
+            snapshot_or_volume.clone().unwrap_or_default(),
+            member.old_volume.clone().unwrap_or_default(),
+            stage,
+        ]);
+    }
+    screen.table(None, columns, rows);
+}
+
+/// Shows why a plan is refused. The members mostly have the same refusals, so one of each kind is
+/// enough, unless the operator wants them `in_full`. Those that have a command come last.
+pub(crate) fn refusals(screen: &mut Screen, all: &[Refusal], in_full: bool) {
+    let mut shown: Vec<&Refusal> = Vec::new();
+    for refusal in all {
+        let is_first_of_kind = shown.iter().all(|other| other.kind != refusal.kind);
+        if in_full || is_first_of_kind {
+            shown.push(refusal);
+        }
+    }
+    shown.sort_by_key(|refusal| has_command(refusal));
+
+    for refusal in shown {
+        let alike = all
+            .iter()
+            .filter(|other| other.kind == refusal.kind)
+            .count();
+        let note = if in_full {
+            format!(" ({})", refusal.kind)
+        } else if alike > 1 {
+            format!(" (1 of {alike}; --verbose shows all)")
+        } else {
+            String::new()
+        };
+        screen.say(text!["Reason{note}: ", &refusal.message]);
+    }
+}
+
+fn has_command(refusal: &Refusal) -> bool {
+    refusal
+        .message
+        .parts()
+        .any(|part| matches!(part, Part::Do(_)))
+}
+
+/// Shows the steps up to the `next` command of this program, and then that command. The later steps
+/// are shown when they are due, or if the operator wants them `in_full`.
+pub(crate) fn steps(screen: &mut Screen, all: &[Step], next: Option<Remedy>, in_full: bool) {
+    let Some(next) = next.map(Part::Do) else {
+        screen.steps(NEXT_STEPS, all, in_full);
+        return;
+    };
+    let step_of_next = all
+        .iter()
+        .position(|step| step.what.parts().any(|part| *part == next));
+    match step_of_next {
+        Some(at) if !in_full => {
+            let has_later_steps = at + 1 < all.len();
+            let title = if has_later_steps {
+                format!("{NEXT_STEPS} (--verbose also shows the later ones)")
+            } else {
+                NEXT_STEPS.to_owned()
+            };
+            screen.steps(title, &all[..at], in_full);
+            screen.say(&all[at].what);
+        }
+        // An older stack has only sentences, so no step is known to have the command.
+        _ => {
+            screen.steps(NEXT_STEPS, all, WITH_DETAILS);
+            screen.say(text!["When its step has come, ", next]);
+        }
+    }
+}

@@ -1,0 +1,449 @@
+//! `etcd-backup status`.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use etcd_backup_contract::advice::{Text, fields};
+use etcd_backup_contract::console::Event;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::status::{add_stores, stores_unknown};
+use etcd_backup_lambda::read_response;
+use etcd_backup_operations::aws::autoscaling::AutoScaling;
+use etcd_backup_operations::aws::config::{BackupConfig, StoreConfig};
+use etcd_backup_operations::aws::ec2::Ec2;
+use etcd_backup_operations::status::{Overview, list_stores, observe};
+use etcd_backup_operations::{Operation, OperationError};
+use jiff::Timestamp;
+
+use crate::command::Command;
+use crate::flags::{Only, text};
+use crate::line::Line;
+use crate::output::Shown;
+use crate::saved::Saved;
+use crate::screen::{Screen, Tone, age, age_text, count};
+use crate::session::{Pruning, ResponseWithJson, Session};
+use crate::settings::{Given, Settings};
+
+/// More than the listing makes at once.
+const CALLS_AT_ONCE: u32 = 16;
+
+/// Says whether each cluster is safe, and what to run if it is not
+#[derive(Debug, Args)]
+#[command(after_help = "\
+This command changes nothing. It exits with 1 if somebody has to act. Without
+--invoke, it also checks etcd-manager's backup store, whose location it takes
+from --store, from the deployed stack, or from $KOPS_STATE_STORE.
+
+Examples:
+  etcd-backup status
+  etcd-backup status --cluster k8s.example.com --verbose")]
+pub(crate) struct Status {
+    #[command(flatten)]
+    only: Only,
+    #[command(flatten)]
+    settings: Settings<BackupConfig, StoreConfig>,
+}
+
+impl Command for Status {
+    fn name(&self) -> &'static str {
+        "status"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
+        session.must_judge = true;
+        let event = Event {
+            cluster: text(self.only.cluster),
+            etcd_cluster: text(self.only.etcd_cluster),
+            ..Event::default()
+        };
+        session.related.asked = Line::new("status").with(&fields(&event));
+        let ResponseWithJson { response, json } = ask(session, event).await?;
+        let mut expected = response
+            .etcd_clusters
+            .iter()
+            .filter(|state| !state.deletion_accepted);
+        let is_trouble = response.etcd_clusters.is_empty()
+            || expected
+                .next()
+                .is_some_and(|first| first.need.is_any() || first.need == Need::Deleted)
+            || not_found(&response.warnings).is_some();
+        Ok(Shown::Result {
+            screen: screen(&response, session),
+            json,
+            is_trouble,
+        })
+    }
+}
+
+/// It lists while it fetches the settings, and so takes one round of calls, as the dashboard does.
+/// The stores come after that, because the listing names their etcd clusters.
+async fn ask(
+    session: &Session,
+    event: Event,
+) -> Result<ResponseWithJson<status::Status>, OperationError> {
+    if session.options.invoke {
+        let event = Event {
+            status: Some(true),
+            ..event.clone()
+        };
+        let json = session.invoke("console", &event).await?;
+        // Up to version 0.3, the function has only views, and answers with a text.
+        if !json.is_string() {
+            return Ok(ResponseWithJson {
+                response: read_response(&json)?,
+                json,
+            });
+        }
+        session.spinner.note(
+            "The deployed stack is too old to report the status, so your own permissions are used.",
+        );
+    }
+    let sdk = session.sdk().await?;
+    let ec2 = Ec2::new(sdk, CALLS_AT_ONCE);
+    let auto_scaling = AutoScaling::new(sdk);
+    let run = session.run();
+    let listing = observe(&ec2, &auto_scaling, run);
+    let config = session.config("backup", Pruning::OnlyShown);
+    let store_config = Box::pin(async { Ok(session.config("export", Pruning::OnlyShown).await) });
+    let (config, observed, store_config) = tokio::try_join!(biased; config, listing, store_config)?;
+    let overview = Overview {
+        config,
+        ec2,
+        auto_scaling,
+    };
+    let scope = overview
+        .accept(event, run)
+        .map_err(OperationError::invalid)?;
+    let mut status = overview.judge(&observed, &scope);
+    match store_config {
+        Ok(StoreConfig {
+            store: Some(template),
+        }) => {
+            let stores = list_stores(sdk, &template, &status).await;
+            add_stores(&mut status, &stores);
+        }
+        Ok(StoreConfig { store: None }) => {}
+        // For example, kops may keep its state outside S3.
+        Err(invalid) => status.warnings.push(stores_unknown(invalid.message)),
+    }
+    Ok(status.into())
+}
+
+fn screen(status: &status::Status, session: &Session) -> Screen {
+    let Some(mut screen) = verdict(&status.etcd_clusters, &status.warnings, status.at) else {
+        return nothing(&status.warnings);
+    };
+    screen.table(
+        None,
+        [
+            "CLUSTER", "ETCD", "VOLUMES", "NEWEST", "VERIFIED", "PROBLEM",
+        ],
+        status
+            .etcd_clusters
+            .iter()
+            .map(|state| row(state, status.at)),
+    );
+    if session.options.verbose {
+        add_all_steps(&mut screen, status, &session.related.asked);
+    } else {
+        add_first_step(&mut screen, status, session);
+    }
+    screen
+}
+
+fn row(state: &EtcdClusterStatus, now: Timestamp) -> [String; 6] {
+    let age = |time: Option<Timestamp>| time.map_or("none".to_owned(), |time| age(time, now));
+    let problem = match state.need {
+        // The column of the volumes shows a loss.
+        Need::Restore | Need::Rejoin | Need::Nothing => "",
+        need => need.in_words(),
+    };
+    [
+        state.cluster.clone(),
+        state.etcd_cluster.clone(),
+        volumes(state),
+        age(state.newest),
+        age(state.verified),
+        problem.into(),
+    ]
+}
+
+/// Adds the warnings, and all steps of each etcd cluster.
+fn add_all_steps(screen: &mut Screen, status: &status::Status, asked: &Line) {
+    let all = &status.etcd_clusters;
+    let is_repeated = |warning: &Warning| all.iter().any(|state| steps_repeat(state, warning));
+    screen.warn(
+        status
+            .warnings
+            .iter()
+            .filter(|warning| !is_repeated(warning)),
+    );
+    // The most urgent comes last, where the eye is.
+    for state in all.iter().rev() {
+        if !state.next_steps.is_empty() {
+            let title = format!("For {} of {}", state.etcd_cluster, state.cluster);
+            let in_full = true;
+            screen.steps(title, &state.next_steps, in_full);
+        }
+    }
+    if all.iter().any(|state| state.need.is_any()) {
+        screen.otherwise("Then look again", asked.clone());
+    }
+}
+
+/// Adds the most urgent step. If there is none, it says how to see more.
+fn add_first_step(screen: &mut Screen, status: &status::Status, session: &Session) {
+    // The verdict is worth less for what AWS did not show. So these warnings need no --verbose.
+    let (shown, hidden): (Vec<&Warning>, Vec<&Warning>) =
+        status.warnings.iter().partition(|warning| {
+            matches!(
+                warning.kind,
+                WarningType::StatusChecksUnknown
+                    | WarningType::GroupsUnknown
+                    | WarningType::StoreUnknown
+            )
+        });
+    screen.warn(shown);
+    if next_step(screen, &status.etcd_clusters, session) {
+        return;
+    }
+    let asked = session.related.asked.clone();
+    if hidden.is_empty() {
+        let list = Line {
+            command: "list".into(),
+            ..asked
+        };
+        screen.command("To see the recovery points", list);
+    } else {
+        let purpose = format!("To see {}", count(hidden.len(), "warning"));
+        screen.command(purpose, asked.switch(flag::VERBOSE));
+    }
+}
+
+/// Whether the steps of this etcd cluster have the words of the warning.
+fn steps_repeat(state: &EtcdClusterStatus, warning: &Warning) -> bool {
+    (warning.cluster.as_ref(), warning.etcd_cluster.as_ref())
+        == (Some(&state.cluster), Some(&state.etcd_cluster))
+        && matches!(
+            (state.need, warning.kind),
+            (Need::Migrate, WarningType::MigrationNeeded)
+                | (Need::Compare, WarningType::DataReplaced)
+                | (_, WarningType::StoreEndangersData)
+        )
+}
+
+/// The warning about a cluster that somebody has named, and that has neither volumes nor recovery
+/// points.
+fn not_found(warnings: &[Warning]) -> Option<&Warning> {
+    warnings
+        .iter()
+        .find(|warning| warning.kind == WarningType::NotFound)
+}
+
+/// The screen if there is no etcd cluster.
+pub(super) fn nothing(warnings: &[Warning]) -> Screen {
+    let at_all = "Nothing is backed up: this account and region has no etcd volumes and no \
+                  recovery points. Check --region and --profile";
+    match not_found(warnings) {
+        Some(warning) => Screen::new(Tone::Bad, text!["Not found: ", &warning.message]),
+        None => Screen::new(Tone::Bad, at_all),
+    }
+}
+
+/// A screen that begins with what is most urgent. `None` if there is no etcd cluster.
+pub(super) fn verdict(
+    all: &[EtcdClusterStatus],
+    warnings: &[Warning],
+    now: Timestamp,
+) -> Option<Screen> {
+    let most_urgent = all.first()?;
+    let Some(what) = what_is_wrong(most_urgent, all, now) else {
+        if not_found(warnings).is_some() {
+            return Some(nothing(warnings));
+        }
+        return Some(nothing_to_do(all));
+    };
+    let more = match clusters_that(all, Need::is_any).len() - 1 {
+        0 => String::new(),
+        1 => " 1 more cluster needs attention.".to_owned(),
+        more => format!(" {more} more clusters need attention."),
+    };
+    let tone = if most_urgent.need.is_urgent() {
+        Tone::Bad
+    } else {
+        Tone::Attention
+    };
+    Some(Screen::new(tone, text![what, more]))
+}
+
+/// One sentence about an etcd cluster. `None` if nobody has to act.
+fn what_is_wrong(
+    state: &EtcdClusterStatus,
+    all: &[EtcdClusterStatus],
+    now: Timestamp,
+) -> Option<Text> {
+    let EtcdClusterStatus {
+        cluster,
+        etcd_cluster,
+        ..
+    } = state;
+    let zones = impaired_zones(state);
+    Some(match state.need {
+        Need::FinishRestore => text!["{cluster} has a restore that is not finished."],
+        Need::Restore => {
+            let lost = all
+                .iter()
+                .filter(|other| other.cluster == *cluster && other.need == Need::Restore);
+            match lost.count() {
+                1 => text!["{cluster} has lost etcd."],
+                lost => text!["{cluster} has lost {lost} etcd clusters."],
+            }
+        }
+        Need::Start if count_of(state, TroubleKind::Stopped) >= state.members => {
+            text!["No control-plane node of {cluster} runs."]
+        }
+        Need::Start => text!["Not all control-plane nodes of {cluster} run."],
+        Need::Outage | Need::Repair
+            if count_of(state, TroubleKind::Unstartable) == state.troubles.len() =>
+        {
+            text!["Not all members of {etcd_cluster} of {cluster} can start."]
+        }
+        Need::Outage if zones.is_empty() => {
+            text!["{cluster} has too few working members of {etcd_cluster}."]
+        }
+        Need::Outage => text!["{cluster} has no quorum of etcd, with a fault in {zones}."],
+        Need::Enlarge => text!["{cluster} has a full volume of etcd."],
+        Need::Compact => text!["{cluster} has a full database of etcd, which accepts no writes."],
+        Need::Impaired => text!["{cluster} has a fault in {zones}, but still has a quorum."],
+        Need::Repair => text!["{cluster} has a member of etcd that does not work."],
+        Need::Rejoin => text!["{cluster} has lost a part of etcd, but still has a quorum."],
+        Need::CorrectStore => {
+            text!["etcd-manager could discard the data of {etcd_cluster} of {cluster}."]
+        }
+        Need::Mend => text!["{cluster} cannot be backed up completely."],
+        Need::Backup => match state.newest {
+            None => text!["{cluster} has no usable recovery point of {etcd_cluster}."],
+            Some(time) => text!["{cluster} was last backed up ", age_text(time, now), "."],
+        },
+        Need::Verify => text!["{cluster} is backed up, but no recent point is verified."],
+        Need::Migrate => {
+            text!["{cluster} has recovery points of version 0.1, which do not count."]
+        }
+        Need::Compare => text!["The data in the etcd of {cluster} were replaced."],
+        Need::Correct => text!["{cluster} has damage in its last verified snapshots."],
+        Need::Recount => text!["{cluster} has lost etcd, and none of its snapshots counts."],
+        Need::Nothing | Need::Deleted => return None,
+    })
+}
+
+/// How many members have this trouble.
+fn count_of(state: &EtcdClusterStatus, kind: TroubleKind) -> usize {
+    let troubles = state.troubles.iter();
+    troubles.filter(|member| member.trouble == kind).count()
+}
+
+/// `eu-central-1a and eu-central-1b`.
+fn impaired_zones(state: &EtcdClusterStatus) -> String {
+    let zones: BTreeSet<&str> = state
+        .troubles
+        .iter()
+        .filter(|member| member.trouble == TroubleKind::Impaired)
+        .map(|member| member.zone.as_str())
+        .collect();
+    Vec::from_iter(zones).join(" and ")
+}
+
+/// The screen if every etcd cluster is backed up, or was deleted long ago.
+fn nothing_to_do(all: &[EtcdClusterStatus]) -> Screen {
+    const WITHOUT_VOLUMES: &str = "an etcd without volumes, whose last backup is over a week old";
+    let mut all = all.to_vec();
+    all.retain(|state| !state.deletion_accepted);
+    if all.is_empty() {
+        return Screen::new(
+            Tone::Good,
+            "There is nothing to back up: all was deleted on purpose.",
+        );
+    }
+
+    let (gone, well): (Vec<&str>, Vec<&str>) = {
+        let with_deleted = clusters_that(&all, |need| need == Need::Deleted);
+        let names: BTreeSet<&str> = all.iter().map(|state| state.cluster.as_str()).collect();
+        names
+            .into_iter()
+            .partition(|name| with_deleted.contains(name))
+    };
+    let mut sentences = Vec::new();
+    match well[..] {
+        [] => {}
+        [name] => sentences.push(format!("{name} is backed up.")),
+        _ => sentences.push(format!("{} clusters are backed up.", well.len())),
+    }
+    match gone[..] {
+        [] => {}
+        [name] => sentences.push(format!("{name} has {WITHOUT_VOLUMES}.")),
+        _ => sentences.push(format!("{} clusters have {WITHOUT_VOLUMES}.", gone.len())),
+    }
+    let tone = if gone.is_empty() {
+        Tone::Good
+    } else {
+        Tone::Attention
+    };
+    Screen::new(tone, Text::join(sentences, " "))
+}
+
+/// The clusters that have an etcd cluster with such a need.
+fn clusters_that(all: &[EtcdClusterStatus], has_need: fn(Need) -> bool) -> BTreeSet<&str> {
+    all.iter()
+        .filter(|state| has_need(state.need))
+        .map(|state| state.cluster.as_str())
+        .collect()
+}
+
+/// `3 of 3`.
+pub(super) fn volumes(
+    EtcdClusterStatus {
+        need,
+        volumes,
+        members,
+        ..
+    }: &EtcdClusterStatus,
+) -> String {
+    match need {
+        _ if *members == 0 => "none".to_owned(),
+        Need::Restore => format!("{volumes} of {members} LOST"),
+        _ => format!("{volumes} of {members}"),
+    }
+}
+
+/// Ends the screen with the first step of the most urgent etcd cluster. `false` if nobody has to
+/// act.
+pub(super) fn next_step(screen: &mut Screen, all: &[EtcdClusterStatus], session: &Session) -> bool {
+    let all_deleted = all.iter().all(|state| state.need == Need::Deleted);
+    let Some((state, step)) = all
+        .iter()
+        .filter(|state| state.need.is_any() || all_deleted)
+        .find_map(|state| Some((state, state.next_steps.first()?)))
+    else {
+        return false;
+    };
+    // Who may only invoke functions cannot run `recover`, and needs the way by hand.
+    screen.say(if session.options.invoke && state.need == Need::Restore {
+        step.whole()
+    } else {
+        step.what.clone()
+    });
+    let status = Line::status(Some(&state.cluster));
+    if state.next_steps.len() > 1 || !step.details.is_empty() {
+        screen.otherwise("To see the detailed steps", status.switch(flag::VERBOSE));
+    } else {
+        screen.otherwise("Then look again", status);
+    }
+    true
+}

@@ -1,0 +1,177 @@
+//! `etcd-backup try`.
+
+use std::io::{self, Write};
+
+use clap::Args;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_operations::OperationError;
+use serde_json::json;
+
+use crate::command::Command;
+use crate::line::Line;
+use crate::output::{Shown, print};
+use crate::saved::Saved;
+use crate::screen::{Screen, Tone};
+use crate::session::Session;
+use crate::workflows::trial::{self, Extras, Report, State, Trial, TrialStep};
+
+/// Tests backup and restore in your account, for less than a cent
+#[derive(Debug, Args)]
+#[command(after_help = "\
+This command creates a tiny test cluster that has a volume but no instances. It
+backs that cluster up, verifies the snapshot, restores it, and deletes it all.
+
+Examples:
+  etcd-backup try
+  etcd-backup try --clean-up")]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+pub(crate) struct Try {
+    /// Does not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    /// Runs no test, and only deletes the volumes and snapshots that earlier runs of `try` have
+    /// left in this region. If another `try` is still running, its volumes and snapshots are
+    /// deleted too
+    #[arg(long)]
+    clean_up: bool,
+    /// Also tests `export`. The exported test database is not deleted afterwards from the S3
+    /// location in the stack's parameter `Store`
+    #[arg(long)]
+    with_export: bool,
+    /// Also makes one backup of the test cluster fail on purpose, so that you can check that the
+    /// stack's email about the failure arrives
+    #[arg(long)]
+    with_mail: bool,
+}
+
+impl Command for Try {
+    const HANDLES_CTRL_C: bool = true;
+
+    fn name(&self) -> &'static str {
+        "try"
+    }
+
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, OperationError> {
+        if self.clean_up {
+            session.related.asked = Line::new("try").switch(flag::CLEAN_UP);
+        }
+        let sdk = session.sdk().await?;
+        let run = session.run();
+        session.tell_account(sdk).await;
+        if self.clean_up {
+            let deleted = Box::pin(trial::clean_up_all(sdk, run)).await?;
+            let screen = Screen::new(
+                Tone::Good,
+                format!("Cleaned up: {deleted} volumes and snapshots were deleted"),
+            );
+            return Ok(Shown::Result {
+                screen,
+                json: json!({"outcome": "cleaned-up", "deleted": deleted}),
+                is_trouble: false,
+            });
+        }
+        let extras = Extras {
+            export: self.with_export,
+            mail: self.with_mail,
+            needs_stack: session.options.invoke,
+        };
+        let trial = Box::pin(Trial::new(sdk, session.options.stack(), extras, run)).await?;
+        let report =
+            Box::pin(trial.run(async |cluster, how| self.agrees(cluster, how, session).await))
+                .await?;
+        Ok(Shown::Result {
+            screen: screen(&report),
+            is_trouble: !report.has_worked(),
+            json: json!(report),
+        })
+    }
+}
+
+impl Try {
+    /// Says what will happen, and asks. If nobody can answer, nobody agrees.
+    async fn agrees(
+        &self,
+        cluster: &str,
+        how: &str,
+        session: &Session,
+    ) -> Result<(), OperationError> {
+        session.spinner.clear();
+        let mut screen = Screen::default();
+        screen.say(format!(
+            "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. That \
+             cluster is backed up, read, restored and deleted, {how}. That takes some minutes, \
+             and costs less than $0.01. This test stops early if a dry run of EC2 shows that you \
+             lack a permission to clean up"
+        ));
+        // Nobody has to read it.
+        drop(print(&mut io::stderr(), &screen, session));
+        if self.yes {
+            return Ok(());
+        }
+        drop(write!(io::stderr(), "Go on? [y/N] "));
+        match read_response().await.as_deref() {
+            Some("y" | "yes") => return Ok(()),
+            Some(_) => {}
+            // Nobody has ended the line of the question.
+            None => drop(writeln!(io::stderr())),
+        }
+        Err(OperationError::invalid(
+            "nothing was done. Type `y`, or add --yes",
+        ))
+    }
+}
+
+/// The line that the person types, in lower case. `None` after Ctrl-C, or if there is no input.
+async fn read_response() -> Option<String> {
+    let reading = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok());
+    let typed = tokio::select! {
+        typed = reading => typed.ok().flatten(),
+        _ = tokio::signal::ctrl_c() => None,
+    };
+    Some(typed?.trim().to_lowercase())
+}
+
+/// A step's row in the table. The message of a step that is not ok comes below the table.
+fn row(step: &TrialStep) -> [String; 4] {
+    let found = if step.state == State::Ok {
+        step.message.clone()
+    } else {
+        String::new()
+    };
+    [
+        step.name.to_owned(),
+        step.state.name().to_owned(),
+        format!("{}s", step.seconds),
+        found,
+    ]
+}
+
+fn screen(report: &Report) -> Screen {
+    let failed = report
+        .steps
+        .iter()
+        .find(|step| matches!(step.state, State::Failed | State::Stopped));
+    let mut screen = match failed {
+        Some(step) => Screen::new(
+            Tone::Bad,
+            format!("Failed: the trial ended at the step \"{}\"", step.name),
+        ),
+        None => Screen::new(Tone::Good, "It works in your account"),
+    };
+    let rows = report.steps.iter().map(row);
+    screen.table(None, ["STEP", "STATE", "TIME", "FOUND"], rows);
+    for step in &report.steps {
+        if step.state != State::Ok && !step.message.is_empty() {
+            screen.say(format!("About \"{}\": {}", step.name, step.message));
+        }
+    }
+    if report.has_left_something() {
+        screen.command(
+            "To delete what is left",
+            Line::new("try").switch(flag::CLEAN_UP),
+        );
+    } else if failed.is_none() {
+        screen.command("To see your own clusters", Line::status(None));
+    }
+    screen
+}

@@ -1,0 +1,49 @@
+//! Lets a person see whether `--overwrite` takes back the change that she means.
+
+use etcd_backup_contract::printable;
+use etcd_backup_kubernetes::undelete::{Plan, ShownReplacement};
+
+use crate::accidents::in_words;
+use crate::screen::Screen;
+use crate::values::{first_lines_of_field, lines_of_field};
+
+/// Without `--verbose`: the most objects, and the most fields that are named of each.
+const MOST_NAMED: usize = 10;
+/// Likewise the most fields of an object whose values are shown.
+const MOST_VALUES: usize = 3;
+
+pub(super) fn say(screen: &mut Screen, plan: &Plan, is_verbose: bool) {
+    let most = if is_verbose { usize::MAX } else { MOST_NAMED };
+    let listed = |fields: &[String]| {
+        let names: Vec<String> = fields
+            .iter()
+            .map(|field| printable::value(field).to_string())
+            .collect();
+        printable::first_of(&names, most, ", ")
+    };
+    let replacements = plan.replacements();
+    let mut is_shortened = replacements.len() > most;
+    for ShownReplacement { written, kept } in replacements.take(most) {
+        let mut sentences = vec![format!(
+            "In {}, these fields change: {}",
+            in_words(&written.object),
+            listed(&written.fields)
+        )];
+        if !kept.is_empty() {
+            sentences.push(format!("Other changes stay: {}", listed(&kept)));
+        }
+        screen.say(sentences.join(". "));
+
+        let mut lines: Vec<String> = written.values.iter().flat_map(lines_of_field).collect();
+        if !is_verbose {
+            let first = written.values.iter().take(MOST_VALUES);
+            let first: Vec<String> = first.flat_map(first_lines_of_field).collect();
+            is_shortened |= first != lines || written.fields.len() > most;
+            lines = first;
+        }
+        screen.lines("Now (-), and afterwards (+)".to_owned(), lines);
+    }
+    if is_shortened {
+        screen.say("--verbose shows all fields that change, and their values");
+    }
+}

@@ -1,0 +1,217 @@
+//! The flags of `undelete`, and what they say.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use etcd_backup_contract::advice::{about, fields};
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::Event;
+use etcd_backup_core::objects::WhichMoment;
+use etcd_backup_operations::OperationError;
+use etcd_backup_operations::aws::config::Shared;
+use etcd_backup_operations::objects::Bounds;
+
+use super::period::PeriodFlags;
+use crate::filter::{Filter, SourceFlags, manager};
+use crate::flags::{any_text, trimmed};
+use crate::line::{Line, Stack};
+use crate::session::Session;
+use crate::settings::Settings;
+
+/// Brings deleted Kubernetes objects back, and takes back changes
+#[derive(Debug, Args)]
+#[command(after_help = "\
+This command searches etcd's history for the newest deletion of the objects that
+you select. It shows what it would create, asks for confirmation, and creates
+each object as it was just before its own deletion. It replaces no existing
+object without --overwrite. If it is interrupted, run it again to continue.
+
+Examples:
+  etcd-backup undelete -n payments --fresh
+  etcd-backup undelete -n shop,payments --exclude job --exclude secret/old-key
+  etcd-backup undelete -n payments --kind secret --name db --overwrite --fresh
+  etcd-backup undelete -n payments --since 14:00 --overwrite --fresh
+  etcd-backup undelete -l app=shop --as-of 14:39:50
+  etcd-backup undelete --helm-release shop --db snapshot.db")]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+pub(crate) struct Undelete {
+    #[command(flatten)]
+    pub(super) filter: Filter,
+    /// Only the objects of this Helm release, and Helm's records of it
+    #[arg(long, value_name = "NAME", value_parser = any_text())]
+    pub(super) helm_release: Option<String>,
+    #[command(flatten)]
+    pub(super) from: SourceFlags,
+    #[command(flatten)]
+    pub(super) period: PeriodFlags,
+    /// First takes a recovery point, so that no change since the last backup is lost. The point is
+    /// taken even with --dry-run
+    #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
+    pub(super) fresh: bool,
+    /// Also takes back changes of existing objects. If you name a single object, this undoes its
+    /// last change
+    #[arg(long)]
+    pub(super) overwrite: bool,
+    /// Of a period, takes back only the changes of this field manager, and no deletion
+    #[arg(long, value_name = "MANAGER", value_parser = trimmed(manager), hide_short_help = true)]
+    pub(super) changed_by: Option<String>,
+    /// Allows writing into a different cluster than the one that the snapshot was taken from
+    #[arg(long, hide_short_help = true)]
+    pub(super) other_cluster: bool,
+    /// The kubeconfig file, as for kubectl [default: `$KUBECONFIG`, or ~/.kube/config]
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    pub(super) kubeconfig: Option<PathBuf>,
+    /// The context of the kubeconfig [default: the current one]
+    #[arg(long, value_name = "NAME", value_parser = any_text())]
+    pub(super) context: Option<String>,
+    /// Shows what would come back or be refused, and writes no object
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Does not ask for confirmation
+    #[arg(long)]
+    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) settings: Settings<Shared>,
+}
+
+impl Undelete {
+    /// The objects and the snapshot that the flags ask for.
+    pub(super) fn event(&self, session: &Session) -> Result<Event, OperationError> {
+        Ok(Event {
+            as_of: session.time_field(field!(objects.as_of), self.from.as_of.as_deref())?,
+            ..self.filter.event(Some(&self.from))
+        })
+    }
+
+    /// Refuses flags that choose nothing, and so would bring back all objects of a cluster.
+    pub(super) fn check_choice(&self, event: &Event) -> Result<(), OperationError> {
+        let choices = [
+            (field!(objects.namespace), &event.namespace),
+            (field!(objects.kind), &event.kind),
+            (field!(objects.name), &event.name),
+            (field!(objects.selector), &event.selector),
+            (flag::HELM_RELEASE, &self.helm_release),
+        ];
+        for (name, value) in choices {
+            if value.as_deref() == Some("") {
+                return Err(OperationError::invalid(about(name, "is empty")));
+            }
+        }
+        if self.changed_by.is_some() && !(self.overwrite && self.period.is_named()) {
+            return Err(OperationError::invalid(about(
+                field!(objects.changed_by),
+                "needs --overwrite, and --since or --since-revision",
+            )));
+        }
+        if event.namespaces.is_none() && choices.iter().all(|(_, value)| value.is_none()) {
+            return Err(OperationError::invalid(
+                "say what is to come back, with -n, --kind, --name, -l or --helm-release",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether nobody has named a moment, a period, a recovery point or a single database.
+    pub(super) fn is_search(&self) -> bool {
+        let SourceFlags {
+            when,
+            as_of,
+            revision,
+            snapshot,
+            db,
+            earlier,
+        } = &self.from;
+        let names_point =
+            when.at.is_some() || when.recovery_point().is_some() || snapshot.is_some();
+        let names_moment = as_of.is_some() || revision.is_some();
+        let names_database = db.is_some() && earlier.path.is_none();
+        !(names_point || names_moment || names_database || self.period.is_named())
+    }
+
+    /// This command, without `--yes`, `--dry-run` and `--fresh`.
+    pub(super) fn line(&self, event: &Event, period: Option<Bounds>) -> Line {
+        let encryption_config = self.filter.encryption_config.as_deref();
+        let mut line = Line {
+            stack: Stack::Never,
+            ..Line::new("undelete")
+        }
+        .with(&fields(event))
+        .flag(flag::DB, self.from.db.as_deref().map(Path::display))
+        .flag(
+            flag::EARLIER_DB,
+            self.from.earlier.path.as_deref().map(Path::display),
+        )
+        .flag(
+            flag::ENCRYPTION_CONFIG,
+            encryption_config.map(Path::display),
+        )
+        .flag(
+            flag::KUBECONFIG,
+            self.kubeconfig.as_deref().map(Path::display),
+        )
+        .flag(flag::HELM_RELEASE, self.helm_release.as_ref())
+        .flag(field!(objects.changed_by), self.changed_by.as_ref())
+        .flag(flag::CONTEXT, self.context.as_ref());
+        for bound in period
+            .into_iter()
+            .flat_map(|period| [Some(period.since), period.until])
+        {
+            line = match bound {
+                Some(WhichMoment::Time(time, name)) => line.flag(name, Some(time)),
+                Some(WhichMoment::Revision(revision, name)) => line.flag(name, Some(revision)),
+                None => line,
+            };
+        }
+        if self.overwrite {
+            line = line.switch(flag::OVERWRITE);
+        }
+        if self.other_cluster {
+            line = line.switch(flag::OTHER_CLUSTER);
+        }
+        line
+    }
+}
+
+/// A command of `objects` with those flags of this `undelete` that it takes too.
+pub(super) fn as_objects(command: &str, undelete: &Line) -> Line {
+    let only_of_undelete = [
+        flag::CONTEXT,
+        flag::HELM_RELEASE,
+        flag::KUBECONFIG,
+        flag::OTHER_CLUSTER,
+        flag::OVERWRITE,
+        flag::SINCE_REVISION,
+        flag::UNTIL_REVISION,
+        field!(objects.changed_by),
+        field!(objects.since),
+        field!(objects.until),
+    ];
+    let mut line = Line {
+        command: command.to_owned(),
+        ..undelete.clone()
+    };
+    for name in only_of_undelete {
+        line = line.without(name);
+    }
+    line
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::commands::Commands;
+    use crate::repeated_flags::lost_flags;
+
+    /// `--at` becomes a recovery point, and a fresh point need not be taken twice.
+    #[test]
+    fn a_suggested_undelete_has_every_flag_that_says_what_comes_back() {
+        let lost = lost_flags("undelete", |typed, session| {
+            let Commands::Undelete(flags) = typed else {
+                panic!("another command")
+            };
+            let period = flags.period.bounds(session).expect("a period");
+            flags.line(&flags.event(session).expect("an event"), period)
+        });
+        assert_eq!(lost, ["at", "fresh", "dry-run", "yes"]);
+    }
+}

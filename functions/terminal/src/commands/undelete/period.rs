@@ -1,0 +1,75 @@
+//! The flags that name the period that is taken back.
+
+use clap::Args;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
+use etcd_backup_core::objects::{WhichMoment, check_order};
+use etcd_backup_operations::OperationError;
+use etcd_backup_operations::aws::time;
+use etcd_backup_operations::objects::Bounds;
+
+use crate::flags::trimmed;
+use crate::session::Session;
+
+/// The flags that name one moment for all objects.
+const OF_MOMENT: [&str; 5] = ["at", "recovery_point", "snapshot", "as_of", "revision"];
+
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct PeriodFlags {
+    /// Takes back all deletions since this time, and with --overwrite all changes: 14:00, '10m ago'
+    #[arg(long, value_name = "TIME", conflicts_with_all = OF_MOMENT, conflicts_with = "since_revision")]
+    since: Option<String>,
+    /// Takes back nothing from after this time [default: now]
+    #[arg(long, value_name = "TIME", requires = "since", conflicts_with_all = OF_MOMENT, conflicts_with = "since_revision")]
+    until: Option<String>,
+    /// Like --since, from this etcd revision on. `objects log` prints it
+    #[arg(long, value_name = "N", value_parser = trimmed(revision), conflicts_with_all = OF_MOMENT, hide_short_help = true)]
+    since_revision: Option<i64>,
+    /// Like --until, up to and including this etcd revision
+    #[arg(long, value_name = "N", value_parser = trimmed(revision), requires = "since_revision", conflicts_with_all = OF_MOMENT, conflicts_with = "since", hide_short_help = true)]
+    until_revision: Option<i64>,
+}
+
+fn revision(text: &str) -> Result<i64, &'static str> {
+    match text.parse() {
+        Ok(revision @ 1..) => Ok(revision),
+        _ => Err("is not a revision of etcd, which is a whole number from 1 on"),
+    }
+}
+
+impl PeriodFlags {
+    /// `None` if nobody has named a period.
+    pub(super) fn bounds(&self, session: &Session) -> Result<Option<Bounds>, OperationError> {
+        if let Some(since) = self.since_revision {
+            let (since_flag, until_flag) = (flag::SINCE_REVISION, flag::UNTIL_REVISION);
+            let until = self.until_revision;
+            check_order((Some(since), since_flag), (until, until_flag))
+                .map_err(OperationError::invalid)?;
+            return Ok(Some(Bounds {
+                since: WhichMoment::Revision(since, since_flag),
+                until: until.map(|until| WhichMoment::Revision(until, until_flag)),
+            }));
+        }
+        let Some(since) = &self.since else {
+            return Ok(None);
+        };
+        let (since_flag, until_flag) = (field!(objects.since), field!(objects.until));
+        let now = time::now();
+        let since = session.read_time(since_flag, since, now)?;
+        let until = self.until.as_ref();
+        let until = until
+            .map(|typed| session.read_time(until_flag, typed, now))
+            .transpose()?;
+        check_order((Some(since), since_flag), (until, until_flag))
+            .map_err(OperationError::invalid)?;
+        Ok(Some(Bounds {
+            since: WhichMoment::Time(since, since_flag),
+            until: until.map(|until| WhichMoment::Time(until, until_flag)),
+        }))
+    }
+
+    pub(super) fn is_named(&self) -> bool {
+        self.since.is_some() || self.since_revision.is_some()
+    }
+}

@@ -1,0 +1,445 @@
+//! The screens of `undelete`.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Moment, Named};
+use etcd_backup_contract::{field, printable, text};
+use etcd_backup_kubernetes::timeline::Namesake;
+use etcd_backup_kubernetes::undelete::{Explained, Plan, Report};
+use etcd_backup_operations::aws::time;
+use jiff::Timestamp;
+
+use super::choice_screen::Explanation;
+use super::flags::as_objects;
+use super::{fields_screen, namesakes, way_back};
+use crate::accidents::{by_kind, in_words, undelete_at};
+use crate::filter::CHOICE;
+use crate::kubernetes::Cluster;
+use crate::line::Line;
+use crate::screen::{Screen, Tone, count, moment_of_history, moment_text};
+use crate::workflows::undelete::PlannedPeriod;
+
+/// The most objects that are named for one reason, and the most reasons, without `--verbose`.
+const MOST_NAMED: usize = 10;
+/// The patch that lets a volume outlive its claim.
+const RETAIN: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
+
+/// What all screens of a command have in common.
+pub(super) struct Screens<'a> {
+    pub(super) cluster: &'a Cluster,
+    /// `None` for a file.
+    pub(super) point: Option<Timestamp>,
+    /// `None` for a recovery point or a file as such.
+    pub(super) moment: Option<Moment>,
+    /// `None` if all objects come from one moment.
+    pub(super) period: Option<PlannedPeriod>,
+    pub(super) is_before_restore: bool,
+    /// Of the objects that are written.
+    pub(super) namesakes: &'a [Namesake],
+    pub(super) explanation: &'a Explanation,
+    /// The command that does the same again, without `--yes` and `--dry-run`.
+    pub(super) asked: &'a Line,
+    pub(super) verbose: bool,
+}
+
+impl Screens<'_> {
+    /// What a person is asked to confirm.
+    pub(super) fn proposal(&self, plan: &Plan, report: &Report) -> Screen {
+        let mut screen = self.summary(plan, report);
+        self.say_rest(&mut screen, report, "Cannot come back");
+        screen
+    }
+
+    /// What will be written, which must be something. With `--yes`, it replaces the proposal.
+    pub(super) fn summary(&self, plan: &Plan, report: &Report) -> Screen {
+        let mut actions = Vec::new();
+        if !report.created.is_empty() {
+            actions.push(format!("creates {}", count(report.created.len(), "object")));
+        }
+        if !report.replaced.is_empty() {
+            actions.push(format!(
+                "replaces {}",
+                count(report.replaced.len(), "object")
+            ));
+        }
+        let actions = actions.join(" and ");
+        let context = &self.cluster.context;
+        let headline = text!["This {actions} in {context}, from ", self.source()];
+        let mut screen = Screen::new(Tone::Attention, headline);
+        self.explanation.say(&mut screen);
+        table_of_kinds(&mut screen, report);
+        if self.verbose {
+            table_of_objects(&mut screen, report);
+        }
+        fields_screen::say(&mut screen, plan, self.verbose);
+        let rows = plan.sensitive().into_iter().map(|object| {
+            [
+                object.kind.kind.clone(),
+                object.namespace.clone().unwrap_or_default(),
+                object.name.clone(),
+            ]
+        });
+        screen.table(
+            Some("These objects give access or privileges:".to_owned()),
+            ["KIND", "NAMESPACE", "NAME"],
+            rows,
+        );
+        screen
+    }
+
+    pub(super) fn dry_run(&self, plan: &Plan, report: &Report) -> Screen {
+        let mut screen = self.proposal(plan, report);
+        screen.command("Nothing was changed. To do it", self.asked.clone());
+        screen
+    }
+
+    /// Only why this moment was chosen, for the log of a program.
+    pub(super) fn explanation(&self) -> Screen {
+        let mut screen = Screen::default();
+        if self.moment.is_some() {
+            screen.say(text!["The objects are from ", self.source()]);
+        }
+        self.explanation.say(&mut screen);
+        screen
+    }
+
+    /// What has become of the objects, and the command that may help next.
+    pub(super) fn result(&self, report: &Report) -> Screen {
+        let written = report.created.len() + report.replaced.len();
+        let mut screen = self.headline_of_result(written, report.failed.len());
+        way_back::say(&mut screen, &report.overwritten, self.asked);
+        self.say_rest(&mut screen, report, "Failed");
+        self.offer_to_go_on(&mut screen, report);
+        screen
+    }
+
+    /// The same for a plan that writes nothing, and so has had no summary.
+    pub(super) fn without_writes(&self, report: &Report) -> Screen {
+        let mut screen = self.headline_of_result(0, report.failed.len());
+        if self.verbose {
+            table_of_objects(&mut screen, report);
+        } else if report.failed.is_empty() {
+            // If nothing was done, the reasons are the result. `--verbose` shows them anyway.
+            self.say_reasons(&mut screen, "Left out", &report.left_out);
+        }
+        self.say_rest(&mut screen, report, "Failed");
+        self.explanation.say(&mut screen);
+        self.offer_log_of_file(&mut screen);
+        self.offer_to_go_on(&mut screen, report);
+        let could_overwrite = !report.existing.is_empty() && !self.asked.has(flag::OVERWRITE);
+        if report.failed.is_empty() && could_overwrite {
+            screen.command(
+                "To see which of the existing objects differ from their old versions",
+                self.asked
+                    .clone()
+                    .switch(flag::OVERWRITE)
+                    .switch(field!(backup.dry_run)),
+            );
+        }
+        screen
+    }
+
+    fn offer_to_go_on(&self, screen: &mut Screen, report: &Report) {
+        // An object with a moment of its own has had its command.
+        if report.failed.iter().any(|failed| failed.moment.is_none()) {
+            screen.command(
+                "When that is corrected, run exactly this to go on",
+                self.asked.clone(),
+            );
+        }
+    }
+
+    fn headline_of_result(&self, written: usize, failed: usize) -> Screen {
+        let context = &self.cluster.context;
+        let objects = count(written + failed, "object");
+        if failed > 0 {
+            Screen::new(
+                Tone::Bad,
+                format!("Failed: {failed} of {objects} did not come back"),
+            )
+        } else if written > 0 {
+            Screen::new(Tone::Good, format!("Undeleted: {objects} in {context}"))
+        } else {
+            let source = self.source();
+            Screen::new(
+                Tone::Good,
+                text![
+                    "Nothing to do: {context} already has everything that would come back from ",
+                    source
+                ],
+            )
+        }
+    }
+
+    /// The snapshot has no object that is asked for, or in a search none has.
+    pub(super) fn nothing_fits(&self, report: &Report, is_search: bool) -> Screen {
+        let place = if is_search {
+            "no recovery point has".into()
+        } else {
+            text![self.source(), " does not have"]
+        };
+        let mut screen = Screen::new(
+            Tone::Bad,
+            text!["Refused: ", place, " such an object. Check the names"],
+        );
+        warn(&mut screen, &report.warnings);
+        self.explanation.say(&mut screen);
+        self.offer_log_of_file(&mut screen);
+        screen.command("To see what there is", self.list_of_all());
+        screen
+    }
+
+    /// If the file was made after the accident, its history may still show the accident.
+    fn offer_log_of_file(&self, screen: &mut Screen) {
+        let is_file_as_such =
+            self.asked.has(flag::DB) && !self.asked.has(flag::EARLIER_DB) && self.moment.is_none();
+        if is_file_as_such {
+            screen.command(
+                "Only the snapshot's last state was read. To see what was deleted or changed before",
+                as_objects("objects log", self.asked),
+            );
+        }
+    }
+
+    /// `objects list` for the same snapshot, without the choice of objects.
+    fn list_of_all(&self) -> Line {
+        let mut line = as_objects("objects list", self.asked);
+        if let Some(period) = self.period {
+            line = line.flag(field!(objects.revision), Some(period.revisions.first - 1));
+        }
+        for field in CHOICE {
+            line = line.without(field);
+        }
+        if self.moment.is_none() {
+            line = line.without(flag::EARLIER_DB);
+        }
+        line.without(field!(objects.exclude))
+    }
+
+    fn source(&self) -> Text {
+        if let Some(period) = self.period {
+            return period_in_words(period);
+        }
+        match (self.moment, self.point) {
+            (Some(moment), _) => moment_of_history(moment, time::now()),
+            (None, Some(point)) => text!["the recovery point ", moment_text(point, time::now())],
+            (None, None) => "the snapshot".into(),
+        }
+    }
+
+    /// What is not written, and the warnings.
+    fn say_rest(&self, screen: &mut Screen, report: &Report, title_of_failures: &str) {
+        self.say_volumes_at_risk(screen, &report.volumes_at_risk);
+        if self.verbose {
+            self.say_reasons(screen, "Left out", &report.left_out);
+        }
+        self.say_reasons(screen, title_of_failures, &report.failed);
+        for Explained {
+            object, kubectl, ..
+        } in &report.failed
+        {
+            if !kubectl.is_empty() {
+                let command = self.kubectl(kubectl.iter().map(String::as_str).collect());
+                screen.say(text![
+                    "To shrink ",
+                    in_words(object),
+                    ", and lose those claims: ",
+                    command
+                ]);
+            }
+        }
+        warn(screen, &report.warnings);
+        self.offer_single_objects(screen, report);
+    }
+
+    /// This comes before the failures, which speak of finalizers.
+    fn say_volumes_at_risk(&self, screen: &mut Screen, volumes: &[String]) {
+        if volumes.is_empty() {
+            return;
+        }
+        let mut arguments = vec!["patch", "persistentvolume"];
+        arguments.extend(volumes.iter().map(String::as_str));
+        arguments.extend(["-p", RETAIN]);
+        screen.say(text![
+            "The data of these volumes are at risk, because their reclaim policy is Delete: ",
+            printable::list(volumes),
+            ". Their disks are deleted as soon as their claims are gone. Before anything else, set \
+             the policy to Retain: ",
+            self.kubectl(arguments)
+        ]);
+    }
+
+    /// A command for the same cluster.
+    fn kubectl(&self, arguments: Vec<&str>) -> Shell {
+        let mut all = vec!["--context", &self.cluster.context];
+        if let Some(file) = self.asked.value(flag::KUBECONFIG) {
+            all.extend(["--kubeconfig", file]);
+        }
+        all.extend(arguments);
+        Shell::new(Tool::Kubectl, all)
+    }
+
+    /// The commands for the versions that this one does not write.
+    fn offer_single_objects(&self, screen: &mut Screen, report: &Report) {
+        let mut offers: Vec<(&str, Named, Moment)> = Vec::new();
+        for namesake in self.namesakes {
+            let which = if namesake.is_later {
+                "later"
+            } else {
+                "earlier"
+            };
+            offers.push((which, namesakes::named(namesake), namesake.moment));
+        }
+        for failed in &report.failed {
+            offers.extend(
+                failed
+                    .moment
+                    .map(|moment| ("whole old", failed.object.clone(), moment)),
+            );
+        }
+        let most = if self.verbose { usize::MAX } else { MOST_NAMED };
+        for (which, object, moment) in offers.iter().take(most) {
+            let line = undelete_at(self.asked, *moment, self.is_before_restore);
+            screen.command(
+                format!("To get the {which} version of {}", in_words(object)),
+                by_kind(&[object], &line).switch(flag::OVERWRITE),
+            );
+        }
+        if offers.len() > most {
+            screen.say("--verbose shows the commands for the other objects");
+        }
+    }
+
+    /// One sentence for each reason, with its objects.
+    fn say_reasons(&self, screen: &mut Screen, title: &str, objects: &[Explained]) {
+        let reasons = group_by_reason(objects);
+        let most = if self.verbose { usize::MAX } else { MOST_NAMED };
+        for Reason { why, objects } in reasons.iter().take(most) {
+            let names = printable::first_of(objects, most, ", ");
+            screen.say(format!("{title}: {names}: {why}"));
+        }
+        if reasons.len() > most {
+            let more = reasons.len() - most;
+            screen.say(format!(
+                "There are {more} more reasons, which --verbose shows"
+            ));
+        }
+    }
+}
+
+/// `before the revisions 4711 to 4730, of 2026-11-23 14:40:02 UTC (2m ago)`.
+fn period_in_words(period: PlannedPeriod) -> Text {
+    let first = period.revisions.first;
+    let mut words = match period.revisions.last {
+        Some(last) if last > first => text!["before the revisions {first} to {last}"],
+        _ => text!["before the revision {first}"],
+    };
+    if let Some(since) = period.since {
+        words.push(text![", of ", moment_text(since, time::now())]);
+    }
+    words
+}
+
+/// A reason, and the names of the objects that have it.
+struct Reason<'r> {
+    why: &'r str,
+    objects: Vec<String>,
+}
+
+/// The reasons are in the order of their first objects.
+fn group_by_reason(objects: &[Explained]) -> Vec<Reason<'_>> {
+    let mut reasons = Vec::new();
+    let mut places = BTreeMap::new();
+    for Explained { object, why, .. } in objects {
+        let place = *places.entry(why).or_insert(reasons.len());
+        if place == reasons.len() {
+            reasons.push(Reason {
+                why,
+                objects: Vec::new(),
+            });
+        }
+        reasons[place].objects.push(in_words(object));
+    }
+    reasons
+}
+
+fn warn(screen: &mut Screen, warnings: &[String]) {
+    for warning in warnings {
+        screen.say(format!("Warning: {warning}"));
+    }
+}
+
+/// Names the objects that have no reason to be named with.
+fn table_of_objects(screen: &mut Screen, report: &Report) {
+    let parts = [
+        ("create", &report.created),
+        ("replace", &report.replaced),
+        ("keep", &report.existing),
+    ];
+    let mut rows = Vec::new();
+    for (action, objects) in parts {
+        for object in objects {
+            rows.push([
+                action.to_owned(),
+                object.kind.clone(),
+                object.namespace.clone().unwrap_or_default(),
+                object.name.clone(),
+            ]);
+        }
+    }
+    screen.table(None, ["ACTION", "KIND", "NAMESPACE", "NAME"], rows);
+}
+
+/// How many objects of a kind have each outcome.
+#[derive(Default)]
+struct Counts {
+    created: usize,
+    replaced: usize,
+    existing: usize,
+    left_out: usize,
+    failed: usize,
+}
+
+fn table_of_kinds(screen: &mut Screen, report: &Report) {
+    let mut kinds = BTreeMap::<&str, Counts>::new();
+    for object in &report.created {
+        kinds.entry(&object.kind).or_default().created += 1;
+    }
+    for object in &report.replaced {
+        kinds.entry(&object.kind).or_default().replaced += 1;
+    }
+    for object in &report.existing {
+        kinds.entry(&object.kind).or_default().existing += 1;
+    }
+    for Explained { object, .. } in &report.left_out {
+        kinds.entry(&object.kind).or_default().left_out += 1;
+    }
+    for Explained { object, .. } in &report.failed {
+        kinds.entry(&object.kind).or_default().failed += 1;
+    }
+    let rows = kinds.into_iter().map(|(kind, counts)| {
+        [
+            kind.to_owned(),
+            blank_if_zero(counts.created),
+            blank_if_zero(counts.replaced),
+            blank_if_zero(counts.existing),
+            blank_if_zero(counts.left_out),
+            blank_if_zero(counts.failed),
+        ]
+    });
+    screen.table(
+        None,
+        ["KIND", "CREATE", "REPLACE", "EXIST", "NOT NEEDED", "FAIL"],
+        rows,
+    );
+}
+
+fn blank_if_zero(count: usize) -> String {
+    if count == 0 {
+        String::new()
+    } else {
+        count.to_string()
+    }
+}

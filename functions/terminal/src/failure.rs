@@ -1,0 +1,118 @@
+//! What a person can do after a command has failed or was refused.
+
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{FailureKind, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::{field, text};
+use etcd_backup_operations::{Cause, OperationError};
+use jiff::Timestamp;
+
+use super::line::Line;
+use super::screen::Screen;
+
+/// The exit code for a call that cannot be meant, as of clap's own errors.
+pub(super) const WRONG_CALL: u8 = 2;
+
+/// The error after Ctrl-C.
+pub(super) fn interrupted() -> OperationError {
+    OperationError::outside(text![
+        "you stopped it. The work that had begun may be half done. To finish that work, ",
+        Remedy::again()
+    ])
+}
+
+/// The same, before the first write.
+pub(super) fn interrupted_while_reading() -> OperationError {
+    OperationError::outside(text![
+        "you stopped it, and nothing was changed. To begin anew, ",
+        Remedy::again()
+    ])
+}
+
+/// Whether a flag, a setting or a file is wrong.
+pub(super) fn is_wrong_call(cause: Cause) -> bool {
+    matches!(
+        cause,
+        Cause::Invalid
+            | Cause::Refused(RefusalKind::InvalidRequest)
+            | Cause::Failed(FailureKind::InvalidConfiguration)
+    )
+}
+
+/// Ends the screen of a refusal with a command, if its message has none.
+pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
+    use RefusalKind as Kind;
+    let cluster = asked.value(field!(restore.cluster));
+    let etcd_cluster = asked.value(field!(restore.etcd_cluster));
+    let list = Line::new("list")
+        .flag(field!(restore.cluster), cluster)
+        .flag(field!(restore.etcd_cluster), etcd_cluster);
+    let exact = asked
+        .value(field!(restore.recovery_point))
+        .filter(|point| point.parse::<Timestamp>().is_ok());
+    match kind {
+        Kind::InvalidRequest => {
+            screen.otherwise("To see what is accepted", Line::help(&asked.command));
+        }
+        Kind::NoSuchMoment if asked.command == "objects log" => {
+            let without_times = asked
+                .clone()
+                .without(field!(objects.since))
+                .without(field!(objects.until));
+            screen.otherwise("To see the log by its revisions", without_times);
+        }
+        Kind::NoSuchRecoveryPoint if exact.is_some() => {
+            let at = asked
+                .clone()
+                .flag(flag::AT, exact)
+                .without(field!(restore.recovery_point));
+            screen.otherwise("To take the last recovery point up to that time", at);
+        }
+        Kind::NoSuchRecoveryPoint
+        | Kind::IncompleteRecoveryPoint
+        | Kind::SetContradicts
+        | Kind::PositionUnknown
+        | Kind::SnapshotNotCompleted
+        | Kind::SnapshotArchived
+        | Kind::CorruptSnapshot
+        | Kind::DegradedSnapshot
+        | Kind::UnsupportedSnapshot
+        | Kind::NoSuchObject
+        | Kind::Foreign => {
+            // Whoever reads a file may have no account.
+            if asked.command == "list" {
+                screen.otherwise("To see all clusters", Line::status(None));
+            } else if asked.value(flag::DB).is_none() {
+                screen.otherwise("To see the recovery points", list);
+            }
+        }
+        Kind::NothingToUndo
+        | Kind::MemberRollback
+        | Kind::PlanChanged
+        | Kind::RestoreInProgress
+        | Kind::AlreadyApplied
+        | Kind::NothingLost
+        | Kind::WritesAtRisk
+        | Kind::ZoneImpaired
+        | Kind::AlreadyExported => {
+            screen.otherwise("To see how things stand", Line::status(cluster));
+        }
+        Kind::QuorumNotUp
+        | Kind::NotOurs
+        | Kind::MemberClaimed
+        | Kind::VolumeAttached
+        | Kind::TooManyTags
+        | Kind::NoSuchBackup
+        | Kind::UnsoundBackup
+        | Kind::EtcdManagerUnknown
+        | Kind::CommandPending
+        | Kind::StoreNotEtcdManagers
+        | Kind::NodesNotReplaceable
+        | Kind::NotPermitted
+        | Kind::NotConfirmed
+        | Kind::OtherCluster
+        | Kind::NoSuchMoment
+        | Kind::TooLittleTime
+        | Kind::AnswerTooLong => screen.otherwise("When that is corrected", asked.clone()),
+    }
+}

@@ -1,0 +1,168 @@
+//! The flags by which `objects` and `undelete` choose objects, and the database that has them.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use etcd_backup_contract::advice::about;
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::{FieldName, flag};
+use etcd_backup_contract::objects::Event;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_kubernetes::Keys;
+use etcd_backup_operations::OperationError;
+use serde_json::Value;
+
+use super::flags::{When, Which, any_text, text, trimmed};
+use super::saved;
+
+/// The fields by which somebody says which objects she wants.
+pub(super) const CHOICE: [FieldName; 5] = [
+    field!(objects.namespace),
+    field!(objects.namespaces),
+    field!(objects.kind),
+    field!(objects.name),
+    field!(objects.selector),
+];
+
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct Filter {
+    /// Only objects of these namespaces, and the namespaces themselves: shop,payments
+    #[arg(short, long, value_name = "NAME", value_delimiter = ',', value_parser = any_text())]
+    namespace: Vec<String>,
+    /// Only these kinds: Deployment, deployments.apps, deploy,svc or all
+    #[arg(long, value_parser = any_text())]
+    kind: Option<String>,
+    /// Only objects with this name
+    #[arg(long, value_parser = any_text())]
+    name: Option<String>,
+    /// Only objects with these labels: app=shop,tier!=cache
+    #[arg(short = 'l', long, value_parser = any_text())]
+    selector: Option<String>,
+    /// Leaves out a kind (secret) or one object (cm/settings). You can give this flag several times
+    #[arg(long, value_name = "KIND[/NAME]", value_parser = any_text())]
+    exclude: Vec<String>,
+    #[command(flatten)]
+    which: Which,
+    /// The API server's `EncryptionConfiguration` file, which is needed to read objects that are
+    /// encrypted at rest
+    #[arg(long, value_name = "FILE")]
+    pub(super) encryption_config: Option<PathBuf>,
+    /// The value of the API server's flag --etcd-prefix. It is needed only if several API servers
+    /// with different prefixes share the etcd
+    #[arg(long, value_name = "PREFIX", value_parser = any_text(), hide_short_help = true)]
+    etcd_prefix: Option<String>,
+}
+
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct SourceFlags {
+    #[command(flatten)]
+    pub(super) when: When,
+    /// Reads the objects as they were at this second, by replaying etcd's log: 14:39:50, '10m ago'.
+    /// Times are written as for --at
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["at", "recovery_point", "snapshot", "revision"])]
+    pub(super) as_of: Option<String>,
+    /// Reads the objects at this etcd revision, as `objects log` shows it
+    #[arg(long, value_name = "N", value_parser = trimmed(str::parse::<u64>), conflicts_with_all = ["at", "recovery_point", "snapshot"])]
+    pub(super) revision: Option<u64>,
+    /// Reads this EBS snapshot instead of a recovery point
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+    pub(super) snapshot: Option<SnapshotId>,
+    /// Reads a snapshot of any etcd instead of a recovery point: a file (which may be compressed),
+    /// a folder, s3://…, or - for standard input
+    #[arg(long, value_name = "FILE", conflicts_with = "at")]
+    pub(super) db: Option<PathBuf>,
+    #[command(flatten)]
+    pub(super) earlier: EarlierDb,
+}
+
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct EarlierDb {
+    /// An older database file of the same etcd. The log in --db is replayed on top of it. --db must
+    /// then be a member's data directory with its raft log
+    #[arg(
+        long = "earlier-db",
+        id = "earlier_db",
+        value_name = "FILE",
+        requires = "db",
+        hide_short_help = true
+    )]
+    pub(super) path: Option<PathBuf>,
+}
+
+impl Filter {
+    /// The flags as the fields of an event.
+    pub(super) fn event(&self, place: Option<&SourceFlags>) -> Event {
+        let mut event = Event {
+            cluster: text(self.which.cluster.as_ref()),
+            etcd_cluster: text(self.which.etcd_cluster.as_ref()),
+            recovery_point: place.and_then(|place| place.when.recovery_point()),
+            snapshot: text(place.and_then(|place| place.snapshot.as_ref())),
+            revision: place.and_then(|place| place.revision),
+            kind: self.kind.clone(),
+            name: self.name.clone(),
+            selector: self.selector.clone(),
+            etcd_prefix: self.etcd_prefix.clone(),
+            ..Event::default()
+        };
+        if !self.exclude.is_empty() {
+            event.exclude = Some(self.exclude.clone());
+        }
+        // A single name stays in the field that every deployed function knows.
+        match &self.namespaces()[..] {
+            [] => {}
+            [only] => event.namespace = Some(only.clone()),
+            several => event.namespaces = Some(several.to_vec()),
+        }
+        event
+    }
+
+    /// Each name once. A comma too many does not matter, but `-n ''` must not mean all namespaces.
+    fn namespaces(&self) -> Vec<String> {
+        let mut names: BTreeSet<String> = self.namespace.iter().cloned().collect();
+        if names.len() > 1 {
+            names.remove("");
+        }
+        names.into_iter().collect()
+    }
+}
+
+/// The value of `--changed-by`. An empty one must not mean all managers.
+pub(super) fn manager(name: &str) -> Result<String, &'static str> {
+    if name.is_empty() {
+        return Err("is empty. `objects log` shows the field manager of each change");
+    }
+    Ok(name.to_owned())
+}
+
+/// The keys in the file of `--encryption-config`. The error quotes nothing of it.
+pub(super) fn keys(path: Option<&Path>) -> Result<Keys, OperationError> {
+    let Some(path) = path else {
+        return Ok(Keys::default());
+    };
+    let wrong = |why| OperationError::invalid(about(flag::ENCRYPTION_CONFIG, why));
+    // Somebody may have given the file's contents, or a key, instead of its name.
+    let file =
+        File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;
+    read_keys(file).map_err(|why| wrong(format!("{}: {why}", path.display())))
+}
+
+fn read_keys(file: File) -> Result<Keys, InvalidInput> {
+    // The parser's own message would show the lines around the mistake.
+    let parse = |text: &str| {
+        serde_saphyr::from_str::<Value>(text).map_err(|error| match error.location() {
+            Some(location) => format!("is neither YAML nor JSON (line {})", location.line()),
+            None => "is neither YAML nor JSON".to_owned(),
+        })
+    };
+    let mut configuration = parse(&saved::read_text(file)?)?;
+    if let Some(inner) = Keys::file_in_secret_of_kops(&configuration) {
+        configuration = parse(&inner).map_err(|why| format!("its `Data` {why}"))?;
+    }
+    Keys::of(&configuration)
+}

@@ -1,0 +1,254 @@
+//! Files that people have saved: an event, or a response with the next event in it.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::field;
+use etcd_backup_contract::fields::Field;
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_operations::OperationError;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value, json};
+
+use super::save::last_kept;
+
+/// The JSON object of a file. It is empty if the command has none.
+pub(super) type Saved = Map<String, Value>;
+
+/// The largest file that is read, in bytes. Lambda's answers have at most six million.
+const LARGEST: u64 = 16 << 20;
+
+/// Reads the JSON object in a file, however the editor or the shell has saved it. Instead of a
+/// file, it can be the argument itself.
+pub(super) fn read(path: &Path) -> Result<Map<String, Value>, InvalidInput> {
+    let argument = path.to_str().unwrap_or_default().trim();
+    if argument.starts_with('{') && !path.exists() {
+        return object(argument).map_err(|why| format!("the argument {why}").into());
+    }
+    read_file(path).map_err(|why| format!("{}: {why}", path.display()).into())
+}
+
+fn read_file(path: &Path) -> Result<Saved, InvalidInput> {
+    let file = File::open(path).map_err(|error| match last_kept(path) {
+        Some(kept) => format!(
+            "{error}. An earlier file of this name was moved aside, to {}",
+            kept.display()
+        ),
+        None => error.to_string(),
+    })?;
+    object(&read_text(file)?)
+}
+
+/// Reads a small text, however the editor or the shell has saved it.
+pub(super) fn read_text(file: File) -> Result<String, InvalidInput> {
+    // A pipe has no size.
+    let mut bytes = Vec::new();
+    file.take(LARGEST + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| error.to_string())?;
+    if bytes.len() as u64 > LARGEST {
+        return Err(format!(
+            "has more than {LARGEST} bytes, which is too large for a file of this kind"
+        )
+        .into());
+    }
+    text(&bytes).map_err(|error| error.to_string().into())
+}
+
+/// Reads the JSON, or names the likely cause.
+fn object(text: &str) -> Result<Saved, InvalidInput> {
+    let text = text
+        .trim_start_matches('\u{feff}')
+        .trim_end_matches(['\0', '\u{1a}'])
+        .trim();
+    let error = match serde_json::from_str(text) {
+        Ok(Value::Object(object)) => return Ok(object),
+        Ok(_) => return Err("is not a JSON object".to_owned().into()),
+        Err(_) if text.is_empty() => {
+            return Err("is empty: the command that was to write it has failed"
+                .to_owned()
+                .into());
+        }
+        Err(error) => error,
+    };
+    let cause = if text.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{a0}']) {
+        ". An editor or a chat has put typographic quotes or spaces into it"
+    } else if text.starts_with("{\\rtf") {
+        ". It was saved as rich text: save it as plain text"
+    } else if !text.starts_with('{') {
+        ". Text from the screen and YAML cannot be read: write the file with --save FILE, or with \
+         --json"
+    } else if error.is_eof() {
+        ". Its end is missing"
+    } else {
+        ""
+    };
+    Err(format!("is not JSON: {error}{cause}").into())
+}
+
+/// The request in a file. A function reads one with other fields as sent by AWS, and would ignore
+/// what a person adds.
+pub(super) fn parse_event<E: DeserializeOwned>(
+    saved: Saved,
+    fields: &[Field],
+) -> Result<E, OperationError> {
+    let is_known = |key: &str| fields.iter().any(|field| field.name.as_str() == key);
+    if let Some(unknown) = saved.keys().find(|key| !is_known(key)) {
+        return Err(OperationError::invalid(format!(
+            "the file has the field `{unknown}`, which this command does not take"
+        )));
+    }
+    let read = serde_path_to_error::deserialize(Value::from(saved));
+    read.map_err(|error| {
+        OperationError::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))
+    })
+}
+
+/// Whether `apply` or `undo` would take this file.
+pub(super) fn may_change_something(path: &Path) -> bool {
+    let has = |saved: &Map<String, Value>, mode| {
+        event(saved.clone(), &["apply", "then", "undo"], mode).is_ok()
+    };
+    read(path).is_ok_and(|saved| has(&saved, Mode::Apply) || has(&saved, Mode::Undo))
+}
+
+/// `PowerShell` writes UTF-16.
+fn text(bytes: &[u8]) -> io::Result<String> {
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "is neither UTF-8 nor UTF-16");
+    let wide = |from: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = bytes
+            .chunks_exact(2)
+            .map(|pair| from([pair[0], pair[1]]))
+            .collect();
+        String::from_utf16(&units).map_err(|_| invalid())
+    };
+    match bytes {
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [b'{', 0, 0, 0, ..] => Err(invalid()),
+        [0xff, 0xfe, ..] | [b'{', 0, ..] => wide(u16::from_le_bytes),
+        [0xfe, 0xff, ..] | [0, b'{', ..] => wide(u16::from_be_bytes),
+        _ => String::from_utf8(bytes.to_vec()).map_err(|_| invalid()),
+    }
+}
+
+/// The event in a response, under one of these names, or the file's own event. The message of a
+/// failed call can also contain the response.
+pub(super) fn event(
+    mut saved: Map<String, Value>,
+    names: &[&str],
+    mode: Mode,
+) -> Result<Map<String, Value>, InvalidInput> {
+    if let Some(Value::String(message)) = saved.get("errorMessage")
+        && let Some((_sentence, json)) = message.split_once('\n')
+        && let Ok(response) = serde_json::from_str(json)
+    {
+        saved = response;
+    }
+    for name in names {
+        if let Some(Value::Object(event)) = saved.remove(*name) {
+            return Ok(event);
+        }
+    }
+    if saved.get(field!(restore.mode).as_str()) == Some(&json!(mode)) {
+        return Ok(saved);
+    }
+    let why = match saved
+        .get("refusals")
+        .and_then(|refusals| refusals[0]["type"].as_str())
+    {
+        Some(refusal) => format!("its plan was refused ({refusal}). Make a new plan"),
+        None if mode == Mode::Undo => {
+            "this command takes the file that `apply --save` wrote".to_owned()
+        }
+        None => "this command takes the file that `plan --save` wrote, or the file that `apply \
+                 --save` wrote if the restore has another stage"
+            .to_owned(),
+    };
+    Err(format!("the file has nothing to {mode}: {why}").into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_read_however_it_was_saved() {
+        let saved = "{\"mode\": \"undo\",\r\n \"cluster\": \"bücher.example.com\"}\r\n";
+        let wide =
+            |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+        let (little, big) = (wide(u16::to_le_bytes), wide(u16::to_be_bytes));
+        for bytes in [
+            saved.as_bytes().to_vec(),
+            [b"\xef\xbb\xbf", saved.as_bytes()].concat(),
+            [&b"\xff\xfe"[..], &little].concat(),
+            [&b"\xfe\xff"[..], &big].concat(),
+            little,
+            big,
+        ] {
+            let read = text(&bytes).expect("a text");
+            assert_eq!(read.trim_start_matches('\u{feff}'), saved);
+        }
+        assert!(
+            text(b"{\"cluster\": \"b\xfccher\"}").is_err(),
+            "Latin-1 could be anything"
+        );
+    }
+
+    #[test]
+    fn what_cannot_be_read_gets_its_cause() {
+        for (saved, cause) in [
+            ("{\u{201c}mode\u{201d}: 1}", "typographic quotes"),
+            ("{\u{a0}\"mode\": 1}", "or spaces"),
+            ("{\\rtf1\\ansi {}", "rich text"),
+            (
+                "Ready: etcd main can be restored.",
+                "write the file with --save",
+            ),
+            ("mode: apply", "YAML cannot be read"),
+            ("{\"mode\": \"app", "Its end is missing"),
+            ("{\"mode\": 1,\n}", "trailing comma at line 2"),
+            (" \r\n", "is empty"),
+        ] {
+            assert!(
+                object(saved).unwrap_err().to_string().contains(cause),
+                "{saved}"
+            );
+        }
+        assert_eq!(object("\u{feff}\r\n {}\r\n\u{1a}"), Ok(Saved::new()));
+    }
+
+    #[test]
+    fn the_next_event_is_found_in_every_response() {
+        let of = |text: &str| {
+            let saved = serde_json::from_str(text).expect("an object");
+            event(saved, &["apply", "then"], Mode::Apply)
+                .map(|event| Value::from(event).to_string())
+        };
+        let expected = Ok(r#"{"mode":"apply"}"#.to_owned());
+        assert_eq!(
+            of(r#"{"outcome": "planned", "apply": {"mode": "apply"}}"#),
+            expected
+        );
+        assert_eq!(
+            of(r#"{"outcome": "applied", "then": {"mode": "apply"}, "undo": {"mode": "undo"}}"#),
+            expected
+        );
+        assert_eq!(of(r#"{"mode": "apply"}"#), expected);
+        assert_eq!(
+            of(r#"{"errorMessage": "It stopped.\n{\"then\": {\"mode\": \"apply\"}}"}"#),
+            expected
+        );
+        let refused = of(
+            r#"{"outcome": "planned", "refusals": [{"type": "MemberClaimed", "message": "a lives"}]}"#,
+        );
+        assert_eq!(
+            refused,
+            Err(
+                "the file has nothing to apply: its plan was refused (MemberClaimed). Make a new \
+                 plan"
+                    .into()
+            )
+        );
+    }
+}

@@ -1,0 +1,201 @@
+//! The steps of a trial that call AWS themselves: they check permissions, make the cluster, or wait
+//! for AWS.
+
+use std::time::Duration;
+
+use etcd_backup_contract::metric::Metric;
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::{backup, text, variable};
+use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
+use etcd_backup_core::model::ec2::required_tags;
+use etcd_backup_core::model::ec2::tags::{self, Tags};
+use etcd_backup_core::model::snapshot::SnapshotState;
+use etcd_backup_core::model::trial::{self, Belongings};
+use etcd_backup_operations::aws::ebs::Ebs;
+use etcd_backup_operations::aws::error::{AwsError, Meaning};
+use etcd_backup_operations::aws::functions::Functions;
+use etcd_backup_operations::aws::metrics;
+use etcd_backup_operations::backup::Backup;
+use etcd_backup_operations::restore::Restore;
+use etcd_backup_operations::sink::Progress;
+use jiff::Timestamp;
+use tokio::time::sleep;
+
+use super::account::Account;
+use super::step_result::{Passed, StepError, StepResult, apply_event, restore_result};
+use super::volume::{GIB, blocks};
+
+/// How often, and how many times, a trial looks whether something has happened: for a quarter of an
+/// hour.
+const PAUSE: Duration = Duration::from_secs(5);
+const LOOKS: usize = 180;
+
+impl Account<'_> {
+    /// Asks whether the caller could find and delete what a trial makes. The dry runs name ids that
+    /// do not exist, and EC2 may say only that.
+    pub(super) async fn check_rights(&self, cluster: &str) -> StepResult {
+        let snapshot = SnapshotId::parse("snap-00000000").map_err(|error| error.to_string())?;
+        let volume = VolumeId::parse("vol-00000000").map_err(|error| error.to_string())?;
+        let mut belongings = Belongings::of(cluster);
+        belongings.snapshots.insert(snapshot.clone());
+        self.ec2.around_trials(&belongings).await?;
+        let answers = [
+            self.ec2.would_delete_snapshot(&snapshot).await,
+            self.ec2.would_delete_volume(&volume).await,
+            self.may_mark(&snapshot).await,
+        ];
+        let failures: Vec<AwsError> = answers.into_iter().filter_map(Result::err).collect();
+        if failures.is_empty() {
+            return Ok(Passed::works((), "EC2 would allow it"));
+        }
+        match failures
+            .into_iter()
+            .rfind(|failure| failure.meaning == Meaning::Denied)
+        {
+            Some(denied) => Err(denied.into()),
+            None => Ok(Passed::not_tried(
+                "EC2 can check this only for a resource that exists, so the trial asks again later",
+            )),
+        }
+    }
+
+    /// Guard rails let the same roles write this tool's tags, and delete its snapshots.
+    async fn may_mark(&self, snapshot: &SnapshotId) -> Result<(), AwsError> {
+        let mark = Tags::from([(tags::RECOVERY_POINT.to_owned(), String::new())]);
+        let permit = self.ec2.permit().await;
+        let mut asked = self.ec2.would_tag_snapshot(snapshot, &mark, &permit).await;
+        if let Err(denied) = &mut asked
+            && denied.meaning == Meaning::Denied
+        {
+            denied.message = text![
+                "your role may not write this tool's tags. It needs ec2:CreateTags for all \
+                 snapshots, and guard rails must name it in `Trusted`: {denied}"
+            ];
+        }
+        asked
+    }
+
+    /// Says what the trial waits for, and sleeps until the next look.
+    async fn pause(&self, why: &str) {
+        self.run.sink.progress(Progress::Waiting(why));
+        sleep(PAUSE).await;
+    }
+
+    /// Writes the snapshot of the small volume, through the EBS direct APIs.
+    pub(super) async fn write_first_snapshot(&self, cluster: &str) -> StepResult<SnapshotId> {
+        let blocks = blocks().map_err(|error| error.to_string())?;
+        let description = Belongings::of(cluster).descriptions();
+        let tags = required_tags::parse(&self.snapshot_tags)
+            .map_err(|error| format!("SNAPSHOT_TAGS: {error}"))?;
+        let (etcd_volumes, _) = self.ec2.etcd_volumes(&self.ec2.permit().await).await?;
+        let key = trial::kms_key(&etcd_volumes);
+        let first = Ebs::new(self.sdk)
+            .write(GIB, &description, &tags, key, &blocks)
+            .await?;
+        self.wait_until_completed(&first).await?;
+        self.may_mark(&first).await?;
+        self.ec2.would_delete_snapshot(&first).await?;
+        let message = match key {
+            Some(key) => format!("{first}, with the key of the etcd volumes: {key}"),
+            None => first.to_string(),
+        };
+        Ok(Passed::works(first, message))
+    }
+
+    /// Makes the volume as a restore of another tool's snapshot does.
+    pub(super) async fn make_volume(&self, plan: Event, first: &SnapshotId) -> StepResult {
+        let event = Event {
+            snapshot: Some(first.to_string()),
+            member: Some("a/a".to_owned()),
+            zone: Some(self.ec2.zone().await?),
+            allow_foreign: Some(true),
+            ..plan
+        };
+        let apply = apply_event(self.here::<Restore>(event).await?)?;
+        let applied = restore_result(self.here::<Restore>(apply).await?)?;
+        let made = applied
+            .members
+            .first()
+            .and_then(|member| member.new_volume.as_deref())
+            .unwrap_or_default();
+        let volume = VolumeId::parse(made).map_err(|error| error.to_string())?;
+        self.ec2.would_delete_volume(&volume).await?;
+        Ok(Passed::works((), volume.to_string()))
+    }
+
+    /// Returns the time of its recovery point. The stack's schedule may add a newer one.
+    pub(super) async fn backup(&self, event: backup::Event) -> StepResult<Timestamp> {
+        let backup::Response::Backup(taken) = self.ask::<Backup>(event).await? else {
+            return Err("it took nothing".into());
+        };
+        let id = taken
+            .recovery_points
+            .iter()
+            .flat_map(|point| &point.members)
+            .find_map(|member| member.snapshot.as_deref());
+        let id = SnapshotId::parse(id.unwrap_or_default()).map_err(|error| error.to_string())?;
+        self.wait_until_completed(&id).await?;
+        Ok(Passed::works(taken.slot, id.to_string()))
+    }
+
+    /// Waits until EC2's notification has led to a verdict.
+    pub(super) async fn wait_for_verdict(&self, cluster: &str) -> StepResult {
+        let function = self.function_name("verify");
+        let settings = Functions::new(self.sdk).settings(&function).await?;
+        if let Some(settings) = settings
+            && settings
+                .get(variable::VERIFY.name)
+                .is_some_and(|reads| reads == "off")
+        {
+            return Ok(Passed::not_tried("the stack has Verify=off"));
+        }
+        for _ in 0..LOOKS {
+            let points = self.list(cluster).await?.recovery_points;
+            if points.iter().any(|point| point.verified.is_some()) {
+                return Ok(Passed::works(
+                    (),
+                    "verify has read the snapshot automatically",
+                ));
+            }
+            self.pause("EC2 notifies the stack of the snapshot, and `verify` reads it")
+                .await;
+        }
+        Err(
+            "no verdict came within a quarter of an hour: look at the log of verify, and at its \
+             queue"
+                .into(),
+        )
+    }
+
+    /// Waits until CloudWatch has counted the trial's undo. The alarms get their metrics in the
+    /// same way.
+    pub(super) async fn wait_for_metric(&self, since: Timestamp) -> StepResult {
+        for _ in 0..LOOKS {
+            if metrics::has_value(self.sdk, Metric::RestoresUndone, since).await? {
+                return Ok(Passed::works((), "CloudWatch has counted the undo"));
+            }
+            self.pause("CloudWatch counts the undo").await;
+        }
+        Err(
+            "CloudWatch did not count the undo within a quarter of an hour: look at the log of \
+             restore"
+                .into(),
+        )
+    }
+
+    /// Waits until the snapshot is complete.
+    async fn wait_until_completed(&self, snapshot: &SnapshotId) -> Result<(), StepError> {
+        for _ in 0..LOOKS {
+            let (listed, _) = self
+                .ec2
+                .account_snapshot(snapshot, &self.ec2.permit().await)
+                .await?;
+            match listed.first().map(|snapshot| snapshot.state) {
+                Some(SnapshotState::Completed) => return Ok(()),
+                Some(SnapshotState::Error) => return Err(format!("{snapshot} failed").into()),
+                _ => self.pause(&format!("EBS completes {snapshot}")).await,
+            }
+        }
+        Err(format!("{snapshot} was not completed within a quarter of an hour").into())
+    }
+}

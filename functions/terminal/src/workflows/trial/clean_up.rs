@@ -1,0 +1,117 @@
+//! Deletes what trials made, and what others made from that.
+
+use std::time::Duration;
+
+use etcd_backup_core::model::trial::{Belongings, Remains};
+use etcd_backup_operations::aws::ec2::Ec2;
+use etcd_backup_operations::aws::error::{AwsError, Meaning};
+use etcd_backup_operations::sink::{Progress, Sink};
+use tokio::time::sleep;
+
+use super::step_result::StepError;
+
+/// An hourly backup can take a snapshot of a volume at any moment, and EC2 lists it some seconds
+/// later.
+const PAUSE: Duration = Duration::from_secs(3);
+/// How many listings in a row must be empty, and how often AWS may deny a call.
+const ENOUGH: usize = 3;
+/// A new volume, or a snapshot that is being written, can take minutes until it can be deleted.
+const LISTINGS: usize = 200;
+/// How long EC2 may take to list a new volume. Only its snapshot leads to it, so that must stay
+/// until then.
+const UNTIL_LISTED: Duration = Duration::from_secs(30);
+
+/// Whether EC2 has already listed all that the trial made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ListingState {
+    Complete,
+    MayLag,
+}
+
+/// Lists and deletes in rounds, until nothing is left. Returns the number of deleted volumes and
+/// snapshots.
+pub(super) async fn clean_up(
+    ec2: &Ec2,
+    mut belongings: Belongings,
+    listing: ListingState,
+    sink: &dyn Sink,
+) -> Result<usize, StepError> {
+    if listing == ListingState::MayLag {
+        sink.progress(Progress::Waiting(
+            "EC2 may take half a minute to list what was just made",
+        ));
+        sleep(UNTIL_LISTED).await;
+    }
+    let mut empty_listings = 0;
+    let mut denied_rounds = 0;
+    let mut remains = Remains::default();
+    let mut last_failure = String::new();
+    for _ in 0..LISTINGS {
+        let failures = match ec2.around_trials(&belongings).await {
+            Ok((volumes, snapshots)) => {
+                remains = belongings.learn(&volumes, &snapshots);
+                if remains.is_empty() {
+                    empty_listings += 1;
+                } else {
+                    empty_listings = 0;
+                }
+                if empty_listings == ENOUGH {
+                    return Ok(belongings.snapshots.len() + belongings.volumes.len());
+                }
+                delete(ec2, &remains).await
+            }
+            Err(failure) => {
+                empty_listings = 0;
+                vec![failure]
+            }
+        };
+        if failures
+            .iter()
+            .any(|failure| failure.meaning == Meaning::Denied)
+        {
+            denied_rounds += 1;
+        }
+        if let Some(failure) = failures.last() {
+            last_failure = failure.to_string();
+        }
+        sink.progress(Progress::Waiting(
+            "EC2 is deleting the volumes and snapshots of the trial",
+        ));
+        sleep(PAUSE).await;
+        if denied_rounds == ENOUGH {
+            break;
+        }
+    }
+    Err(StepError(format!(
+        "{}. {last_failure}",
+        what_is_left(&remains)
+    )))
+}
+
+/// Tries to delete each of these. Returns the failures.
+async fn delete(ec2: &Ec2, remains: &Remains) -> Vec<AwsError> {
+    let permit = ec2.permit().await;
+    let mut failures = Vec::new();
+    for snapshot in &remains.snapshots {
+        if let Err(failure) = ec2.delete_snapshot(snapshot, &permit).await {
+            failures.push(failure);
+        }
+    }
+    for volume in &remains.volumes {
+        if let Err(failure) = ec2.delete_volume(volume, &permit).await {
+            failures.push(failure);
+        }
+    }
+    failures
+}
+
+/// The sentence that names what the last listing showed.
+fn what_is_left(remains: &Remains) -> String {
+    if remains.is_empty() {
+        return "What is left is not known".to_owned();
+    }
+    let snapshots = remains.snapshots.iter().map(ToString::to_string);
+    let volumes = remains.volumes.iter().map(ToString::to_string);
+    let ids: Vec<String> = snapshots.chain(volumes).collect();
+    format!("Left: {}", ids.join(", "))
+}

@@ -1,0 +1,217 @@
+//! The steps of a trial: each asks for what a person or a schedule would ask for.
+
+use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::point::{PointState, Verdict};
+use etcd_backup_contract::restore::{Acceptance, Event, Mode, Outcome};
+use etcd_backup_contract::{backup, console, export, objects, verify};
+use etcd_backup_operations::Cause;
+use etcd_backup_operations::backup::Backup;
+use etcd_backup_operations::export::Export;
+use etcd_backup_operations::objects::Objects;
+use etcd_backup_operations::restore::Restore;
+use etcd_backup_operations::verify::Verify;
+use jiff::Timestamp;
+use serde_json::json;
+
+use super::account::Account;
+use super::step_result::{Passed, StepError, StepResult, apply_event, restore_result};
+use super::volume::NAMESPACE;
+
+/// The name of a trial's only etcd cluster.
+const ETCD_CLUSTER: &str = "main";
+
+/// The etcd cluster of a trial.
+#[derive(Clone, Copy)]
+pub(super) struct TrialEtcd<'a> {
+    pub(super) aws: &'a Account<'a>,
+    pub(super) cluster: &'a str,
+}
+
+impl TrialEtcd<'_> {
+    /// The event that plans a restore of it.
+    pub(super) fn plan_event(self) -> Event {
+        Event {
+            mode: Some(Mode::Plan),
+            cluster: Some(self.cluster.to_owned()),
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            ..Event::default()
+        }
+    }
+
+    /// The event that backs up its cluster.
+    pub(super) fn backup_event(self) -> backup::Event {
+        backup::Event {
+            cluster: Some(self.cluster.to_owned()),
+            ..backup::Event::default()
+        }
+    }
+
+    /// Reads the recovery point, which must be `ok`.
+    pub(super) async fn verify(self, point: Timestamp) -> StepResult {
+        let event = verify::Event {
+            cluster: Some(self.cluster.to_owned()),
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            recovery_point: Some(point.to_string()),
+            ..verify::Event::default()
+        };
+        let response = self.aws.ask::<Verify>(event).await?;
+        let Some(member) = response
+            .points()
+            .iter()
+            .find_map(|point| point.members.first())
+        else {
+            return Err("nothing was read".into());
+        };
+        let verdict = member.found.verdict;
+        if verdict != Verdict::Ok {
+            let reason = member.found.reason.as_deref().unwrap_or_default();
+            return Err(format!("{verdict} instead of ok: {reason}").into());
+        }
+        Ok(Passed::works((), verdict.name()))
+    }
+
+    /// The list must show the recovery point as complete.
+    pub(super) async fn list(self, time: Timestamp) -> StepResult {
+        let listed = self.aws.list(self.cluster).await?;
+        let point = listed
+            .recovery_points
+            .iter()
+            .find(|point| point.recovery_point == time);
+        match point {
+            Some(point) if point.state == PointState::Complete => {
+                Ok(Passed::works((), point.state.name()))
+            }
+            _ => Err(StepError::with_warnings(
+                "it lists no complete recovery point",
+                &listed.warnings,
+            )),
+        }
+    }
+
+    /// Returns the event that applies the plan.
+    pub(super) async fn roll_back(self, point: Timestamp) -> StepResult<Event> {
+        let event = Event {
+            recovery_point: Some(point.to_string()),
+            replace: Some(true),
+            ..self.plan_event()
+        };
+        let plan = self.aws.ask::<Restore>(event).await?;
+        Ok(Passed::works(
+            apply_event(plan)?,
+            "nothing stands in the way",
+        ))
+    }
+
+    /// Returns the event that undoes it.
+    pub(super) async fn apply(self, plan: Event) -> StepResult<Event> {
+        let applied = restore_result(self.aws.ask::<Restore>(plan).await?)?;
+        if let Some(undo) = applied.undo
+            && let Some(acceptance) = applied.acceptance
+            && acceptance.etcd_manager == Acceptance::OK
+        {
+            return Ok(Passed::works(undo, "etcd-manager would find the volume"));
+        }
+        Err(StepError::with_warnings(
+            "etcd-manager would not find the new volume",
+            &applied.warnings,
+        ))
+    }
+
+    pub(super) async fn undo(self, undo: Event) -> StepResult {
+        match restore_result(self.aws.ask::<Restore>(undo).await?)?.outcome {
+            Outcome::Undone => Ok(Passed::works((), Outcome::Undone.name())),
+            other => Err(format!("{other} instead of undone").into()),
+        }
+    }
+
+    /// With the caller's own permissions, nothing is ever deleted.
+    pub(super) async fn prune(self) -> StepResult {
+        let by_stack = self.aws.stack.is_some();
+        let mut event = backup::Event {
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            ..self.backup_event()
+        };
+        if by_stack {
+            event.only_prune = Some(true);
+        } else {
+            event.prune = Some(true);
+            event.dry_run = Some(true);
+        }
+        let backup::Response::Backup(pruned) = self.aws.ask::<Backup>(event).await? else {
+            return Err("it did not prune".into());
+        };
+        let kept = format!("recovery points that stay: {}", pruned.kept);
+        if by_stack {
+            Ok(Passed::works((), kept))
+        } else {
+            Ok(Passed::not_tried(format!("only a stack prunes; {kept}")))
+        }
+    }
+
+    /// Gets the namespace's objects: by the stack's function, if it has that one.
+    pub(super) async fn objects(self) -> StepResult {
+        let event = objects::Event {
+            mode: Some(objects::Mode::Get),
+            cluster: Some(self.cluster.to_owned()),
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            namespace: Some(NAMESPACE.to_owned()),
+            ..objects::Event::default()
+        };
+        let got = if self.aws.has("objects").await? {
+            self.aws.ask::<Objects>(event).await?
+        } else {
+            self.aws.here::<Objects>(event).await?
+        };
+        match got {
+            objects::Response::Get(got) if !got.list.items.is_empty() => Ok(Passed::works(
+                (),
+                format!("{} objects", got.list.items.len()),
+            )),
+            _ => Err("no object was found".into()),
+        }
+    }
+
+    /// Asks for the dashboard's view, as a widget does.
+    pub(super) async fn dashboard(self) -> StepResult {
+        let mut event = json!(console::Event {
+            cluster: Some(self.cluster.to_owned()),
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            ..console::Event::default()
+        });
+        event["widgetContext"] = json!({});
+        let view = self.aws.invoke("console", &event).await?;
+        let shows = view
+            .as_str()
+            .is_some_and(|view| view.contains(self.cluster));
+        if shows {
+            Ok(Passed::works((), "it shows the cluster"))
+        } else {
+            Err("it does not show the cluster".into())
+        }
+    }
+
+    pub(super) async fn export(self) -> StepResult {
+        let event = export::Event {
+            cluster: Some(self.cluster.to_owned()),
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            ..export::Event::default()
+        };
+        match self.aws.ask::<Export>(event).await? {
+            export::Response::Export(exported) => {
+                Ok(Passed::works((), format!("this stays: {}", exported.url)))
+            }
+            _ => Err("nothing was exported".into()),
+        }
+    }
+
+    /// Backs up the cluster when its volumes are gone.
+    pub(super) async fn fail(self) -> StepResult {
+        match self.aws.ask::<Backup>(self.backup_event()).await {
+            Err(why) if why.cause == Cause::Failed(FailureKind::BackupIncomplete) => {
+                Ok(Passed::works((), "it failed: a mail should come"))
+            }
+            Err(why) => Err(why.into()),
+            Ok(_) => Err("a backup of a cluster without volumes did not fail".into()),
+        }
+    }
+}
