@@ -9,6 +9,7 @@ mod ending;
 mod execute;
 mod failure;
 mod failure_screen;
+mod file_names;
 mod filter;
 mod flags;
 mod fresh;

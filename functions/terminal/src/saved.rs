@@ -12,7 +12,7 @@ use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 
-use super::save::last_kept;
+use super::file_names::last_kept;
 
 /// The JSON object of a file. It is empty if the command has none.
 pub(super) type Saved = Map<String, Value>;

@@ -7,7 +7,7 @@ use etcd_backup_contract::{field, printable, text};
 use etcd_backup_operations::aws::time;
 use jiff::Timestamp;
 
-use super::screen::{row_of_object, suggest_get, suggest_undelete};
+use super::sections::{row_of_object, suggest_get, suggest_undelete};
 use crate::accidents::in_words;
 use crate::line::Line;
 use crate::screen::{Screen, Tone, count, moment_of_history, moment_text};

@@ -5,6 +5,7 @@ mod flags;
 mod log_preview;
 mod log_screen;
 mod screen;
+mod sections;
 
 use std::io::{self, IsTerminal};
 use std::path::Path;

@@ -1,14 +1,13 @@
 //! The screens of `objects find` and `list`, and the choice among all screens of `objects`.
 
-use etcd_backup_contract::fields::flag;
-use etcd_backup_contract::objects::{Counted, FoundAt, Inventory, Named, Response};
+use etcd_backup_contract::objects::{Counted, FoundAt, Inventory, Response};
 use etcd_backup_contract::{field, text};
 use etcd_backup_operations::aws::time;
 use indicatif::HumanBytes;
 
+use super::sections::{row_of_object, suggest_get, suggest_undelete};
 use super::{diff_screen, log_screen};
-use crate::filter::CHOICE;
-use crate::line::{Line, Stack};
+use crate::line::Line;
 use crate::screen::{Screen, Tone, count, moment_of_history, moment_text};
 use crate::session::Session;
 
@@ -59,14 +58,6 @@ fn found(result: &FoundAt, asked: &Line) -> Screen {
     screen
 }
 
-pub(super) fn row_of_object(object: &Named) -> [String; 3] {
-    [
-        object.kind.clone(),
-        object.namespace.clone().unwrap_or_default(),
-        object.name.clone(),
-    ]
-}
-
 fn listed(result: &Inventory, asked: &Line) -> Screen {
     let total: u64 = result.objects.iter().map(|row| row.count).sum();
     let total = usize::try_from(total).unwrap_or(usize::MAX);
@@ -113,34 +104,4 @@ fn row_of_count(counted: &Counted) -> [String; 4] {
         counted.count.to_string(),
         HumanBytes(counted.bytes).to_string(),
     ]
-}
-
-/// `undelete` must be told which objects are meant.
-pub(super) fn suggest_undelete(screen: &mut Screen, line: &Line) {
-    let is_chosen = CHOICE.iter().any(|field| line.has(*field));
-    if is_chosen && can_be_read_again(line) {
-        let line = Line {
-            command: "undelete".to_owned(),
-            stack: Stack::Never,
-            ..line.clone()
-        };
-        screen.command("To bring back what the cluster lacks", line);
-    }
-}
-
-pub(super) fn suggest_get(screen: &mut Screen, purpose: &str, line: Line) {
-    if can_be_read_again(&line) {
-        screen.command(
-            purpose,
-            Line {
-                command: "objects get".to_owned(),
-                ..line
-            },
-        );
-    }
-}
-
-/// Standard input cannot be read twice.
-fn can_be_read_again(line: &Line) -> bool {
-    line.value(flag::DB) != Some("-")
 }

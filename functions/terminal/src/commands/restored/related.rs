@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use crate::line::Line;
-use crate::save;
 use crate::suggest::Related;
+use crate::{file_names, save};
 
 /// The commands around a plan that is saved in this file. The result of its apply is saved too,
 /// because the next stage and the undo need it.
@@ -18,7 +18,7 @@ pub(crate) fn after_plan(plan: Line, file: Option<&Path>) -> Related {
         undo: None,
     };
     if let Some(file) = file {
-        let applied = save::for_applied(file);
+        let applied = file_names::for_applied(file);
         related.apply = Some(Line::reading("apply", file).saving(Some(&applied)));
         related.next_stage = Some(Line::reading("apply", &applied));
         related.undo = Some(Line::reading("undo", &applied));

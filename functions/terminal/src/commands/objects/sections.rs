@@ -1,0 +1,46 @@
+//! The rows and the suggested commands that several screens of `objects` have.
+
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::Named;
+
+use crate::filter::CHOICE;
+use crate::line::{Line, Stack};
+use crate::screen::Screen;
+
+pub(super) fn row_of_object(object: &Named) -> [String; 3] {
+    [
+        object.kind.clone(),
+        object.namespace.clone().unwrap_or_default(),
+        object.name.clone(),
+    ]
+}
+
+/// `undelete` must be told which objects are meant.
+pub(super) fn suggest_undelete(screen: &mut Screen, line: &Line) {
+    let is_chosen = CHOICE.iter().any(|field| line.has(*field));
+    if is_chosen && can_be_read_again(line) {
+        let line = Line {
+            command: "undelete".to_owned(),
+            stack: Stack::Never,
+            ..line.clone()
+        };
+        screen.command("To bring back what the cluster lacks", line);
+    }
+}
+
+pub(super) fn suggest_get(screen: &mut Screen, purpose: &str, line: Line) {
+    if can_be_read_again(&line) {
+        screen.command(
+            purpose,
+            Line {
+                command: "objects get".to_owned(),
+                ..line
+            },
+        );
+    }
+}
+
+/// Standard input cannot be read twice.
+fn can_be_read_again(line: &Line) -> bool {
+    line.value(flag::DB) != Some("-")
+}
