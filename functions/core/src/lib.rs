@@ -9,7 +9,7 @@
 //!   is the snapshots of one etcd cluster's members for one slot. Its **skew** is the time between
 //!   the first and the last of them.
 //! - A `MemberRef` names a member with its etcd cluster and its cluster, and without its volume. So
-//!   its history continues when the volume is replaced. A snapshot has it in `etcd-backup/lineage`.
+//!   its history continues when the volume is replaced.
 //! - A snapshot is **ours**, doubtful, a copy or foreign: [`model::snapshot::provenance`] decides. Only
 //!   ours count, and only ours are ever deleted.
 //! - A volume **claims** a member if protokube or etcd-manager would use it for that member. To
