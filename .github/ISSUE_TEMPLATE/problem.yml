@@ -4,7 +4,7 @@ body:
   - type: markdown
     attributes:
       value: |
-        **Is etcd down right now?** Do not wait for an answer here: follow docs/restore.md.
+        **Is etcd down right now?** Do not wait for an answer here: follow docs/status.md.
 
         **Could somebody exploit it?** Report it privately, as SECURITY.md says.
 
