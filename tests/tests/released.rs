@@ -1,9 +1,11 @@
-//! What was released is kept. Each folder in `tests/released` has what a version left in an
-//! account, and what it accepted. Today's functions must get along with all of it. A new version is
-//! a new folder: CONTRIBUTING.md, "Release".
+//! What was released is kept. `tests/released` has what the versions left in an account, and what
+//! they accepted: see its README. Today's functions must get along with all of it.
 
 mod accepted;
 mod attacked;
+pub(crate) mod cases;
+mod executions;
+mod form;
 mod points;
 pub(crate) mod record;
 mod recoveries;
@@ -11,61 +13,35 @@ mod restores;
 mod terminal;
 mod verdicts;
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use scenarios::{Account, Function, LocalAws, RunningFunction};
 use serde_json::{Value, json};
 
+use cases::{Case, case_of, cases};
+
 const CLUSTER: &str = "k8s.example.com";
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
 
-/// The folders of all released versions.
-fn versions() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("released");
-    let mut versions: Vec<PathBuf> = fs::read_dir(folder)
-        .unwrap()
-        .map(|entry| entry.unwrap().path())
-        .collect();
-    versions.sort();
-    assert!(versions.len() >= 2, "{versions:?}");
-    versions
+/// The only recovery points that must be taken over.
+pub(crate) fn points_of_0_1() -> Case {
+    case_of("0.1", "points")
 }
 
-/// The folders of the versions from 0.3 on, which have the terminal, and take over the points of
-/// version 0.1.
-fn versions_since_0_3() -> Vec<PathBuf> {
-    let since = versions().split_off(2);
-    assert!(!since.is_empty());
-    since
+fn newest_points() -> Case {
+    cases("points").pop().unwrap()
 }
 
-/// The folders of the versions from 0.4 on, which have `recover` and `undelete`.
-pub(crate) fn versions_since_0_4() -> Vec<PathBuf> {
-    let since = versions().split_off(3);
-    assert!(!since.is_empty());
-    since
-}
-
-pub(crate) fn read(version: &Path, name: &str) -> Value {
-    let path = version.join(name);
-    let text =
-        fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    serde_json::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-/// An account with the recovery points that this version left behind.
-async fn left_by(version: &Path) -> Account {
-    left_with(version, None).await
+/// The account of this case.
+pub(crate) async fn left_by(case: &Case) -> Account {
+    left_with(case, &case["account"]["volumes"]).await
 }
 
 /// The same, but with these volumes.
-async fn left_with(version: &Path, volumes: Option<&Value>) -> Account {
+async fn left_with(case: &Case, volumes: &Value) -> Account {
     let account = LocalAws::account();
-    let mut recorded = read(version, "points.json")["account"].take();
-    if let Some(volumes) = volumes {
-        recorded["volumes"] = volumes.clone();
-    }
+    let mut recorded = case["account"].clone();
+    recorded["volumes"] = volumes.clone();
     account.put_back(&recorded).await;
     account
 }

@@ -24,8 +24,10 @@ BINARIES := $(abspath $(TARGET))/debug
 SOURCE := .
 # Earlier versions have this script in infra/.
 PLAIN_OF_SOURCE = $(or $(wildcard $(SOURCE)/tools/stack/plain.py),$(SOURCE)/infra/stack/plain.py)
+SOURCE_CASES = $(abspath $(TARGET))/source-cases.jsonl
 
-record: check-tools local-aws stack-tools build-demo $(KUBERNETES)/kube-apiserver ## Records VERSION=0.6, for the tests of later versions
-	RECORD=$(CURDIR)/tests/released/$(VERSION) BINARIES=$(BINARIES) $(WITH_KUBERNETES) $(LINTED) cargo test --workspace --locked --test scenarios -- --ignored released::record
-	$(STACK_PYTHON) tools/stack/accepted.py $(SOURCE) > tests/released/$(VERSION)/accepted.json
-	$(STACK_PYTHON) $(PLAIN_OF_SOURCE) | $(STACK_PYTHON) tools/stack/lasting.py > tests/released/$(VERSION)/lasting.json
+record: check-tools local-aws stack-tools build-demo $(KUBERNETES)/kube-apiserver ## Records what is new in VERSION=0.7, for the tests of later versions
+	@test ! -e tests/released/$(VERSION) || { echo "Name a VERSION that has no folder in tests/released. To record it again, delete its folder."; exit 1; }
+	$(STACK_PYTHON) tools/stack/accepted.py $(SOURCE) > $(SOURCE_CASES)
+	$(STACK_PYTHON) $(PLAIN_OF_SOURCE) | $(STACK_PYTHON) tools/stack/lasting.py >> $(SOURCE_CASES)
+	RECORD=$(VERSION) SOURCE_CASES=$(SOURCE_CASES) BINARIES=$(BINARIES) $(WITH_KUBERNETES) $(LINTED) cargo test --workspace --locked --test scenarios -- --ignored released::record

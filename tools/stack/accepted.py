@@ -1,5 +1,5 @@
 """What a version accepts and makes, as JSON: the events in events/, and the parameters, variables, outputs and resources
-of template.yaml. Tests compare it with later versions. The argument is the folder of the version's source.
+of template.yaml. `make record` keeps the new ones. The argument is the folder of the version's source.
 """
 
 import json
@@ -30,24 +30,28 @@ def variables(properties: dict[str, Any]) -> set[str]:
     return set(properties.get("Environment", {}).get("Variables", {}))
 
 
-def accepted(source: Path) -> dict[str, Any]:
+def accepted(source: Path) -> dict[str, list[dict[str, Any]]]:
     template = yaml.load((source / "template.yaml").read_text(), Template)  # noqa: S506: it extends the safe loader.
     resources, common = template["Resources"], variables(template["Globals"]["Function"])
     functions = {name: each for name, each in resources.items() if each["Type"] == "AWS::Serverless::Function"}
-    events: dict[str, dict[str, Any]] = {}
-    for path in sorted(source.glob("events/*/*.json")):
-        events.setdefault(path.parent.name, {})[path.stem] = json.loads(path.read_text())
     return {
-        "parameters": {
-            name: {key: each[key] for key in ("Default", "AllowedValues") if key in each}
+        "parameters": [
+            {"name": name} | {key: each[key] for key in ("Default", "AllowedValues") if key in each}
             for name, each in template["Parameters"].items()
-        },
-        "variables": {name: sorted(common | variables(each["Properties"])) for name, each in functions.items()},
-        "outputs": sorted(template["Outputs"]),
-        "resources": {name: each["Type"] for name, each in resources.items()},
-        "events": events,
+        ],
+        "variables": [
+            {"function": function, "name": name}
+            for function, each in functions.items()
+            for name in sorted(common | variables(each["Properties"]))
+        ],
+        "outputs": [{"name": name} for name in sorted(template["Outputs"])],
+        "resources": [{"name": name, "type": each["Type"]} for name, each in resources.items()],
+        "events": [
+            {"function": path.parent.name, "name": path.stem, "event": json.loads(path.read_text())}
+            for path in sorted(source.glob("events/*/*.json"))
+        ],
     }
 
 
 if __name__ == "__main__":
-    print(json.dumps(accepted(Path(sys.argv[1])), indent=2))
+    print(json.dumps(accepted(Path(sys.argv[1]))))

@@ -1,6 +1,6 @@
-"""What CloudFormation cannot change in a resource without replacing it. Reads a plain template, and writes JSON:
+"""What CloudFormation cannot change in a resource without replacing it.
 
-    python tools/stack/plain.py | python tools/stack/lasting.py > tests/released/0.3/lasting.json
+It reads a plain template, and prints a line of JSON for `make record`.
 """
 
 import json
@@ -33,4 +33,5 @@ def lasting(template: dict[str, Any]) -> dict[str, dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    print(json.dumps(lasting(json.load(sys.stdin)), indent=2))
+    resources = lasting(json.load(sys.stdin))
+    print(json.dumps({"lasting": [{"name": name, "lasting": each} for name, each in resources.items()]}))

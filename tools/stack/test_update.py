@@ -17,7 +17,8 @@ class Update(unittest.TestCase):
         self.assertTrue(recorded)
         for path in recorded:
             version = path.parent.name
-            made = json.loads(path.read_text())
+            made = {case["name"]: case["lasting"] for case in json.loads(path.read_text())}
+            self.assertTrue(made)
             for name in made.keys() - REPLACED.get(version, set()):
                 with self.subTest(version=version, resource=name):
                     self.assertEqual(now.get(name), made[name])

@@ -5,7 +5,7 @@ mod damage;
 mod deaths;
 mod etcds;
 mod flows;
-mod function;
+pub(crate) mod function;
 pub(crate) mod interference;
 mod interruptions;
 mod members;

@@ -9,7 +9,7 @@ use crate::attacks::Attacker;
 
 #[tokio::test]
 async fn what_masters_prepare_is_left_out_and_what_they_make_later_changes_nothing() {
-    let account = left_by(&versions()[0]).await;
+    let account = left_by(&points_of_0_1()).await;
     let attacker = Attacker::of(&account, CLUSTER);
     let snapshots = account.snapshots().await;
     let of = |hour: &str, member: &str| {

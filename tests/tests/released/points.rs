@@ -23,21 +23,16 @@ fn times(listed: &Value) -> Vec<&str> {
 
 #[tokio::test]
 async fn an_update_keeps_every_recovery_point() {
-    for version in versions() {
-        let account = left_by(&version).await;
+    for points in cases("points") {
+        let account = left_by(&points).await;
         updated(&account).await;
         let restore = restore(&account).await;
         let listed = restore
             .invoke(json!({"mode": "list", "limit": 50}))
             .await
             .unwrap();
-        assert_eq!(
-            times(&listed).len(),
-            12,
-            "{}: {listed:#}",
-            version.display()
-        );
-        assert_eq!(listed["warnings"], json!([]), "{}", version.display());
+        assert_eq!(times(&listed).len(), 12, "{}: {listed:#}", points.version);
+        assert_eq!(listed["warnings"], json!([]), "{}", points.version);
 
         // What is on the disks is not part of the recording.
         for snapshot in account.snapshots().await {
@@ -56,10 +51,9 @@ async fn an_update_keeps_every_recovery_point() {
             .await
             .unwrap();
         assert_eq!(
-            read["members"][0]["verdict"],
-            "ok",
+            read["members"][0]["verdict"], "ok",
             "{}: {read:#}",
-            version.display()
+            points.version
         );
 
         let before = account.volumes().await;
@@ -79,7 +73,7 @@ async fn an_update_keeps_every_recovery_point() {
         assert!(
             before.iter().all(|old| after.contains(old)),
             "{}",
-            version.display()
+            points.version
         );
 
         let backup = backup(&account).await;
@@ -89,7 +83,7 @@ async fn an_update_keeps_every_recovery_point() {
                 .invoke(scheduled(&format!("2026-11-22T{hour}:00:00Z")))
                 .await
                 .unwrap();
-            assert_eq!(run["warnings"], json!([]), "{}", version.display());
+            assert_eq!(run["warnings"], json!([]), "{}", points.version);
         }
         assert_eq!(backup.metric("SnapshotsDoubtful", &[]), [0.0; 4]);
         let listed = restore
@@ -104,14 +98,14 @@ async fn an_update_keeps_every_recovery_point() {
         assert!(
             left.len() < 9,
             "{}: the policy keeps four: {left:?}",
-            version.display()
+            points.version
         );
     }
 }
 
 #[tokio::test]
 async fn until_old_points_are_taken_over_each_function_says_how_many_wait() {
-    let account = left_by(&versions()[0]).await;
+    let account = left_by(&points_of_0_1()).await;
     account.clock("2026-11-22T12:00:02Z").await;
     let run = backup(&account)
         .await
@@ -149,8 +143,8 @@ async fn until_old_points_are_taken_over_each_function_says_how_many_wait() {
 /// Version 0.1 failed then too.
 #[tokio::test]
 async fn with_all_volumes_lost_the_backup_says_that_old_points_must_be_taken_over() {
-    let version = versions().remove(0);
-    let account = left_by(&version).await;
+    let points = points_of_0_1();
+    let account = left_by(&points).await;
     for volume in account.volumes().await {
         account.delete_volume(&volume.id).await;
     }
@@ -221,9 +215,9 @@ async fn with_all_volumes_lost_the_backup_says_that_old_points_must_be_taken_ove
 
 #[tokio::test]
 async fn a_migration_that_dies_at_any_call_is_completed_by_the_same_event() {
-    let version = versions().remove(0);
+    let points = points_of_0_1();
     for calls in 0.. {
-        let account = left_by(&version).await;
+        let account = left_by(&points).await;
         let dying = backup(&account).await;
         account.forget_calls().await;
         account
@@ -280,8 +274,8 @@ async fn a_migration_that_dies_at_any_call_is_completed_by_the_same_event() {
 
 #[tokio::test]
 async fn a_version_that_left_nothing_to_take_over_stays_as_it_is() {
-    let version = versions().pop().unwrap();
-    let account = left_by(&version).await;
+    let points = newest_points();
+    let account = left_by(&points).await;
     let before = account.snapshots().await;
     assert_eq!(
         without_summary(&updated(&account).await),
@@ -292,11 +286,8 @@ async fn a_version_that_left_nothing_to_take_over_stays_as_it_is() {
 
 #[tokio::test]
 async fn points_that_a_version_took_over_count_and_are_restored() {
-    for version in versions_since_0_3() {
-        let account = LocalAws::account();
-        account
-            .put_back(&read(&version, "migrated.json")["account"])
-            .await;
+    for points in cases("migrated") {
+        let account = left_by(&points).await;
         let restore = restore(&account).await;
         let listed = restore
             .invoke(json!({"mode": "list", "limit": 50}))
@@ -313,7 +304,7 @@ async fn points_that_a_version_took_over_count_and_are_restored() {
         assert!(
             is_accepted(&restore.invoke(plan["apply"].clone()).await.unwrap()),
             "{}",
-            version.display()
+            points.version
         );
     }
 }

@@ -1,12 +1,14 @@
 //! Records what the functions of a version leave in an account. `make record` says how.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use scenarios::terminal::Terminal;
 use scenarios::{Account, Disk, Function, Kops, LocalAws, RunningFunction, events};
 use serde_json::{Value, json};
 
-use super::{CLUSTER, MEMBERS, left_by, main, recoveries, terminal, versions};
+use super::cases::{Case, add, same_as};
+use super::{CLUSTER, MEMBERS, executions, left_by, main, points_of_0_1, recoveries, terminal};
 
 const DAY: &str = "2026-11-22T";
 
@@ -34,18 +36,6 @@ async fn function(name: &str, account: &Account) -> RunningFunction {
         .env("_HANDLER", name)
         .start()
         .await
-}
-
-/// The place of a recorded file.
-pub(crate) fn file(name: &str) -> PathBuf {
-    let folder = PathBuf::from(std::env::var_os("RECORD").expect("the folder of the version"));
-    std::fs::create_dir_all(&folder).unwrap();
-    folder.join(name)
-}
-
-pub(crate) fn write(scene: &str, recorded: &Value) {
-    let text = serde_json::to_string_pretty(recorded).unwrap();
-    std::fs::write(file(scene), text + "\n").unwrap();
 }
 
 /// Twelve hourly points. `verify` has read the newest one, and somebody has pinned the third. The
@@ -102,31 +92,51 @@ async fn apply(restore: &RunningFunction) -> Value {
 async fn record() {
     let account = LocalAws::account();
     backed_up(&account, "3.5-close-0").await;
-    let points = account.recording().await;
-    write("points.json", &json!({"account": points}));
+    let taken = json!({"account": account.recording().await});
+    add("points", [taken.clone()]);
+    // The restores name snapshots by their ids, so they must begin with the points that are kept.
+    let points = same_as("points", &taken);
 
+    add("restored", [restored(&points).await]);
+    let states = stopped(&points["account"]).await;
+    add(
+        "stopped",
+        [json!({"points": points.version, "states": states})],
+    );
+    add("between", [between().await]);
+    add("migrated", [migrated().await]);
+    add("saved", [saved().await]);
+    terminal::record(&program(), &points["account"]).await;
+    recoveries::record(&program()).await;
+    executions::record(&program()).await;
+    record_the_source();
+}
+
+/// Adds the cases that the scripts in `tools/stack` have printed, each as one object of kinds.
+fn record_the_source() {
+    let path = std::env::var_os("SOURCE_CASES").expect("`make record` names the file");
+    let printed = std::fs::read_to_string(path).unwrap();
+    for line in printed.lines() {
+        let kinds: BTreeMap<String, Vec<Value>> = serde_json::from_str(line).unwrap();
+        for (kind, values) in kinds {
+            add(&kind, values);
+        }
+    }
+}
+
+/// The volumes after a restore, with its events.
+async fn restored(points: &Case) -> Value {
+    let account = left_by(points).await;
     let restore = function("restore", &account).await;
     let event = apply(&restore).await;
     let result = restore.invoke(event.clone()).await.unwrap();
-    let volumes = account.recording().await["volumes"].clone();
-    write(
-        "restored.json",
-        &json!({"apply": event, "undo": result["undo"], "volumes": volumes}),
-    );
-    write("stopped.json", &stopped(&points).await);
-    write("between.json", &between().await);
-    write("migrated.json", &migrated().await);
-    write(
-        "terminal.json",
-        &terminal::record(&program(), &points).await,
-    );
-    write("saved.json", &saved().await);
-    write("recoveries.json", &recoveries::record(&program()).await);
+    let volumes = account.recording().await["volumes"].take();
+    json!({"points": points.version, "apply": event, "undo": result["undo"], "volumes": volumes})
 }
 
 /// The recovery points of version 0.1, after this version has taken them over.
 async fn migrated() -> Value {
-    let account = left_by(&versions()[0]).await;
+    let account = left_by(&points_of_0_1()).await;
     function("backup", &account)
         .await
         .invoke(json!({"migrate": true}))

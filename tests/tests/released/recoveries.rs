@@ -11,7 +11,7 @@ use scenarios::terminal::Terminal;
 use super::*;
 use crate::recover::{is_restored, let_the_hooks_end, live, replaced_in_the_end, succeeds};
 
-async fn start(account: &Account) -> ControlPlane<'_> {
+pub(super) async fn start(account: &Account) -> ControlPlane<'_> {
     Kops::cluster(CLUSTER)
         .etcd(["main"])
         .create(account)
@@ -22,7 +22,7 @@ async fn start(account: &Account) -> ControlPlane<'_> {
 
 /// What this program leaves if it is killed in each phase of a roll-back, of its undo, and of the
 /// recovery of a loss.
-pub(super) async fn record(program: &Path) -> Value {
+pub(super) async fn record(program: &Path) {
     let account = LocalAws::account();
     let plane = start(&account).await;
     let shell = plane.terminal().at(program.to_owned());
@@ -39,7 +39,15 @@ pub(super) async fn record(program: &Path) -> Value {
     account.clock_behind(0).await;
     plane.lose("main", &["b", "c"]).await;
     let loss = killed_in_each_phase(&account, &plane, &shell, "recover --yes").await;
-    json!({"old_volumes": old_volumes, "roll_back": roll_back, "undo": undo, "loss": loss})
+    cases::add(
+        "roll-backs",
+        [json!({"states": roll_back, "old_volumes": old_volumes})],
+    );
+    cases::add(
+        "undos",
+        [json!({"states": undo, "old_volumes": old_volumes})],
+    );
+    cases::add("losses", [json!({"states": loss})]);
 }
 
 /// Kills the command after each of its changes. Returns the state in the middle of each phase.
@@ -72,13 +80,12 @@ fn parts_of_the_record(recording: &Value) -> BTreeSet<String> {
 /// Puts back each recorded state of a series, and checks it. The check also gets the volumes from
 /// before the roll-back.
 async fn in_each_state(series: &str, check: impl AsyncFn(&Account, &ControlPlane<'_>, &Value)) {
-    for version in versions_since_0_4() {
-        let recorded = read(&version, "recoveries.json");
-        let states = recorded[series].as_array().unwrap();
+    for recorded in cases(series) {
+        let states = recorded.list("states");
         assert!(
             states.len() >= 7,
             "{}: {series} lacks phases",
-            version.display()
+            recorded.version
         );
         let one = async |state: &Value| {
             let account = LocalAws::account();
@@ -94,7 +101,7 @@ async fn in_each_state(series: &str, check: impl AsyncFn(&Account, &ControlPlane
 
 #[tokio::test]
 async fn a_roll_back_that_dies_at_any_phase_is_finished() {
-    in_each_state("roll_back", async |account, plane, _| {
+    in_each_state("roll-backs", async |account, plane, _| {
         succeeds(&plane.terminal(), "--replace", "recovered").await;
         assert!(is_restored(account, plane, "main").await);
     })
@@ -103,7 +110,7 @@ async fn a_roll_back_that_dies_at_any_phase_is_finished() {
 
 #[tokio::test]
 async fn the_recovery_of_a_loss_that_dies_at_any_phase_is_finished() {
-    in_each_state("loss", async |account, plane, _| {
+    in_each_state("losses", async |account, plane, _| {
         succeeds(&plane.terminal(), "", "recovered").await;
         assert!(is_restored(account, plane, "main").await);
     })
@@ -112,7 +119,7 @@ async fn the_recovery_of_a_loss_that_dies_at_any_phase_is_finished() {
 
 #[tokio::test]
 async fn a_roll_back_or_an_undo_that_dies_at_any_phase_is_undone() {
-    for series in ["roll_back", "undo"] {
+    for series in ["roll-backs", "undos"] {
         in_each_state(series, async |_, plane, old_volumes| {
             let ran = plane.terminal().run("recover --undo --yes").await;
             assert_eq!(

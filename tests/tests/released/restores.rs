@@ -23,10 +23,10 @@ fn of_members(volumes: &[Volume]) -> Vec<Vec<&Volume>> {
 
 #[tokio::test]
 async fn a_finished_restore_is_undone_by_its_saved_event() {
-    for version in versions() {
-        let was = left_by(&version).await.volumes().await;
-        let recorded = read(&version, "restored.json");
-        let account = left_with(&version, Some(&recorded["volumes"])).await;
+    for recorded in cases("restored") {
+        let points = case_of(recorded.text("points"), "points");
+        let was = left_by(&points).await.volumes().await;
+        let account = left_with(&points, &recorded["volumes"]).await;
         restore(&account)
             .await
             .invoke(recorded["undo"].clone())
@@ -36,19 +36,20 @@ async fn a_finished_restore_is_undone_by_its_saved_event() {
         assert!(
             was.iter().all(|old| now.contains(old)),
             "{}: {now:#?}",
-            version.display()
+            recorded.version
         );
     }
 }
 
 #[tokio::test]
 async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
-    for version in versions() {
-        let was = left_by(&version).await.volumes().await;
+    for stopped in cases("stopped") {
+        let points = case_of(stopped.text("points"), "points");
+        let was = left_by(&points).await.volumes().await;
         let mut continued = 0;
-        let stopped = read(&version, "stopped.json");
-        for (at, recorded) in stopped.as_array().unwrap().iter().enumerate() {
-            let what = format!("{}, {at}", version.display());
+        let states = stopped.list("states");
+        for (at, recorded) in states.iter().enumerate() {
+            let what = format!("{}, {at}", stopped.version);
             // A plan holds for a day, and its id begins with its time.
             let (planned, _) = recorded["apply"]["id"]
                 .as_str()
@@ -61,7 +62,7 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
             let updated_at = updated_at.min(Timestamp::now());
             // The points of version 0.1 need not be taken over first.
             for (is_updated, continues) in [(true, true), (false, true), (false, false)] {
-                let account = left_with(&version, Some(&recorded["volumes"])).await;
+                let account = left_with(&points, &recorded["volumes"]).await;
                 if is_updated {
                     updated(&account).await;
                 }
@@ -101,11 +102,7 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
                 // If it died at its last call, all is done, and the answer of the `apply` has the
                 // undo.
                 let Some(undo) = undo else {
-                    assert_eq!(
-                        at + 1,
-                        stopped.as_array().unwrap().len(),
-                        "{what}: {listed:#}"
-                    );
+                    assert_eq!(at + 1, states.len(), "{what}: {listed:#}");
                     continue;
                 };
                 restore.invoke(undo).await.unwrap();
@@ -113,31 +110,28 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
                 assert!(was.iter().all(|old| now.contains(old)), "{what}: {now:#?}");
             }
         }
-        assert!(continued > 5, "{}: {continued}", version.display());
+        assert!(continued > 5, "{}: {continued}", stopped.version);
     }
 }
 
 #[tokio::test]
 async fn a_restore_between_its_stages_goes_on_or_is_undone() {
-    // Version 0.1 had no stages.
-    for version in &versions()[1..] {
-        let recorded = read(version, "between.json");
+    for recorded in cases("between") {
         let allowed = json!({"allow_unattached": true});
         for (event, changes) in [(&recorded["then"], allowed), (&recorded["undo"], json!({}))] {
-            let account = LocalAws::account();
-            account.put_back(&recorded["account"]).await;
+            let account = left_by(&recorded).await;
             let mut event = event.clone();
             event
                 .as_object_mut()
                 .unwrap()
                 .extend(changes.as_object().unwrap().clone());
             let result = restore(&account).await.invoke(event).await.unwrap();
-            assert!(is_accepted(&result), "{}: {result:#}", version.display());
+            assert!(is_accepted(&result), "{}: {result:#}", recorded.version);
             let volumes = account.volumes().await;
             assert!(
                 of_members(&volumes).iter().all(|one| one.len() == 1),
                 "{}",
-                version.display()
+                recorded.version
             );
         }
     }

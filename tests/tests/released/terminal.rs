@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use regex_lite::Regex;
 use scenarios::Disk;
 use scenarios::disk::{file_of_objects, of_objects};
 use scenarios::terminal::Terminal;
@@ -11,7 +12,7 @@ use super::*;
 use crate::recover::running;
 
 /// A script: each line has the state that the lines before it left. `$M` names the etcd cluster,
-/// `$DB` is a snapshot file.
+/// `$DB` is a snapshot file. The record knows a line by its position, so add lines only at the end.
 const SCRIPT: &[&str] = &[
     "etcd-backup --version",
     "etcd-backup list --json",
@@ -130,8 +131,8 @@ async fn outcome(shell: &Terminal, line: &str) -> (i32, BTreeSet<String>) {
 }
 
 /// The flags of each command, from its help.
-async fn flags(shell: &Terminal) -> BTreeMap<String, Vec<String>> {
-    let (mut all, mut commands) = (BTreeMap::new(), vec![String::new()]);
+async fn flags(shell: &Terminal) -> Vec<Value> {
+    let (mut all, mut commands) = (Vec::new(), vec![String::new()]);
     while let Some(command) = commands.pop() {
         let help = shell.run(&format!("{command} --help")).await.out;
         let listed = help
@@ -145,112 +146,113 @@ async fn flags(shell: &Terminal) -> BTreeMap<String, Vec<String>> {
             .filter_map(|line| line.split_whitespace().next())
             .filter(|name| *name != "help");
         commands.extend(names.map(|name| format!("{command} {name}").trim().to_owned()));
-        let lines = help
-            .lines()
-            .filter_map(|line| line.trim_start().strip_prefix("--"));
-        let name = |line: &str| {
-            format!(
-                "--{}",
-                line.split([' ', '[', '=', ',', '.']).next().unwrap()
-            )
-        };
-        all.insert(command, lines.map(name).collect());
+        for flag in flags_in(&help) {
+            all.push(json!({"command": command, "flag": flag}));
+        }
     }
     all
 }
 
-/// What this program does, for `terminal.json`.
-pub(super) async fn record(program: &Path, points: &Value) -> Value {
+/// The flags that a help defines, such as both in `  -n, --namespace <NAME>`. A description may
+/// begin with a flag too, but it is indented further.
+fn flags_in(help: &str) -> Vec<&str> {
+    let definition = Regex::new(r"(?m)^  (?:(-\w), |    )(--[\w-]+)").unwrap();
+    let mut flags = Vec::new();
+    for found in definition.captures_iter(help) {
+        flags.extend(found.iter().skip(1).flatten().map(|flag| flag.as_str()));
+    }
+    flags
+}
+
+/// Records what this program does.
+pub(super) async fn record(program: &Path, points: &Value) {
     let account = LocalAws::account();
     let shell = shell(&account, points).await.at(program.to_owned());
-    let other_account = LocalAws::account();
-    let (_plane, beside_nodes) = running(&other_account, &["main"]).await;
-    json!({
-        "flags": flags(&shell).await,
-        "script": outcomes(&shell, SCRIPT).await,
-        "with_nodes": outcomes(&beside_nodes.at(program.to_owned()), WITH_NODES).await,
-    })
+    cases::add("flags", flags(&shell).await);
+    cases::add("script", outcomes(&shell, SCRIPT).await);
+
+    let account = LocalAws::account();
+    let (_plane, shell) = running(&account, &["main"]).await;
+    let shell = shell.at(program.to_owned());
+    cases::add("script-with-nodes", outcomes(&shell, WITH_NODES).await);
 }
 
 async fn outcomes(shell: &Terminal, script: &[&str]) -> Vec<Value> {
     let mut outcomes = Vec::new();
-    for line in script {
+    for (position, line) in script.iter().enumerate() {
         let (code, fields) = outcome(shell, line).await;
-        outcomes.push(json!({"line": line, "code": code, "fields": fields}));
+        outcomes.push(json!({"position": position, "line": line, "code": code, "fields": fields}));
     }
     outcomes
 }
 
-/// Runs a recorded script. Each line must have its exit code, and at least its fields.
-async fn has_the_same_outcomes(shell: &Terminal, script: &Value) {
-    for recorded in script.as_array().unwrap() {
-        let line = recorded["line"].as_str().unwrap();
+/// Runs a recorded script once. Each line must have the exit code, and at least the fields, that it
+/// had in any version.
+async fn has_the_same_outcomes(shell: &Terminal, script: &str) {
+    let mut lines = cases(script);
+    lines.sort_by_key(|line| line["position"].as_u64().unwrap());
+    for versions in lines.chunk_by(|one, next| one["position"] == next["position"]) {
+        let line = versions[0].text("line");
         let (code, fields) = outcome(shell, line).await;
-        let were: BTreeSet<String> = serde_json::from_value(recorded["fields"].clone()).unwrap();
-        assert_eq!(
-            (&json!(code), &were - &fields),
-            (&recorded["code"], BTreeSet::new()),
-            "{line}"
-        );
+        for recorded in versions {
+            let were: BTreeSet<String> =
+                serde_json::from_value(recorded["fields"].clone()).unwrap();
+            assert_eq!(
+                (line, &json!(code), &were - &fields),
+                (recorded.text("line"), &recorded["code"], BTreeSet::new()),
+                "{}",
+                recorded.version
+            );
+        }
     }
 }
 
 #[tokio::test]
 async fn every_command_and_flag_is_still_known() {
     let shell = Terminal::of(&LocalAws::account());
-    for version in versions_since_0_3() {
-        for (command, flags) in read(&version, "terminal.json")["flags"]
-            .as_object()
-            .unwrap()
-        {
-            let help = shell.run(&format!("{command} --help")).await;
-            assert_eq!(help.code, 0, "{}: {command}: {help:?}", version.display());
-            let words: BTreeSet<&str> = help
-                .out
-                .split(|c: char| !c.is_alphanumeric() && c != '-')
-                .collect();
-            for flag in flags.as_array().unwrap() {
-                assert!(
-                    words.contains(flag.as_str().unwrap()),
-                    "{}: {command} {flag}",
-                    version.display()
-                );
-            }
+    let recorded = cases("flags");
+    let mut commands: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for case in &recorded {
+        let flags = commands.entry(case.text("command")).or_default();
+        flags.push(case.text("flag"));
+    }
+    for (command, flags) in commands {
+        let help = shell.run(&format!("{command} --help")).await;
+        assert_eq!(help.code, 0, "{command}: {help:?}");
+        let words: BTreeSet<&str> = help
+            .out
+            .split(|c: char| !c.is_alphanumeric() && c != '-')
+            .collect();
+        for flag in flags {
+            assert!(words.contains(flag), "{command} {flag}");
         }
     }
 }
 
 #[tokio::test]
 async fn a_script_gets_the_same_exit_codes_and_fields() {
-    for version in versions_since_0_3() {
-        let account = LocalAws::account();
-        let shell = shell(&account, &read(&version, "points.json")["account"]).await;
-        has_the_same_outcomes(&shell, &read(&version, "terminal.json")["script"]).await;
-    }
+    let account = LocalAws::account();
+    let shell = shell(&account, &newest_points()["account"]).await;
+    has_the_same_outcomes(&shell, "script").await;
 }
 
 #[tokio::test]
 async fn a_script_that_recovers_gets_the_same_exit_codes_and_fields() {
-    for version in versions_since_0_4() {
-        let account = LocalAws::account();
-        let (_plane, shell) = running(&account, &["main"]).await;
-        has_the_same_outcomes(&shell, &read(&version, "terminal.json")["with_nodes"]).await;
-    }
+    let account = LocalAws::account();
+    let (_plane, shell) = running(&account, &["main"]).await;
+    has_the_same_outcomes(&shell, "script-with-nodes").await;
 }
 
 #[tokio::test]
 async fn every_saved_file_is_applied_or_undone() {
-    for version in versions_since_0_3() {
-        let recorded = read(&version, "saved.json");
+    for recorded in cases("saved") {
         for (name, command, outcome) in [
             ("plan", "apply", "applied"),
             ("first", "apply --allow-unattached", "applied"),
             ("first", "undo", "undone"),
             ("second", "undo", "undone"),
         ] {
-            let (account, mut then) = (LocalAws::account(), recorded["account"].clone());
-            then["volumes"] = recorded[name]["volumes"].clone();
-            account.put_back(&then).await;
+            let account = left_with(&recorded, &recorded[name]["volumes"]).await;
             let shell = Terminal::of(&account);
             std::fs::write(shell.file(name), recorded[name]["file"].as_str().unwrap()).unwrap();
             let answer = shell.answer(&format!("{command} {name}")).await;

@@ -184,7 +184,7 @@ async fn through_a_stack() {
 #[tokio::test]
 async fn an_older_stack_has_only_sentences() {
     let account = LocalAws::account();
-    let saved: Value = serde_json::from_str(include_str!("../../released/0.3/saved.json")).unwrap();
+    let saved = crate::released::cases::case_of("0.3", "saved");
     let plan: Value = serde_json::from_str(saved["plan"]["file"].as_str().unwrap()).unwrap();
     let error = |kind, message| json!({"errorType": kind, "errorMessage": message});
     let answers = vec![

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use scenarios::stack::Request;
 use scenarios::tags::{self, Tags};
 use scenarios::{Account, Function, Kops, LocalAws, Stack, events};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::asked::{SNAPSHOT, VOLUME, and, asked, of_snapshot, of_volume, on, with};
 use super::{CLUSTER, KEY, OTHER, is_exactly};
@@ -27,10 +27,7 @@ async fn all_tags(account: &Account) -> BTreeMap<String, Tags> {
 
 /// What a migration of version 0.1's points asks.
 async fn of_a_migration() -> Vec<Request> {
-    let account = LocalAws::account();
-    let recorded: Value =
-        serde_json::from_str(include_str!("../../released/0.1/points.json")).unwrap();
-    account.put_back(&recorded["account"]).await;
+    let account = crate::released::left_by(&crate::released::points_of_0_1()).await;
     let tags = all_tags(&account).await;
     account.forget_calls().await;
     let backup = Function::named("backup").account(&account).start().await;

@@ -1,14 +1,19 @@
 //! An undelete that a released version left unfinished is finished by today's program.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
 use futures::future::join_all;
 
 use super::deaths::{application, is_whole, kill};
 use super::*;
-use crate::released::{read, record, versions_since_0_4};
+use crate::released::cases::{add, cases, folder, new_version};
+use crate::released::record;
 
-/// The etcd from before the deletion, and the etcd with the unfinished objects.
-const BEFORE: &str = "undelete-before.db.gz";
-const UNFINISHED: &str = "undelete-unfinished.db.gz";
+/// The etcd from before the deletion, and the etcd with the unfinished objects. The record has
+/// them gzipped.
+const BEFORE: &str = "undelete-before.db";
+const UNFINISHED: &str = "undelete-unfinished.db";
 
 /// It has the certificate of the control plane, which each test makes anew.
 const CERTIFICATE: &str = "configmaps kube-root-ca.crt";
@@ -35,46 +40,75 @@ async fn record() {
         let state = application(&team).await;
         teams.push((team, writes, state));
     }
-    save_gzipped(&cluster, BEFORE).await;
+    cluster.save(BEFORE.as_ref()).await;
     join_all(teams.iter().map(|(team, ..)| team.lose_all())).await;
 
     let mut states = BTreeMap::new();
+    let mut marks = BTreeSet::new();
     for (team, writes, mut state) in teams {
         assert!(
             kill(&team, &team.all(), writes).await,
             "the program has ended before {writes} writes"
         );
         state.remove(CERTIFICATE);
+        marks.extend(marks_in(&team).await);
         states.insert(team.name, state);
     }
-    save_gzipped(&cluster, UNFINISHED).await;
-    record::write("undeletes.json", &json!(states));
+    cluster.save(UNFINISHED.as_ref()).await;
+    let is_new = add("undeletes", [json!({"before": states, "marks": marks})]);
+    if is_new {
+        for name in [BEFORE, UNFINISHED] {
+            let file = gzipped(&new_version(), name);
+            cluster.run(&format!("gzip -9nc {name} > '{}'", file.display()));
+        }
+    }
 }
 
-async fn save_gzipped(cluster: &Kubernetes, name: &str) {
-    cluster.save("recorded.db".as_ref()).await;
-    cluster.run(&format!(
-        "gzip -9nc recorded.db > '{}'",
-        record::file(name).display()
-    ));
+fn gzipped(version: &str, name: &str) -> PathBuf {
+    folder(version).join(format!("{name}.gz"))
+}
+
+/// How the program has marked unfinished objects. No two databases have the same bytes, so these
+/// marks decide whether a version leaves anything new.
+async fn marks_in(team: &Team<'_>) -> Vec<String> {
+    let mut objects = vec![team.get(&team.namespace()).await];
+    for plural in GROUPS.iter().flat_map(|(_, all)| all.split(' ')) {
+        objects.extend(team.list(plural).await);
+    }
+    let mut marks = Vec::new();
+    for object in objects {
+        let metadata = &object["metadata"];
+        for entry in metadata["managedFields"].as_array().into_iter().flatten() {
+            let text = |field: &str| entry[field].as_str().unwrap();
+            marks.push(format!("{} by {}", text("operation"), text("manager")));
+        }
+        for field in ["annotations", "labels"] {
+            for (key, value) in metadata[field].as_object().into_iter().flatten() {
+                marks.push(format!("{key}={value}"));
+            }
+        }
+    }
+    marks.retain(|mark| mark.contains("etcd-backup"));
+    marks
 }
 
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
 async fn what_a_version_left_unfinished_is_finished() {
-    for version in versions_since_0_4() {
+    for recorded in cases("undeletes") {
         let cluster = Kubernetes::start(Setup {
-            data: Some(version.join(UNFINISHED)),
+            data: Some(gzipped(&recorded.version, UNFINISHED)),
             ..Setup::default()
         })
         .await;
         let states: BTreeMap<String, BTreeMap<String, Value>> =
-            serde_json::from_value(read(&version, "undeletes.json")).unwrap();
+            serde_json::from_value(recorded["before"].clone()).unwrap();
+        assert!(!states.is_empty());
         for (namespace, mut before) in states {
             let team = Team::visiting(&cluster, &namespace);
             team.sh(&format!(
                 "gzip -dc '{}' > db",
-                version.join(BEFORE).display()
+                gzipped(&recorded.version, BEFORE).display()
             ))
             .await;
             let result = team.undeletes("").await;

@@ -14,17 +14,17 @@ use super::survivors::only_c_survives;
 use super::*;
 
 /// A timeout with which every wait takes several steps.
-const SHORT_STEP: Duration = Duration::from_secs(4);
+pub(crate) const SHORT_STEP: Duration = Duration::from_secs(4);
 
 /// The response to this event, which must have this outcome.
-async fn answer(function: &RunningFunction, event: &Value, outcome: &str) -> Value {
+pub(crate) async fn answer(function: &RunningFunction, event: &Value, outcome: &str) -> Value {
     let response = function.invoke_within(STEP, event.clone()).await.unwrap();
     assert_eq!(response["outcome"], outcome, "{response:#}");
     response
 }
 
 /// The `apply` of a plan.
-async fn planned(function: &RunningFunction, event: Value) -> Value {
+pub(crate) async fn planned(function: &RunningFunction, event: Value) -> Value {
     answer(function, &event, "planned").await["apply"].take()
 }
 
@@ -40,8 +40,21 @@ async fn started<'a>(
     execution
 }
 
+pub(crate) async fn step_until_terminated(
+    account: &Account,
+    execution: &mut Execution<'_>,
+    function: &RunningFunction,
+) {
+    while !written(account)
+        .await
+        .contains(&"TerminateInstances".to_owned())
+    {
+        assert_eq!(execution.step(function, SHORT_STEP).await, None);
+    }
+}
+
 #[track_caller]
-fn has_ended_as(end: &Value, outcome: &str, has_failed: bool) {
+pub(crate) fn has_ended_as(end: &Value, outcome: &str, has_failed: bool) {
     assert!(
         end["outcome"] == outcome && end["failed"] == has_failed,
         "{end:#}"

@@ -10,19 +10,6 @@ fn mail(end: &Value) -> String {
     format!("{}\n\n{}", text("subject"), paragraphs.join("\n\n"))
 }
 
-async fn step_until_terminated(
-    account: &Account,
-    execution: &mut Execution<'_>,
-    function: &RunningFunction,
-) {
-    while !written(account)
-        .await
-        .contains(&"TerminateInstances".to_owned())
-    {
-        assert_eq!(execution.step(function, SHORT_STEP).await, None);
-    }
-}
-
 #[tokio::test]
 async fn a_total_loss_is_recovered_by_the_event_that_the_list_suggests() {
     let account = LocalAws::account();

@@ -1,0 +1,205 @@
+//! Reads and writes the files in `tests/released`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::Write;
+use std::ops::Index;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use super::form::form;
+
+/// The names of the files.
+const KINDS: [&str; 20] = [
+    // An account with recovery points, and one with the points of version 0.1 after a migration.
+    "points",
+    "migrated",
+    // A restore: finished, killed at each call, between its stages, and as `--save` writes it.
+    "restored",
+    "stopped",
+    "between",
+    "saved",
+    // The command `recover`, killed in each phase, and the events of the function `recover`.
+    "roll-backs",
+    "undos",
+    "losses",
+    "executions",
+    // The command `undelete`, killed after some writes. Two of etcd's databases belong to a case.
+    "undeletes",
+    // What scripts rely on.
+    "flags",
+    "script",
+    "script-with-nodes",
+    // What `accepted.py` and `lasting.py` in `tools/stack` find in the source.
+    "events",
+    "parameters",
+    "variables",
+    "outputs",
+    "resources",
+    "lasting",
+];
+
+/// One thing that a version left behind or accepted.
+pub(crate) struct Case {
+    /// The first version that had it.
+    pub(crate) version: String,
+    value: Value,
+}
+
+impl Case {
+    pub(crate) fn text(&self, field: &str) -> &str {
+        self[field].as_str().unwrap()
+    }
+
+    /// A list that a test goes through. An empty one would let that test pass.
+    pub(crate) fn list(&self, field: &str) -> &[Value] {
+        let list = self[field].as_array().unwrap();
+        assert!(!list.is_empty(), "{} has no {field}", self.version);
+        list
+    }
+}
+
+impl Index<&str> for Case {
+    type Output = Value;
+
+    fn index(&self, field: &str) -> &Value {
+        &self.value[field]
+    }
+}
+
+/// The cases of all versions, the oldest first. There is at least one.
+pub(crate) fn cases(kind: &str) -> Vec<Case> {
+    let cases = read(kind);
+    assert!(!cases.is_empty(), "no version has recorded {kind}");
+    cases
+}
+
+/// The first case that this version has added.
+pub(crate) fn case_of(version: &str, kind: &str) -> Case {
+    let found = cases(kind).into_iter().find(|case| case.version == version);
+    found.unwrap_or_else(|| panic!("{version} has not recorded {kind}"))
+}
+
+/// The recorded case that is the same as this value.
+pub(super) fn same_as(kind: &str, value: &Value) -> Case {
+    let wanted = form(value);
+    let is_same = |case: &Case| form(&case.value) == wanted;
+    cases(kind).into_iter().find(is_same).unwrap()
+}
+
+/// The version that `make record` records.
+pub(crate) fn new_version() -> String {
+    std::env::var("RECORD").expect("`make record` names the version")
+}
+
+/// Records those of the values that no version has yet. Returns whether there are any.
+pub(crate) fn add(kind: &str, values: impl IntoIterator<Item = Value>) -> bool {
+    let mut values: Vec<Value> = values.into_iter().collect();
+    assert!(!values.is_empty(), "the recorder has found no {kind}");
+    let mut known: BTreeSet<_> = read(kind).iter().map(|case| form(&case.value)).collect();
+    values.retain(|value| known.insert(form(value)));
+    if values.is_empty() {
+        return false;
+    }
+    let version = new_version();
+    fs::create_dir_all(folder(&version)).unwrap();
+    let mut file = fs::File::create_new(file(&version, kind)).unwrap();
+    writeln!(file, "[{}]", indented(values.iter().map(laid_out))).unwrap();
+    true
+}
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
+}
+
+pub(crate) fn folder(version: &str) -> PathBuf {
+    root().join(version)
+}
+
+fn file(version: &str, kind: &str) -> PathBuf {
+    folder(version).join(format!("{kind}.json"))
+}
+
+fn names_in(folder: &Path) -> Vec<String> {
+    let entries = fs::read_dir(folder).unwrap();
+    entries
+        .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        .collect()
+}
+
+fn versions() -> Vec<String> {
+    let mut versions = names_in(&root());
+    versions.retain(|name| folder(name).is_dir());
+    versions.sort_by_key(|version| {
+        let numbers = version.split('.').map(|number| number.parse().unwrap());
+        numbers.collect::<Vec<u32>>()
+    });
+    versions
+}
+
+fn read(kind: &str) -> Vec<Case> {
+    assert!(KINDS.contains(&kind), "{kind} is not in the list of kinds");
+    let mut cases = Vec::new();
+    for version in versions() {
+        let path = file(&version, kind);
+        if !path.exists() {
+            continue;
+        }
+        let values: Vec<Value> = serde_json::from_slice(&fs::read(&path).unwrap())
+            .unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        for value in values {
+            let version = version.clone();
+            cases.push(Case { version, value });
+        }
+    }
+    cases
+}
+
+/// JSON in which a flag, an event, a volume or a snapshot takes one line.
+fn laid_out(value: &Value) -> String {
+    const LONGEST_LINE: usize = 1500;
+    let line = value.to_string();
+    if line.len() <= LONGEST_LINE {
+        return line;
+    }
+    match value {
+        Value::Array(items) => format!("[{}]", indented(items.iter().map(laid_out))),
+        Value::Object(fields) => {
+            let fields = fields
+                .iter()
+                .map(|(name, field)| format!("{}: {}", json!(name), laid_out(field)));
+            format!("{{{}}}", indented(fields))
+        }
+        _ => line,
+    }
+}
+
+fn indented(parts: impl Iterator<Item = String>) -> String {
+    let lines = parts.collect::<Vec<_>>().join(",\n");
+    format!("\n  {}\n", lines.replace('\n', "\n  "))
+}
+
+#[test]
+fn every_kind_has_cases_and_no_case_is_there_twice() {
+    for kind in KINDS {
+        let mut versions = BTreeMap::new();
+        for Case { version, value } in cases(kind) {
+            let earlier = versions.insert(form(&value), version.clone());
+            assert_eq!(earlier, None, "{version} repeats one of the {kind}");
+        }
+    }
+}
+
+#[test]
+fn every_file_belongs_to_a_kind() {
+    for version in versions() {
+        for name in names_in(&folder(&version)) {
+            let belongs = match name.strip_suffix(".json") {
+                Some(kind) => KINDS.contains(&kind),
+                None => name.starts_with("undelete-") && file(&version, "undeletes").exists(),
+            };
+            assert!(belongs, "no test reads {version}/{name}");
+        }
+    }
+}

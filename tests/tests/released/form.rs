@@ -1,0 +1,101 @@
+//! Decides whether two recorded cases are the same, although no two runs give the same bytes.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use flate2::read::ZlibDecoder;
+use regex_lite::{Captures, Regex};
+use serde_json::{Value, json};
+
+/// The fields of a response that only people read.
+const SENTENCES: [&str; 4] = ["message", "next_steps", "summary", "words"];
+
+/// Every combination of fields in a case, and every value, each with its path. Paths have no
+/// positions in lists, because members are changed concurrently, and any of them can be first.
+pub(super) fn form(case: &Value) -> BTreeSet<String> {
+    let mut found = BTreeSet::new();
+    collect("", case, &mut found);
+    found
+}
+
+fn collect(path: &str, value: &Value, found: &mut BTreeSet<String>) {
+    if let Some(object) = value.as_str().and_then(object_in) {
+        collect(&format!("{path} as text"), &object, found);
+        return;
+    }
+    match value {
+        Value::Object(fields) => {
+            let names: BTreeSet<String> = fields.keys().map(|name| zeroed(name)).collect();
+            found.insert(format!("{path} has {names:?}"));
+            for (name, field) in fields {
+                if !SENTENCES.contains(&name.as_str()) {
+                    collect(&format!("{path}.{}", zeroed(name)), field, found);
+                }
+            }
+        }
+        Value::Array(items) if items.iter().any(Value::is_object) => {
+            for item in items {
+                collect(&format!("{path}[]"), item, found);
+            }
+        }
+        _ => {
+            found.insert(format!("{path} is {}", zeroed(&value.to_string())));
+        }
+    }
+}
+
+/// The content of a saved file, or of a field that the function `recover` has packed.
+fn object_in(text: &str) -> Option<Value> {
+    let parsed = match URL_SAFE_NO_PAD.decode(text) {
+        Ok(packed) => serde_json::from_reader(ZlibDecoder::new(&packed[..])),
+        Err(_) => serde_json::from_str(text),
+    };
+    parsed.ok().filter(Value::is_object)
+}
+
+/// Puts zeros for the digits of times, ids and digests, so that only their format counts.
+fn zeroed(text: &str) -> String {
+    const TIME: &str = r"\d{4}-?\d\d-?\d\dT[\d:]+Z";
+    const ID: &str = r"\b[0-9a-f]{8,}(-[0-9a-f]{4,})*\b";
+    static RANDOM: LazyLock<Regex> = LazyLock::new(|| Regex::new(&format!("{TIME}|{ID}")).unwrap());
+    // The fraction of a second has no fixed length.
+    static FRACTION: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"\.\d+Z").unwrap());
+
+    let zeros = |found: &Captures<'_>| found[0].replace(|c: char| c.is_ascii_hexdigit(), "0");
+    let whole_seconds = FRACTION.replace_all(text, "Z");
+    RANDOM.replace_all(&whole_seconds, zeros).into_owned()
+}
+
+#[test]
+fn another_run_has_the_same_form() {
+    // Each `known` is an object with an id, packed.
+    let one = json!([
+        {"vol-769d8c4a25c3117d4": "at=2026-12-28T22:51:03.35Z"},
+        {"file": r#"{"id": "20261228T225053.411Z-4de1b637", "message": "Wait"}"#},
+        {"known": "eNqrVspMUbJSMklJNUwyMzZXqgUAK3oEuA"},
+    ]);
+    let other = json!([
+        {"known": "eNqrVspMUbJSSrQ0Mk1JNU1SqgUAK70E6Q"},
+        {"file": r#"{"id": "20261226T005642.845Z-a925de5b", "message": "Please wait"}"#},
+        {"vol-960fdc407035dd0e2": "at=2026-11-21T12:00:00Z"},
+    ]);
+    assert_eq!(form(&one), form(&other));
+}
+
+#[test]
+fn another_format_has_another_form() {
+    for pair in [
+        json!(["size=20", "size=20 made=blank"]),
+        json!(["2026-11-21T12:00:00Z", "20261121T120000Z"]),
+        json!(["marks=4de1b637", "marks=4de1b637a925de5b"]),
+        json!([{"code": 1}, {"code": 2}]),
+        json!([{"message": "Wait"}, {}]),
+        json!([["a", "b"], ["b", "a"]]),
+        json!([[{"old": 1, "new": 1}], [{"old": 1}, {"new": 1}]]),
+        json!([r#"{"stage": 1}"#, r#"{"stage": "1"}"#]),
+    ] {
+        assert_ne!(form(&pair[0]), form(&pair[1]));
+    }
+}
