@@ -35,13 +35,8 @@ test: check-tools ## Before a pull request: lints, docs and nearly all tests
 	@$(TOGETHER) build-tests check-without-cargo
 	@$(TOGETHER) scenarios unit-tests
 
-# Functions that die at each call, more random inputs, raft's elections, lints of the tools, and links in comments.
-test-long: check-tools local-aws build-program ## The slow tests that make test leaves out
-	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at in_any_weather among_a_million hostile::
-	$(LINTED) RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
-	$(LINTED) LIVES=60 cargo test --workspace --locked --lib
-	$(LINTED) cargo build --workspace --locked --bins
-	RUSTDOCFLAGS=-Dwarnings cargo doc --workspace --locked --lib --no-deps --document-private-items
+test-long: check-tools build-tests ## The slow tests that make test leaves out
+	@$(TOGETHER) long-scenarios long-checks
 
 fmt: ## Formats the code
 	cargo fmt --all

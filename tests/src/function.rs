@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use axum::body::Bytes;
 pub use builder::Function;
+pub(crate) use builder::{CERTIFICATES, ROOT};
 pub use error::FunctionError;
 use process::Process;
 use runtime_api::RuntimeApi;

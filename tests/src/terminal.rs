@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
-use crate::function::{Function, fast_clock};
+use crate::function::{CERTIFICATES, Function, ROOT, fast_clock};
 use crate::{Account, REGION, RunningFunction};
 
 impl Ran {
@@ -93,6 +93,7 @@ impl Terminal {
         let home = folder.to_str().expect("a path is text").to_owned();
         let env = [
             ("HOME", home.as_str()),
+            (CERTIFICATES, ROOT),
             ("AWS_ENDPOINT_URL", account.url()),
             ("AWS_ACCESS_KEY_ID", account.id()),
             ("AWS_SECRET_ACCESS_KEY", "local"),
@@ -108,9 +109,10 @@ impl Terminal {
         }
     }
 
-    /// Runs this program.
+    /// Runs this program. It reads all of this machine's certificates, as it does for a person.
     #[must_use]
     pub fn at(mut self, program: PathBuf) -> Self {
+        self.env.remove(CERTIFICATES);
         self.program = Some(program);
         self
     }

@@ -62,7 +62,7 @@ class LocalEBS(EBSResponse):
         # moto's own serializer takes a second for ten thousand blocks.
         return json.dumps(result)
 
-    def get_snapshot_block(self) -> ActionResult:
+    def get_snapshot_block(self) -> tuple[bytes, dict[str, str]]:
         block = self._completed().blocks.get(self._get_param("BlockIndex"))
         if block is None:
             raise NotFound("SNAPSHOT_NOT_FOUND", "The block does not exist.")
@@ -77,14 +77,13 @@ class LocalEBS(EBSResponse):
             self.account.settings["short_blocks"] -= 1
             data = data[: BLOCK_SIZE // 2]
             checksum = b64encode(sha256(data).digest()).decode()
-        return ActionResult(
-            {
-                "DataLength": len(data),
-                "BlockData": data,
-                "Checksum": checksum,
-                "ChecksumAlgorithm": "SHA256",
-            }
-        )
+        # moto's own serializer encodes the block as Base64, and then does not use that.
+        return data, {
+            "Content-Type": "application/octet-stream",
+            "x-amz-Data-Length": str(len(data)),
+            "x-amz-Checksum": checksum,
+            "x-amz-Checksum-Algorithm": "SHA256",
+        }
 
     def start_snapshot(self) -> ActionResult:
         """moto makes a volume for the snapshot. On AWS there is none, and the snapshot is pending until it is written."""

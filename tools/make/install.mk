@@ -5,6 +5,8 @@
 VENV := .venv
 LOCAL_AWS_PYTHON := $(CURDIR)/$(VENV)/bin/python
 export LOCAL_AWS_PYTHON
+# Many containers set this. Python would then compile moto and SAM again at each start, because uv installs only sources.
+unexport PYTHONDONTWRITEBYTECODE
 
 # Tools are installed once and kept here.
 INSTALLED := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/etcd-volume-backup/tools

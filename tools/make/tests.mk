@@ -1,6 +1,6 @@
 # The steps of `make test`, and the tests that need more than the local AWS or more time.
 
-.PHONY: build-tests scenarios unit-tests test-etcd test-kubernetes test-console dashboard soak
+.PHONY: build-tests scenarios unit-tests long-scenarios long-checks test-etcd test-kubernetes test-console dashboard soak
 
 # Most scenarios wait, for a function or for the local AWS.
 TEST_THREADS := 8
@@ -13,7 +13,7 @@ ELECTIONS := model::raft::tests::model
 LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
 
 # The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
-test test-long: export PROPTEST_RNG_SEED = 1
+test long-scenarios long-checks: export PROPTEST_RNG_SEED = 1
 
 MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= nice -n $(1) cargo test --workspace --locked $(2) -- $(LONG:%=--skip %) $(TESTS)
 
@@ -23,6 +23,20 @@ scenarios: local-aws build-program ## The scenarios of make test; TESTS=backup::
 # They run while the scenarios wait, and print their results at the end.
 unit-tests:
 	@$(call MOST_TESTS,19,--lib --test volumes --test memory --test etcds) > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
+
+# Functions that die at each call, and more random sequences. The last line lints the tools.
+long-scenarios: local-aws build-program
+	$(LINTED) MAKEFLAGS= RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --test scenarios -- dies_at in_any_weather hostile::
+	$(LINTED) MAKEFLAGS= RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
+	$(LINTED) MAKEFLAGS= cargo build --workspace --locked --bins
+
+# More random inputs, raft's elections, and the links in comments. These only compute, so they get the time in which other
+# tests wait. rustdoc has its own output folder, because cargo would lock those tests out of theirs for minutes.
+long-checks:
+	$(LINTED) MAKEFLAGS= nice -n 19 cargo test --quiet --workspace --locked --test volumes --test memory -- among_a_million hostile::
+	$(LINTED) MAKEFLAGS= LIVES=60 nice -n 19 cargo test --quiet --workspace --locked --lib
+	RUSTDOCFLAGS=-Dwarnings MAKEFLAGS= nice -n 19 cargo doc --quiet --workspace --locked --lib --no-deps --document-private-items \
+		--target-dir $(TARGET)/comments
 
 build-tests:
 	cargo fmt --all --check

@@ -16,10 +16,10 @@ use crate::{Account, REGION};
 const START_LIMIT: Duration = Duration::from_secs(30);
 
 /// Names the file with the root certificates.
-const CERTIFICATES: &str = "SSL_CERT_FILE";
+pub(crate) const CERTIFICATES: &str = "SSL_CERT_FILE";
 /// One root certificate. A debug binary takes 30 ms to read this machine's certificates, and the
 /// local AWS needs none.
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/function/root.pem");
+pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/function/root.pem");
 
 const STATE_MACHINE: &str =
     "arn:aws:states:eu-central-1:123456789012:stateMachine:etcd-volume-backup-recover";
