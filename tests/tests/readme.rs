@@ -99,8 +99,7 @@ pub(crate) fn screens_are_in(printed: &str, is_meant: impl Fn(&str) -> bool) -> 
     screens
 }
 
-/// Checks the events within the sentences of the reference pages, such as `{"only_prune": true}`,
-/// and the fields.
+/// Checks the events within the sentences of the reference pages, and the fields.
 #[tokio::test]
 async fn each_page_has_events_that_its_function_takes_and_all_their_fields() {
     let account = LocalAws::account();

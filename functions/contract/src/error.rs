@@ -102,9 +102,10 @@ explained! {
         MemberClaimed = "MemberClaimed" =>
             "Usually a member that still has its volume needs no restore. Set `replace`, which \
              lets the restored volume take the place of the existing volume, only if etcd must go \
-             back in time, or if the members that still have their data are too few for a quorum. \
-             If the existing volume lacks the tag `KubernetesCluster`, add that tag first, \
-             because the function's role is allowed to change only volumes that have this tag",
+             back in time, or if the members that still have their data are too few for a quorum \
+             and [`recover`](../recover.md) cannot continue from them. If the existing volume \
+             lacks the tag `KubernetesCluster`, add that tag first, because the function's role \
+             is allowed to change only volumes that have this tag",
         /// The restore could break the etcd cluster, because the restored members would connect to
         /// members that have newer data. Either you are restoring only some of the members, or
         /// members were added or removed since the recovery point.
@@ -176,8 +177,10 @@ explained! {
         /// etcd. Every restore from the store needs this file. An export needs it too, unless the
         /// database is from etcd 3.5 or 3.6.
         StoreNotEtcdManagers = "StoreNotEtcdManagers" =>
-            "Check that `STORE` points to the store of this etcd cluster. To get the file \
-             written, run `kops update cluster --yes`, and let etcd-manager start",
+            "Check that `STORE` points to the store of this etcd cluster. For `export`: to get \
+             the file written, run `kops update cluster --yes`, and let etcd-manager start. \
+             `recover` gives this refusal for any store that is unknown, unreadable or unfit: do \
+             what its message says instead",
         /// etcd-manager's backup store in S3 already contains a command, such as a restore command,
         /// that etcd-manager has not carried out yet.
         CommandPending = "CommandPending" =>

@@ -24,7 +24,7 @@ explained! {
     /// exists whose name is spelt slightly differently.
     NotFound = "NotFound" =>
         "Do what the message says, and check the cluster's name and the region. If you deleted \
-         the etcd cluster on purpose, there is nothing to do",
+         the etcd cluster on purpose, [accept the deletion](backup.md#a-deleted-cluster)",
     /// The tags of some volumes do not say clearly which cluster or member each volume belongs to.
     VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags that the message names",
     /// A member has a different volume than in earlier recovery points. The new volume may be
