@@ -15,6 +15,7 @@ from block_trace import traced
 
 # With its folder, because mypy would take the module `server` of the local AWS.
 from fixtures.server import Server, version
+from protobuf_fields import field
 from volume import run, sparse
 
 # kops' default (`DefaultEtcdVolumeSize`), and a smaller volume.
@@ -36,16 +37,6 @@ ETCD_FLAGS = (
     "--max-wals=0",
     "--log-level=error",
 )
-
-
-def field(number: int, contents: bytes) -> bytes:
-    """A field of a protobuf message."""
-    head = [number << 3 | 2]
-    length = len(contents)
-    while length >= 0x80:
-        head.append(length & 0x7F | 0x80)
-        length >>= 7
-    return bytes([*head, length]) + contents
 
 
 def request_for_log_only() -> bytes:

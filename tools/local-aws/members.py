@@ -8,6 +8,7 @@ from hashlib import sha256
 from typing import Any
 
 from moto.ebs.models import Block
+from protobuf_fields import field, message
 
 BLOCK_SIZE = 524_288
 # The first record of a WAL: a frame of 4 bytes with 4 of padding, of the type `crc`.
@@ -119,9 +120,9 @@ class Log:
             self.append(record[1], {number: value for number, value in message(record[3]).items() if isinstance(value, int)})
 
     def append(self, kind: int, fields: dict[int, int]) -> None:
-        data = b"".join(varint(number << 3) + varint(value) for number, value in fields.items())
+        data = b"".join(field(number, value) for number, value in fields.items())
         self.crc = crc32c(data, self.crc)
-        record = b"\x08" + varint(kind) + b"\x10" + varint(self.crc) + b"\x1a" + varint(len(data)) + data
+        record = field(1, kind) + field(2, self.crc) + field(3, data)
         padding = -len(record) % 8
         frame = struct.pack("<Q", len(record) | ((0x80 | padding) << 56 if padding else 0)) + record + bytes(padding)
         assert self.at + len(frame) < self.end, "this volume has no room for another election"
@@ -152,27 +153,6 @@ def records_of(blocks: dict[int, Block]) -> list[tuple[int, dict[int, Any]]]:
         frames.append((at, header & (2**56 - 1)))
         at += 8 + frames[-1][1] + (header >> 56 & 7)
     return [(first * BLOCK_SIZE + at, message(data[at + 8 : at + 8 + size])) for at, size in frames[-REWRITTEN - 1 :]]
-
-
-def message(data: bytes) -> dict[int, Any]:
-    """The fields of a protobuf message that has only numbers and bytes."""
-    fields: dict[int, Any] = {}
-    at = 0
-    while at < len(data):
-        key, at = read_varint(data, at)
-        value, at = read_varint(data, at)
-        fields[key >> 3] = data[at : at + value] if key & 7 == 2 else value
-        at += value if key & 7 == 2 else 0
-    return fields
-
-
-def read_varint(data: bytes, at: int) -> tuple[int, int]:
-    end = next(end for end in range(at, len(data)) if data[end] < 0x80) + 1
-    return sum((byte & 0x7F) << 7 * nth for nth, byte in enumerate(data[at:end])), end
-
-
-def varint(value: int) -> bytes:
-    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + varint(value >> 7)
 
 
 def crc32c(data: bytes, crc: int) -> int:

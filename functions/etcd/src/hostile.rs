@@ -5,15 +5,17 @@ use std::ops::Range;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
+use etcd_writers::bbolt::{PAGE, value};
+use etcd_writers::wal::Log;
 use proptest::prelude::*;
 
 use crate::bbolt::Db;
-use crate::bbolt::testing::{DbFile, PAGE, value};
+use crate::bbolt::testing::DbFile;
 use crate::database::check_db;
 use crate::error::DataError;
 use crate::examined::Depth;
 use crate::files::{File, InMemory};
-use crate::wal::testing::{self, Log};
+use crate::wal::testing;
 use crate::wal::{self, WalPosition};
 use crate::{protobuf, snap, store};
 

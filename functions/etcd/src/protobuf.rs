@@ -136,43 +136,17 @@ pub fn bytes(value: Value<'_>) -> Result<&[u8], Malformed> {
     }
 }
 
-/// Builds messages for tests.
-#[cfg(test)]
-pub(crate) mod testing {
-    /// A varint's bytes.
-    pub(crate) fn varint(mut number: u64) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        while number > 0x7f {
-            bytes.push(u8::try_from(number & 0x7f).expect("seven bits") | 0x80);
-            number >>= 7;
-        }
-        bytes.push(u8::try_from(number).expect("seven bits"));
-        bytes
-    }
-
-    pub(crate) fn number(field: u64, number: u64) -> Vec<u8> {
-        [varint(field << 3), varint(number)].concat()
-    }
-
-    pub(crate) fn bytes(field: u64, bytes: &[u8]) -> Vec<u8> {
-        [
-            &varint(field << 3 | 2)[..],
-            &varint(bytes.len() as u64),
-            bytes,
-        ]
-        .concat()
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use etcd_writers::protobuf as write;
+
     use super::*;
 
     #[test]
     fn fields_come_in_order() {
         let message = [
-            testing::number(1, u64::MAX),
-            testing::bytes(3, b"abc"),
+            write::number(1, u64::MAX),
+            write::bytes(3, b"abc"),
             vec![0x25, 1, 2, 3, 4],
         ]
         .concat();

@@ -200,7 +200,7 @@ fn checksum(file: &dyn File, bytes: &Range<u64>) -> Result<u32, DataError> {
 /// Builds `.snap` files for tests.
 #[cfg(test)]
 pub(crate) mod testing {
-    use crate::protobuf::testing::{bytes, number};
+    use etcd_writers::protobuf::{bytes, number};
 
     pub(crate) fn snap(index: u64, term: u64) -> Vec<u8> {
         let metadata = [bytes(1, &number(1, 0xa)), number(2, index), number(3, term)].concat();
@@ -255,7 +255,7 @@ mod tests {
 
     #[test]
     fn a_large_snap_is_read_in_pieces_whatever_comes_first_in_it() {
-        use crate::protobuf::testing::{bytes, number};
+        use etcd_writers::protobuf::{bytes, number};
         let data = bytes(1, &vec![7; 5 << 20]);
         let metadata = bytes(2, &[number(2, 501), number(3, 2)].concat());
         for parts in [[&data[..], &metadata], [&metadata[..], &data]] {

@@ -9,6 +9,9 @@ use std::io::Read;
 
 use etcd_backup_contract::objects::{Differences, Named};
 use etcd_backup_etcd::files::{DataError, InMemory};
+use etcd_writers::kubernetes::stored;
+use etcd_writers::mvcc::deleted;
+use etcd_writers::protobuf::{bytes, number};
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
@@ -16,7 +19,7 @@ use super::decoding::encryption::Sealed;
 use super::decoding::stored::{NoObject, Stored};
 use super::json::DEEPEST;
 use super::*;
-use crate::testing::{IN_CBOR, bytes, db, deleted, number, put, stored};
+use crate::testing::{IN_CBOR, db, put};
 
 fn index(file: &[u8], wanted: &Wanted) -> Index {
     Index::of(Box::new(InMemory(file.to_vec())), wanted).expect("sound")

@@ -1,11 +1,13 @@
 //! The verdicts for alarms and members in a db.
 
+use etcd_writers::bbolt::value;
+use etcd_writers::protobuf::number;
+
 use super::*;
 use crate::Verdict::{self, Corrupt, Degraded, Ok as Sound};
 use crate::bbolt::Db;
-use crate::bbolt::testing::{DbFile, value};
+use crate::bbolt::testing::DbFile;
 use crate::files::InMemory;
-use crate::protobuf::testing::number;
 use crate::store;
 
 /// The member itself.

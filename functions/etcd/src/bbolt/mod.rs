@@ -225,7 +225,9 @@ impl<'a> Db<'a> {
 
 #[cfg(test)]
 mod tests {
-    use super::testing::{DbFile, PAGE, Page, value};
+    use etcd_writers::bbolt::{PAGE, Page, value};
+
+    use super::testing::DbFile;
     use super::*;
 
     fn members(file: &[u8]) -> Result<Vec<Pair>, DataError> {

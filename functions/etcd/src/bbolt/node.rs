@@ -221,10 +221,11 @@ pub(crate) fn u64_at(bytes: &[u8], at: usize) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{PAGE, Page, inline, value};
+    use etcd_writers::bbolt::{self, PAGE, Page, inline, value};
+
     use super::*;
 
-    fn leaf(elements: Vec<super::super::testing::Element>) -> Vec<u8> {
+    fn leaf(elements: Vec<bbolt::Element>) -> Vec<u8> {
         Page::Leaf(elements).bytes(3)
     }
 

@@ -1,99 +1,7 @@
-//! Builds small databases byte by byte.
+//! The small databases that this crate's tests read.
 
-use super::meta::fnv;
-use crate::protobuf::testing::{bytes, number};
-
-/// The size of a page in these databases.
-pub(crate) const PAGE: usize = 4096;
-
-/// A page's elements.
-#[derive(Clone)]
-pub(crate) enum Page {
-    /// Keys and the pages under them.
-    Branch(Vec<(Vec<u8>, u64)>),
-    Leaf(Vec<Element>),
-}
-
-/// A leaf's element: flags, key, value.
-pub(crate) type Element = (u32, Vec<u8>, Vec<u8>);
-
-pub(crate) fn value(key: &[u8], value: &[u8]) -> Element {
-    (0, key.to_vec(), value.to_vec())
-}
-
-pub(crate) fn bucket(name: &str, root: u64) -> Element {
-    (
-        1,
-        name.as_bytes().to_vec(),
-        [root.to_le_bytes(), [0; 8]].concat(),
-    )
-}
-
-/// A bucket that is stored in its parent's value.
-pub(crate) fn inline(name: &str, elements: Vec<Element>) -> Element {
-    let page = Page::Leaf(elements).bytes(0);
-    (1, name.as_bytes().to_vec(), [vec![0; 16], page].concat())
-}
-
-/// A revision's key, as etcd's `mvcc` writes it.
-pub(crate) fn revision(main: u64, sub: u64) -> Vec<u8> {
-    [&main.to_be_bytes()[..], b"_", &sub.to_be_bytes()].concat()
-}
-
-/// A key and its value, as `mvcc` writes them.
-fn key_value() -> Vec<u8> {
-    [
-        bytes(1, b"k"),
-        number(2, 1),
-        number(3, 1),
-        number(4, 1),
-        bytes(5, b"v"),
-    ]
-    .concat()
-}
-
-impl Page {
-    pub(crate) fn bytes(&self, id: u64) -> Vec<u8> {
-        let elements: Vec<Element> = match self {
-            Self::Leaf(elements) => elements.clone(),
-            Self::Branch(children) => children
-                .iter()
-                .map(|(key, _)| (0, key.clone(), Vec::new()))
-                .collect(),
-        };
-        let number = |n: usize| u32::try_from(n).expect("small").to_le_bytes();
-        let mut heads = Vec::new();
-        let mut data = Vec::new();
-        for (at, (flags, key, value)) in elements.iter().enumerate() {
-            let position = number((elements.len() - at) * 16 + data.len());
-            match self {
-                Self::Leaf(_) => {
-                    heads.extend(
-                        [
-                            flags.to_le_bytes(),
-                            position,
-                            number(key.len()),
-                            number(value.len()),
-                        ]
-                        .concat(),
-                    );
-                }
-                Self::Branch(children) => {
-                    heads.extend([position, number(key.len())].concat());
-                    heads.extend(children[at].1.to_le_bytes());
-                }
-            }
-            data.extend([&key[..], value].concat());
-        }
-        let flags: u16 = if matches!(self, Self::Leaf(_)) { 2 } else { 1 };
-        let mut page = id.to_le_bytes().to_vec();
-        page.extend(flags.to_le_bytes());
-        page.extend(u16::try_from(elements.len()).expect("few").to_le_bytes());
-        page.extend([0; 4]);
-        page.extend([heads, data].concat());
-        page
-    }
-}
+use etcd_writers::bbolt::{self, Element, FIRST_PAGE, PAGE, Page, bucket, inline, value};
+use etcd_writers::mvcc::{KeyValue, revision};
 
 /// A database: two metas, followed by the given pages.
 #[derive(Clone)]
@@ -149,12 +57,13 @@ impl DbFile {
             ),
         ]);
         let branch = Page::Branch(vec![(revision(1, 0), 4), (revision(3, 0), 5)]);
-        let leaf = |keys: [u64; 2]| {
-            Page::Leaf(
-                keys.map(|main| value(&revision(main, 0), &key_value()))
-                    .into(),
-            )
+        let key_value = KeyValue {
+            created: 1,
+            modified: 1,
+            version: 1,
+            ..KeyValue::new(b"k", b"v")
         };
+        let leaf = |keys: [u64; 2]| Page::Leaf(keys.map(|main| key_value.at(main)).into());
         Self::new(&[root, branch, leaf([1, 2]), leaf([3, main])], 2)
     }
 
@@ -178,34 +87,19 @@ impl DbFile {
         let Page::Leaf(root) = &mut other.pages[0] else {
             panic!("the root is a leaf")
         };
-        root.retain(|(_, key, _)| key != name.as_bytes());
+        root.retain(|bucket| bucket.key != name.as_bytes());
         root.push(inline(name, elements));
-        root.sort_by(|a, b| a.1.cmp(&b.1));
+        root.sort_by(|a, b| a.key.cmp(&b.key));
         other
     }
 
     pub(crate) fn bytes(&self) -> Vec<u8> {
-        let mut file = Vec::new();
-        for (id, (root, txid)) in self.metas.into_iter().enumerate() {
-            let mut meta: Vec<u8> = [0xED0C_DAED_u32, 2, 4096, 0]
-                .into_iter()
-                .flat_map(u32::to_le_bytes)
-                .collect();
-            let high_water = 2 + self.pages.len() as u64;
-            meta.extend(
-                [root, 0, u64::MAX, high_water, txid]
-                    .into_iter()
-                    .flat_map(u64::to_le_bytes),
-            );
-            meta.extend(fnv(&meta).to_le_bytes());
-            let header = [&(id as u64).to_le_bytes()[..], &[4, 0, 0, 0, 0, 0, 0, 0]].concat();
-            file.extend([header, meta].concat());
-            file.resize((id + 1) * PAGE, 0);
-        }
-        for (at, page) in self.pages.iter().enumerate() {
-            file.extend(page.bytes(2 + at as u64));
-            file.resize((3 + at) * PAGE, 0);
-        }
-        file
+        let numbered = self.pages.iter().zip(FIRST_PAGE..);
+        let pages: Vec<_> = numbered.map(|(page, id)| page.bytes(id)).collect();
+        assert!(
+            pages.iter().all(|page| page.len() <= PAGE),
+            "a longer page would take the id of the next one"
+        );
+        bbolt::file(self.metas, &pages)
     }
 }

@@ -1,7 +1,10 @@
 //! Checks small databases.
 
+use etcd_writers::bbolt::{PAGE, Page, bucket, inline, value};
+use etcd_writers::mvcc::revision;
+
 use super::*;
-use crate::bbolt::testing::{DbFile, PAGE, Page, bucket, inline, revision, value};
+use crate::bbolt::testing::DbFile;
 use crate::files::InMemory;
 
 /// The revision, or what is wrong.

@@ -1,9 +1,12 @@
 //! Reads small databases.
 
+use etcd_writers::bbolt::value;
+use etcd_writers::mvcc::revision as revision_key;
+use etcd_writers::protobuf::{bytes, number};
+
 use super::*;
-use crate::bbolt::testing::{DbFile, revision as revision_key, value};
+use crate::bbolt::testing::DbFile;
 use crate::files::InMemory;
-use crate::protobuf::testing::{bytes, number};
 
 fn store(file: &DbFile) -> Result<DatabaseFacts, DataError> {
     read(&Db::open(&InMemory(file.bytes()))?)
@@ -103,7 +106,7 @@ fn a_revision_that_was_compacted_away_counts() {
 
 #[test]
 fn what_etcd_cannot_read_of_members_and_compactions_is_broken() {
-    for (bucket, key, value, why) in [
+    for (bucket, key, contents, why) in [
         (
             "members",
             &b"91bx"[..],
@@ -123,7 +126,7 @@ fn what_etcd_cannot_read_of_members_and_compactions_is_broken() {
             "`finishedCompactRev` in `meta` is not a revision",
         ),
     ] {
-        let file = DbFile::etcd().with_bucket(bucket, vec![(0, key.to_vec(), value.to_vec())]);
+        let file = DbFile::etcd().with_bucket(bucket, vec![value(key, contents)]);
         assert_eq!(store(&file), Err(broken(why)));
     }
 }
@@ -131,7 +134,7 @@ fn what_etcd_cannot_read_of_members_and_compactions_is_broken() {
 #[test]
 fn a_revision_has_its_form() {
     let key = |length: usize, end: u8| {
-        let mut key = [&5_u64.to_be_bytes()[..], b"_", &[0; 8]].concat();
+        let mut key = revision_key(5, 0);
         key.resize(length, end);
         key
     };

@@ -263,7 +263,8 @@ fn has_zero_sector(offset: u64, frame: &[u8]) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::Log;
+    use etcd_writers::wal::Log;
+
     use super::*;
     use crate::files::InMemory;
 

@@ -1,138 +1,40 @@
 //! Databases that claim to be larger than they are, or that are as large as the limits allow.
 
-/// The length in bytes of a page, and of the longest page that is read.
-pub(crate) const PAGE: usize = 4096;
+use etcd_writers::bbolt::{
+    self, ELEMENT, Element, FIRST_PAGE, HEADER, Holds, Kind, PAGE, Page, branch_element, bucket,
+    header, inline, leaf_element, span, value,
+};
+use etcd_writers::mvcc::revision;
+use etcd_writers::protobuf::bytes;
+
+/// The length in bytes of the longest page that is read.
 const LONGEST: usize = 32 << 20;
-/// The length in bytes of a page's header, and of an element's header.
-const HEADER: usize = 16;
-const ELEMENT: usize = 16;
 /// The first page after the root.
-pub(crate) const NEXT: u64 = 3;
+const NEXT: u64 = FIRST_PAGE + 1;
 
-/// A leaf's element: flags, key and value. If the flags are 1, the value is a bucket.
-pub(crate) type Element = (u32, Vec<u8>, Vec<u8>);
-
-fn number(value: usize) -> [u8; 4] {
-    u32::try_from(value).expect("small").to_le_bytes()
+/// A leaf with one value.
+fn leaf(id: u64, key: &[u8], contents: &[u8]) -> Vec<u8> {
+    Page::Leaf(vec![value(key, contents)]).bytes(id)
 }
 
-fn header(id: u64, is_leaf: bool, count: usize, length: usize) -> Vec<u8> {
-    let count = u16::try_from(count).expect("few");
-    let flags: u16 = if is_leaf { 2 } else { 1 };
-    let overflow = number(length.div_ceil(PAGE) - 1);
-    [
-        &id.to_le_bytes()[..],
-        &flags.to_le_bytes(),
-        &count.to_le_bytes(),
-        &overflow,
-    ]
-    .concat()
+fn longest_branch(id: u64, children: Vec<(Vec<u8>, u64)>) -> Vec<u8> {
+    Page::Branch(children).stretched(id, LONGEST)
 }
 
-pub(crate) fn leaf(id: u64, elements: &[Element]) -> Vec<u8> {
-    let data = elements
-        .iter()
-        .map(|(_, key, value)| key.len() + value.len())
-        .sum::<usize>();
-    let mut page = header(
+/// A leaf with a member, without which etcd cannot start.
+fn member(id: u64) -> Vec<u8> {
+    leaf(
         id,
-        true,
-        elements.len(),
-        HEADER + elements.len() * ELEMENT + data,
-    );
-    let mut before = 0;
-    for (at, (flags, key, value)) in elements.iter().enumerate() {
-        let position = (elements.len() - at) * ELEMENT + before;
-        page.extend(flags.to_le_bytes());
-        page.extend([position, key.len(), value.len()].map(number).concat());
-        before += key.len() + value.len();
-    }
-    page.extend(
-        elements
-            .iter()
-            .flat_map(|(_, key, value)| key.iter().chain(value)),
-    );
-    padded(page)
-}
-
-/// A branch whose keys all have the same length. The page has at least `at_least` bytes.
-pub(crate) fn branch(id: u64, keys: &[(Vec<u8>, u64)], at_least: usize) -> Vec<u8> {
-    let length = HEADER
-        + keys
-            .iter()
-            .map(|(key, _)| ELEMENT + key.len())
-            .sum::<usize>();
-    let mut page = header(id, false, keys.len(), length.max(at_least));
-    for (at, (key, child)) in keys.iter().enumerate() {
-        let position = (keys.len() - at) * ELEMENT + at * key.len();
-        page.extend([position, key.len()].map(number).concat());
-        page.extend(child.to_le_bytes());
-    }
-    page.extend(keys.iter().flat_map(|(key, _)| key));
-    page.resize(page.len().max(at_least), 0);
-    padded(page)
-}
-
-fn padded(mut page: Vec<u8>) -> Vec<u8> {
-    page.resize(page.len().next_multiple_of(PAGE), 0);
-    page
-}
-
-pub(crate) fn revision(main: u64, sub: u64) -> Vec<u8> {
-    [&main.to_be_bytes()[..], b"_", &sub.to_be_bytes()].concat()
-}
-
-fn bucket(name: &str, root: u64) -> Element {
-    (1, name.into(), [root.to_le_bytes(), [0; 8]].concat())
-}
-
-fn inline(name: &str, key: &str, value: &[u8]) -> Element {
-    let page = leaf(0, &[(0, key.into(), value.into())]);
-    (
-        1,
-        name.into(),
-        [
-            &[0; 16],
-            &page[..HEADER + ELEMENT + key.len() + value.len()],
-        ]
-        .concat(),
+        b"91bc3c398fb3c146",
+        br#"{"id":10501334649042878790,"name":"a"}"#,
     )
-}
-
-/// A member, without which etcd cannot start.
-fn member() -> Element {
-    (
-        0,
-        b"91bc3c398fb3c146".into(),
-        br#"{"id":10501334649042878790,"name":"a"}"#.into(),
-    )
-}
-
-fn meta(id: u64, pages: usize) -> Vec<u8> {
-    let mut meta: Vec<u8> = [0xED0C_DAED_u32, 2, 4096, 0]
-        .into_iter()
-        .flat_map(u32::to_le_bytes)
-        .collect();
-    meta.extend(
-        [2, 0, u64::MAX, pages as u64, 9]
-            .into_iter()
-            .flat_map(u64::to_le_bytes),
-    );
-    let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    meta.extend(meta.iter().fold(0xcbf2_9ce4_8422_2325, fnv).to_le_bytes());
-    padded([&id.to_le_bytes()[..], &[4, 0, 0, 0, 0, 0, 0, 0], &meta].concat())
 }
 
 /// A db with these pages from [`NEXT`] on. `key` and `members` are the root pages of the buckets
 /// with these names.
-pub(crate) fn db(consistent_index: u64, key: u64, members: u64, pages: &[Vec<u8>]) -> Vec<u8> {
-    db_of_cluster(
-        inline("cluster", "clusterVersion", b"3.4.0"),
-        consistent_index,
-        key,
-        members,
-        pages,
-    )
+fn db(consistent_index: u64, key: u64, members: u64, pages: &[Vec<u8>]) -> Vec<u8> {
+    let cluster = inline("cluster", vec![value(b"clusterVersion", b"3.4.0")]);
+    db_of_cluster(cluster, consistent_index, key, members, pages)
 }
 
 fn db_of_cluster(
@@ -142,25 +44,35 @@ fn db_of_cluster(
     members: u64,
     pages: &[Vec<u8>],
 ) -> Vec<u8> {
-    let root = [
+    let index = value(b"consistent_index", &consistent_index.to_be_bytes());
+    let root = Page::Leaf(vec![
         cluster,
         bucket("key", key),
         bucket("members", members),
-        inline("meta", "consistent_index", &consistent_index.to_be_bytes()),
-    ];
-    let pages = [leaf(2, &root), pages.concat()].concat();
-    let count = 2 + pages.len() / PAGE;
-    [meta(0, count), meta(1, count), pages].concat()
+        inline("meta", vec![index]),
+    ]);
+    let pages = [&[root.bytes(FIRST_PAGE)], pages].concat();
+    bbolt::file([(FIRST_PAGE, 9); 2], &pages)
+}
+
+/// The buckets beside `key` in a sound database.
+pub(crate) fn small_buckets(consistent_index: u64) -> [(&'static str, Vec<Element>); 3] {
+    let index = value(b"consistent_index", &consistent_index.to_be_bytes());
+    [
+        ("cluster", vec![value(b"clusterVersion", b"3.4.0")]),
+        ("members", Vec::new()),
+        ("meta", vec![index]),
+    ]
 }
 
 /// A page of 16 MiB with a thousand values. Each value extends to the end of the page.
 pub(crate) fn values_that_overlap(consistent_index: u64) -> Vec<u8> {
     let (length, count) = (16 << 20, 1000);
-    let mut page = header(NEXT, true, count, length);
+    let mut page = header(NEXT, Kind::Leaf, count, length);
     let keys = HEADER + count * ELEMENT;
     for at in 0..count {
         let (from, key) = (HEADER + at * ELEMENT, keys + at * 4);
-        page.extend([0, key - from, 4, length - key - 4].map(number).concat());
+        page.extend(leaf_element(Holds::Value, key - from, 4, length - key - 4));
     }
     page.extend((0..count).flat_map(|at| u32::try_from(at).expect("small").to_be_bytes()));
     page.resize(length, b'x');
@@ -169,7 +81,7 @@ pub(crate) fn values_that_overlap(consistent_index: u64) -> Vec<u8> {
         consistent_index,
         last,
         NEXT,
-        &[page, leaf(last, &[(0, revision(1, 0), Vec::new())])],
+        &[page, leaf(last, &revision(1, 0), b"")],
     )
 }
 
@@ -177,20 +89,13 @@ pub(crate) fn values_that_overlap(consistent_index: u64) -> Vec<u8> {
 pub(crate) fn keys_that_overlap(consistent_index: u64) -> Vec<u8> {
     let count = 30_000;
     let length = HEADER + count * (ELEMENT + 1) + 17;
-    let mut page = header(NEXT, false, count, length);
+    let mut page = header(NEXT, Kind::Branch, count, length);
     for at in 0..count {
-        page.extend([(count - at) * ELEMENT, 17 + at].map(number).concat());
-        page.extend((NEXT + 1000).to_le_bytes());
+        page.extend(branch_element((count - at) * ELEMENT, 17 + at, NEXT + 1000));
     }
     page.extend([revision(1, 0), vec![1; count]].concat());
-    let page = padded(page);
-    let last = NEXT + (page.len() / PAGE) as u64;
-    db(
-        consistent_index,
-        NEXT,
-        last,
-        &[page, leaf(last, &[member()])],
-    )
+    let last = NEXT + span(&page);
+    db(consistent_index, NEXT, last, &[page, member(last)])
 }
 
 /// Nested branches with as many keys as a page can have. Each branch is the first child of the one
@@ -216,13 +121,10 @@ pub(crate) fn wide_branches(consistent_index: u64) -> Vec<u8> {
         let keys: Vec<_> = (0..65_535)
             .map(|digit| (key(digit), child(digit)))
             .collect();
-        branch(id, &keys, 0)
+        Page::Branch(keys).bytes(id)
     };
     let mut pages: Vec<Vec<u8>> = digits.into_iter().enumerate().map(level).collect();
-    pages.extend([
-        leaf(last, &[(0, revision(1 << 62, 0), Vec::new())]),
-        leaf(last + 1, &[member()]),
-    ]);
+    pages.extend([leaf(last, &revision(1 << 62, 0), b""), member(last + 1)]);
     db(consistent_index, NEXT, last + 1, &pages)
 }
 
@@ -261,11 +163,11 @@ pub(crate) fn long_keys(consistent_index: u64) -> Vec<u8> {
             .collect::<Vec<_>>()
     };
     let pages = [
-        branch(NEXT, &root.collect::<Vec<_>>(), LONGEST),
-        branch(first, &below(0), LONGEST),
-        branch(second, &below(1), LONGEST),
-        leaf(last, &[(0, revision(1 << 62, 0), Vec::new())]),
-        leaf(last + 1, &[member()]),
+        longest_branch(NEXT, root.collect()),
+        longest_branch(first, below(0)),
+        longest_branch(second, below(1)),
+        leaf(last, &revision(1 << 62, 0), b""),
+        member(last + 1),
     ];
     let pages = [&pages[..], &vec![vec![0; PAGE]; count]].concat();
     db(consistent_index, NEXT, last + 1, &pages)
@@ -275,31 +177,22 @@ pub(crate) fn long_keys(consistent_index: u64) -> Vec<u8> {
 pub(crate) fn longest_pages(consistent_index: u64) -> Vec<u8> {
     let size = (LONGEST / PAGE) as u64;
     let above = |at: u64| {
-        branch(
+        longest_branch(
             NEXT + at * size,
-            &[(revision(1, 0), NEXT + (at + 1) * size)],
-            LONGEST,
+            vec![(revision(1, 0), NEXT + (at + 1) * size)],
         )
     };
     // A `mvccpb.KeyValue` that has only a value: the field's tag, its length in four bytes, and the
     // bytes.
     let length = LONGEST - HEADER - ELEMENT - 17 - 5;
-    let bytes = [
-        length & 0x7f | 0x80,
-        length >> 7 & 0x7f | 0x80,
-        length >> 14 & 0x7f | 0x80,
-        length >> 21,
-    ];
-    let mut value = vec![5 << 3 | 2];
-    value.extend(bytes.map(|byte| u8::try_from(byte).expect("eight bits")));
-    value.resize(value.len() + length, 7);
-    let lowest = leaf(NEXT + 2 * size, &[(0, revision(1, 0), value)]);
+    let key_value = bytes(5, &vec![7; length]);
+    let lowest = leaf(NEXT + 2 * size, &revision(1, 0), &key_value);
     let last = NEXT + 3 * size;
     db(
         consistent_index,
         NEXT,
         last,
-        &[above(0), above(1), lowest, leaf(last, &[member()])],
+        &[above(0), above(1), lowest, member(last)],
     )
 }
 
@@ -308,11 +201,8 @@ pub(crate) fn longest_version(consistent_index: u64) -> Vec<u8> {
     let name = b"clusterVersion";
     let version = leaf(
         NEXT,
-        &[(
-            0,
-            name.to_vec(),
-            vec![b'3'; LONGEST - HEADER - ELEMENT - name.len()],
-        )],
+        name,
+        &vec![b'3'; LONGEST - HEADER - ELEMENT - name.len()],
     );
     let last = NEXT + (LONGEST / PAGE) as u64;
     db_of_cluster(
@@ -320,6 +210,6 @@ pub(crate) fn longest_version(consistent_index: u64) -> Vec<u8> {
         consistent_index,
         last,
         last,
-        &[version, leaf(last, &[member()])],
+        &[version, member(last)],
     )
 }

@@ -11,16 +11,19 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use etcd_backup_etcd::files::{DataError, DirectoryEntry, File, FileKind, Files, Free};
 use etcd_backup_etcd::history::{History, LogEntries, Spool};
+use etcd_writers::database;
+use etcd_writers::mvcc::KeyValue;
+use etcd_writers::protobuf::{bytes, message};
+use etcd_writers::wal::Log;
 
-use crate::db::{Element, NEXT, PAGE, branch, db, leaf, revision};
-use crate::log::{bytes, number, segment};
+use crate::db::small_buckets;
 use crate::most_held;
 
 /// How many keys there are. The log writes each of them once more.
 const KEYS: u64 = 40_000;
 /// The length of a value in bytes.
 const VALUE: usize = 1000;
-const IN_PAGE: u64 = 1000;
+const IN_PAGE: usize = 1000;
 /// The most memory in bytes for a key and its change, and for all the rest.
 const PER_KEY: u64 = 400;
 const BUFFERS: u64 = 8 << 20;
@@ -33,53 +36,39 @@ fn key(at: u64) -> Vec<u8> {
     format!("/registry/configmaps/a-namespace/an-object-{at}").into()
 }
 
-/// A database that has this many versions of each key.
-fn database(versions: u64) -> Vec<u8> {
-    let element = |at: u64| -> Element {
-        let created = 2 + at % KEYS;
-        let modified = 2 + at;
-        let fields = [
-            bytes(1, &key(at % KEYS)),
-            number(2, created),
-            number(3, modified),
-            number(4, 1 + at / KEYS),
-            bytes(5, &[7; VALUE]),
-        ];
-        (0, revision(modified, 0), fields.concat())
+/// Writes a database that has this many versions of each key.
+fn write_database(path: &Path, versions: u64) {
+    let element = |at: u64| {
+        let key_value = KeyValue {
+            key: &key(at % KEYS),
+            created: 2 + at % KEYS,
+            modified: 2 + at,
+            version: 1 + at / KEYS,
+            value: &[7; VALUE],
+            lease: 0,
+        };
+        key_value.at(key_value.modified)
     };
-    let (members, root) = (NEXT, NEXT + 1);
-    let mut pages = vec![leaf(members, &[]), Vec::new()];
-    let mut children = Vec::new();
-    let mut next = root + 1;
-    for page in 0..versions * KEYS / IN_PAGE {
-        let keys = page * IN_PAGE..(page + 1) * IN_PAGE;
-        let elements: Vec<_> = keys.map(element).collect();
-        children.push((elements[0].1.clone(), next));
-        let page = leaf(next, &elements);
-        next += (page.len() / PAGE) as u64;
-        pages.push(page);
-    }
-    pages[1] = branch(root, &children, 0);
-    db((versions - 1) * KEYS, root, members, &pages)
+    let revisions = (0..versions * KEYS).map(element);
+    let buckets = small_buckets((versions - 1) * KEYS);
+    database::write(path, revisions, IN_PAGE, &buckets).expect("there is room");
 }
 
 fn log() -> Vec<u8> {
-    const ENTRY: u64 = 2;
-    segment((0..KEYS).map(|at| {
-        let put = bytes(4, &[bytes(1, &key(at)), bytes(2, &[7; VALUE])].concat());
-        (
-            ENTRY,
-            [number(2, 1), number(3, 1 + at), bytes(4, &put)].concat(),
-        )
-    }))
+    let mut log = Log::new();
+    for at in 0..KEYS {
+        let put = message(4, &[bytes(1, &key(at)), bytes(2, &[7; VALUE])]);
+        log.entry(1, 1 + at, &put);
+    }
+    log.take()
 }
 
 #[test]
 fn a_replay_keeps_no_values_and_reads_each_database_once() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("large-history");
     fs::create_dir_all(&folder).expect("a folder");
-    fs::write(folder.join("earlier"), database(1)).expect("there is room");
-    fs::write(folder.join("later"), database(2)).expect("there is room");
+    write_database(&folder.join("earlier"), 1);
+    write_database(&folder.join("later"), 2);
     fs::write(folder.join(SEGMENT), log()).expect("there is room");
     fs::write(folder.join("spool"), []).expect("there is room");
     let measured = Command::new(std::env::current_exe().expect("this test"))

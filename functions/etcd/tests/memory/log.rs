@@ -1,5 +1,8 @@
 //! Logs with records of the maximum length, and large `.snap` files.
 
+use etcd_writers::protobuf::{bytes, header, number};
+use etcd_writers::wal::{Log, MEMBER, METADATA, metadata};
+
 use crate::volume::{BLOCK, Volume};
 
 /// The length of the longest record in bytes.
@@ -10,68 +13,20 @@ const SNAP_BLOCKS: u64 = 117_187;
 /// The space in bytes for a message's other fields, which are a few numbers.
 const ROOM: usize = 64;
 
-fn varint(mut number: u64) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    while number > 0x7f {
-        bytes.push(u8::try_from(number & 0x7f).expect("seven bits") | 0x80);
-        number >>= 7;
-    }
-    bytes.push(u8::try_from(number).expect("seven bits"));
-    bytes
-}
-
-pub(crate) fn number(field: u64, number: u64) -> Vec<u8> {
-    [varint(field << 3), varint(number)].concat()
-}
-
-pub(crate) fn bytes(field: u64, bytes: &[u8]) -> Vec<u8> {
-    [
-        &varint(field << 3 | 2)[..],
-        &varint(bytes.len() as u64),
-        bytes,
-    ]
-    .concat()
-}
-
 /// A segment whose first entry and two metadata records have the maximum length.
 pub(crate) fn longest_records() -> Vec<u8> {
-    let long = vec![7; LONGEST - ROOM];
-    let metadata = [number(1, 0xa), number(2, 0xc), bytes(3, &long)].concat();
-    let entry = [number(2, 1), number(3, 1), bytes(4, &long)].concat();
-    segment([
-        (4, Vec::new()),
-        (1, metadata.clone()),
-        (5, number(1, 0)),
-        (1, metadata),
-        (2, entry),
-    ])
-}
-
-/// A segment of records, each with its kind and its data.
-pub(crate) fn segment(records: impl IntoIterator<Item = (u64, Vec<u8>)>) -> Vec<u8> {
-    let mut segment = Vec::new();
-    let mut crc = 0;
-    for (kind, data) in records {
-        crc = crc32c::crc32c_append(crc, &data);
-        let record = [number(1, kind), number(2, crc.into()), bytes(3, &data)].concat();
-        assert!(record.len() <= LONGEST);
-        let padding = (8 - record.len() % 8) % 8;
-        let flag = if padding == 0 {
-            0
-        } else {
-            (0x80 | padding as u64) << 56
-        };
-        segment.extend((record.len() as u64 | flag).to_le_bytes());
-        segment.extend(record);
-        segment.extend(vec![0; padding]);
-    }
-    segment
+    let sevens = vec![7; LONGEST - ROOM];
+    let long_metadata = [metadata(MEMBER), bytes(3, &sevens)].concat();
+    let mut log = Log::with_metadata(long_metadata.clone());
+    log.snapshot(0, 0);
+    log.record(METADATA, &long_metadata);
+    log.entry(1, 1, &sevens);
+    log.take()
 }
 
 /// Replaces a file by a large `.snap` with this position in the log. Its other bytes are sevens.
 pub(crate) fn large_snap(volume: &mut Volume, inode: u64, index: u64, term: u64) {
     let position = bytes(2, &[number(2, index), number(3, term)].concat());
-    let header = |field: u64, length: u64| [varint(field << 3 | 2), varint(length)].concat();
     // The header and the position each take less than one block.
     let sevens = (SNAP_BLOCKS + 1) * BLOCK;
     let beginning = header(1, sevens);

@@ -13,12 +13,15 @@ use etcd_backup_etcd::files::{self, DataError};
 use etcd_backup_etcd::history::History;
 use etcd_backup_kubernetes::timeline::Timeline;
 use etcd_backup_kubernetes::{Form, Index, Wanted};
+use etcd_writers::bbolt::{Element, PAGE};
+use etcd_writers::database;
+use etcd_writers::mvcc::KeyValue;
 use flate2::read::GzDecoder;
 use proptest::prelude::*;
 use proptest::sample;
 use proptest::test_runner::TestRunner;
 
-use crate::db::{Element, NEXT, PAGE, branch, db, leaf, revision};
+use crate::db::small_buckets;
 use crate::{MOST, most_held};
 
 /// How many versions a page has. bbolt can count to 65,535.
@@ -27,62 +30,32 @@ const PAGES: u64 = 40;
 /// The API server accepts about as many bytes in one request (`--max-request-bytes` of etcd).
 const LARGE: usize = 1_500_000;
 
-fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
-    let seven_bits = |length: usize| u8::try_from(length & 0x7f).expect("seven bits");
-    let mut field = vec![number << 3 | 2];
-    let mut length = bytes.len();
-    while length > 0x7f {
-        field.push(seven_bits(length) | 0x80);
-        length >>= 7;
-    }
-    field.push(seven_bits(length));
-    [&field, bytes].concat()
-}
-
 /// A version of an object, as the API server and etcd write it.
 fn version(at: u64, namespace: &str, name: &str, text: &str) -> Element {
     let object = format!(
         r#"{{"apiVersion":"example.com/v1","kind":"Order","metadata":{{"name":"{name}","namespace":"{namespace}"}},"text":"{text}"}}"#
     );
     let key = format!("/registry/example.com/orders/{namespace}/{name}");
-    (
-        0,
-        revision(at, 0),
-        [field(1, key.as_bytes()), field(5, object.as_bytes())].concat(),
-    )
+    KeyValue::new(key.as_bytes(), object.as_bytes()).at(at)
 }
 
 /// A million objects of one namespace, a million versions of one object of another, and a large
 /// object.
-fn many() -> Vec<u8> {
-    let page = |number: u64| -> Vec<Element> {
-        let versions = number * IN_PAGE..(number + 1) * IN_PAGE;
-        let one = |at| match number % 2 {
-            0 => version(at, "catalog", &format!("order-{at}"), ""),
-            _ => version(at, "payments", "often", &at.to_string()),
-        };
-        versions.map(one).collect()
+fn write_many(path: &Path) {
+    let small = |at: u64| match at / IN_PAGE % 2 {
+        0 => version(at, "catalog", &format!("order-{at}"), ""),
+        _ => version(at, "payments", "often", &at.to_string()),
     };
-    let last = vec![version(
-        PAGES * IN_PAGE,
-        "payments",
-        "large",
-        &"x".repeat(LARGE),
-    )];
-    let (mut next, mut children, mut leaves) = (NEXT + 1, Vec::new(), Vec::new());
-    for elements in (0..PAGES).map(page).chain([last]) {
-        children.push((elements[0].1.clone(), next));
-        leaves.push(leaf(next, &elements));
-        next += (leaves[leaves.len() - 1].len() / PAGE) as u64;
-    }
-    leaves.insert(0, branch(NEXT, &children, 0));
-    db(1, NEXT, NEXT, &leaves)
+    let large = version(PAGES * IN_PAGE, "payments", "large", &"x".repeat(LARGE));
+    let versions = (0..PAGES * IN_PAGE).map(small).chain([large]);
+    let in_leaf = usize::try_from(IN_PAGE).expect("small");
+    database::write(path, versions, in_leaf, &small_buckets(1)).expect("there is room");
 }
 
 #[test]
 fn a_namespace_among_a_million_versions_takes_little_memory() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("many-objects.db");
-    std::fs::write(&file, many()).expect("there is room");
+    write_many(&file);
     let mut measuring = Command::new(std::env::current_exe().expect("this test"));
     measuring
         .args(["--exact", "objects::measured", "--ignored", "--nocapture"])

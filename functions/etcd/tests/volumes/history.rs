@@ -6,45 +6,14 @@ use std::sync::Arc;
 use etcd_backup_etcd::Database;
 use etcd_backup_etcd::files::{File, Files, InMemory, mount};
 use etcd_backup_etcd::history::{History, LogEntries, NoReplay, consistent_index};
+use etcd_writers::bbolt::{self, FIRST_PAGE, Page, inline};
 
 use crate::image::{Fixture, fixture, fixtures};
 
 /// A database with the empty buckets `key` and `meta`.
 fn empty_db() -> Arc<dyn File> {
-    const PAGE: usize = 4096;
-    const LEAF: u64 = 2;
-    const META: u64 = 4;
-    const ROOT: u64 = 2;
-    let words =
-        |words: &[u64]| -> Vec<u8> { words.iter().flat_map(|word| word.to_le_bytes()).collect() };
-
-    // The magic with the version, the size of a page, the root, no free pages, and three pages.
-    let mut meta = words(&[0x2_ED0C_DAED, PAGE as u64, ROOT, 0, u64::MAX, 3, 1]);
-    let fnv = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    meta.extend(meta.iter().fold(0xcbf2_9ce4_8422_2325, fnv).to_le_bytes());
-    let bucket = words(&[0, 0, 0, LEAF]);
-    // For each bucket: its flag, where its name begins, and the lengths of the name and the rest.
-    let elements = [1_u32, 32, 3, 32, 1, 51, 4, 32]
-        .map(u32::to_le_bytes)
-        .concat();
-    let pages = [
-        [words(&[0, META]), meta.clone()].concat(),
-        [words(&[1, META]), meta].concat(),
-        [
-            &words(&[ROOT, LEAF | 2 << 16])[..],
-            &elements,
-            b"key",
-            &bucket,
-            b"meta",
-            &bucket,
-        ]
-        .concat(),
-    ];
-    let mut file = Vec::new();
-    for page in pages {
-        file.extend(page);
-        file.resize(file.len().next_multiple_of(PAGE), 0);
-    }
+    let root = Page::Leaf(vec![inline("key", Vec::new()), inline("meta", Vec::new())]);
+    let file = bbolt::file([(FIRST_PAGE, 1); 2], &[root.bytes(FIRST_PAGE)]);
     Arc::new(InMemory(file))
 }
 

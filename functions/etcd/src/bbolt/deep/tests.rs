@@ -2,7 +2,9 @@
 
 use std::sync::Mutex;
 
-use super::super::testing::{DbFile, PAGE, Page, bucket, inline, value};
+use etcd_writers::bbolt::{PAGE, Page, bucket, inline, value};
+
+use super::super::testing::DbFile;
 use super::*;
 use crate::files::{File, InMemory};
 

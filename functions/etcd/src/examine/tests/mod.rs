@@ -8,12 +8,14 @@ mod told;
 mod versions;
 mod volume;
 
+use etcd_writers::bbolt::PAGE;
+use etcd_writers::wal::Log as Wal;
+
 use super::*;
 use crate::Verdict::{Corrupt, Degraded, Ok as Sound, Unsupported};
-use crate::bbolt::testing::{DbFile, PAGE};
+use crate::bbolt::testing::DbFile;
 use crate::snap::testing::snap;
 use crate::tests::Tree;
-use crate::wal::testing::Log as Wal;
 
 const DB: &str = "data/t/member/snap/db";
 const SNAP: &str = "data/t/member/snap/0000000000000001-0000000000000004.snap";

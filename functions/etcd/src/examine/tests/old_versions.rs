@@ -1,7 +1,8 @@
 //! etcd 2.2 to 3.3, in the cases that no test with a real volume has.
 
+use etcd_writers::protobuf::{bytes, number};
+
 use super::*;
-use crate::protobuf::testing::{bytes, number};
 
 fn set_version(version: &str) -> Vec<u8> {
     [

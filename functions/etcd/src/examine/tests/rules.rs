@@ -1,5 +1,8 @@
 //! Breaks the rules between db, log and snapshots, one at a time.
 
+use etcd_writers::bbolt::value;
+use etcd_writers::wal::MEMBER;
+
 use super::*;
 
 #[test]
@@ -25,7 +28,7 @@ fn the_db_may_not_be_ahead_of_the_log() {
 #[test]
 fn a_followers_db_may_be_ahead_of_a_log_that_was_being_written() {
     let follower = |members: u8, change: fn(&mut Vec<u8>)| {
-        let member = |id: u8| (0, vec![b'0' + id], format!("{{\"id\":{id}}}").into_bytes());
+        let member = |id: u8| value(&[b'0' + id], format!("{{\"id\":{id}}}").as_bytes());
         let db = DbFile::etcd_at(7, 10).with_bucket("members", (1..=members).map(member).collect());
         let mut tree = directory(8);
         tree.0.insert(DB.to_owned(), db.bytes());
@@ -126,7 +129,7 @@ fn the_log_must_begin_where_the_snapshot_ends() {
 
 #[test]
 fn the_log_must_record_what_it_is_read_from() {
-    let mut wal = Wal::without_a_snapshot();
+    let mut wal = Wal::without_a_snapshot(MEMBER);
     wal.entries(1, 1..=9);
     let tree = Tree::new([(DB, DbFile::etcd_at(4, 9).bytes()), (FIRST, wal.bytes())]);
     let reason = judged(&tree, Depth::Shallow).reason.expect("corrupt");

@@ -1,5 +1,7 @@
 //! Judges the same data directory for clusters of different versions.
 
+use etcd_writers::protobuf::{bytes, number};
+
 use super::*;
 use crate::snap;
 
@@ -146,7 +148,13 @@ fn a_request_to_the_v2_store_is_too_much_for_3_7() {
         move |tree: &mut Tree| {
             let mut wal = Wal::new();
             wal.entries(1, 1..=3);
-            wal.v2_request(1, 4);
+            // etcd 3.5 writes this request to the v2 store when a member publishes its name.
+            let request = [
+                number(1, 7),
+                bytes(2, b"PUT"),
+                bytes(3, b"/0/members/a/attributes"),
+            ];
+            wal.entry(1, 4, &request.concat());
             wal.entries(1, 5..=9);
             if snapshot {
                 wal.snapshot(5, 1);
@@ -200,7 +208,8 @@ fn what_is_not_known_is_never_corrupt() {
     );
     let record = |tree: &mut Tree| {
         let mut wal = Wal::new();
-        wal.unknown(6);
+        let unknown_type = 6;
+        wal.record(unknown_type, b"?");
         tree.0
             .retain(|path, _| !path.contains("/wal/") && !path.contains(".snap"));
         tree.0.insert(FIRST.to_owned(), wal.bytes());

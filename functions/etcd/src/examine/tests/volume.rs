@@ -57,7 +57,7 @@ fn an_empty_state_holds_back_etcd_manager() {
 /// time. The database has the cluster's version, which stays until the last member is upgraded.
 #[test]
 fn a_member_that_was_upgraded_before_the_others_is_sound_and_has_two_versions() {
-    use crate::protobuf::testing::bytes;
+    use etcd_writers::protobuf::bytes;
 
     let mut tree = directory(8);
     let without_state = on_its_volume(&tree);

@@ -1,13 +1,14 @@
 //! Which earlier copy of a member may join a later one, and the last put in a log.
 
 use etcd_backup_contract::position::Ancestry;
+use etcd_writers::wal::Log;
 
 use super::building::data_dir;
 use super::requests::{all_of, put};
+use crate::Findings;
 use crate::files::InMemory;
 use crate::history::{MemberLog, ancestry, find_last_put};
 use crate::tests::Tree;
-use crate::{Findings, wal};
 
 /// A member's log, and what an examination finds in it.
 pub(super) struct Copy {
@@ -19,7 +20,7 @@ impl Copy {
     /// Each entry is its term and its contents. The first has the index `after + 1`. If that is not
     /// 1, the member has received the leader's database up to there.
     pub(super) fn of(after: u64, entries: &[(u64, Vec<u8>)], commit: u64) -> Self {
-        let mut segment = wal::testing::Log::new();
+        let mut segment = Log::new();
         if after > 0 {
             segment.snapshot(after, 1);
             segment.state(1, after);

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::bbolt::testing::{DbFile, Element, Page, bucket, revision, value};
+use etcd_writers::bbolt::{Element, Page, bucket, value};
+use etcd_writers::mvcc::{KeyValue, deleted, revision};
+use etcd_writers::protobuf::number;
+use etcd_writers::wal::{Log, segment_name};
+
+use crate::bbolt::testing::DbFile;
 use crate::files::{File, InMemory};
 use crate::history::{History, LogEntries, NoReplay};
-use crate::protobuf::testing::{bytes, number};
 use crate::tests::Tree;
-use crate::wal;
 
 /// The index of [`Database::base`].
 pub(super) const BASE: u64 = 10;
@@ -63,22 +66,23 @@ impl Database {
         let main = self.main;
         let [created, version] = self.existing.entry(key.to_owned()).or_insert([main, 0]);
         *version += 1;
-        let fields = [
-            bytes(1, key.as_bytes()),
-            number(2, *created),
-            number(3, main),
-            number(4, *version),
-            bytes(5, value.as_bytes()),
-            number(6, lease),
-        ];
-        self.with("key", &revision(main, 0), &fields.concat())
+        let key_value = KeyValue {
+            key: key.as_bytes(),
+            created: *created,
+            modified: main,
+            version: *version,
+            value: value.as_bytes(),
+            lease,
+        };
+        let element = key_value.at(main);
+        self.with("key", &element.key, &element.value)
     }
 
     pub(super) fn delete(mut self, key: &str) -> Self {
         self.main += 1;
         self.existing.remove(key);
-        let tombstone = [&revision(self.main, 0)[..], b"t"].concat();
-        self.with("key", &tombstone, &bytes(1, key.as_bytes()))
+        let tombstone = deleted(self.main, key);
+        self.with("key", &tombstone.key, &tombstone.value)
     }
 
     pub(super) fn empty_record(mut self, main: u64) -> Self {
@@ -133,7 +137,7 @@ pub(super) fn data_dir(segments: impl IntoIterator<Item = ([u64; 2], Vec<u8>)>) 
     let mut tree = Tree::new([]);
     for ([sequence, index], bytes) in segments {
         tree.0.insert(
-            format!("data/member/wal/{sequence:016x}-{index:016x}.wal"),
+            format!("data/member/wal/{}", segment_name(sequence, index)),
             bytes,
         );
     }
@@ -145,13 +149,13 @@ pub(super) fn read(files: &Tree, after_index: u64) -> Result<LogEntries, NoRepla
 }
 
 /// Reads the only segment of a log, after [`BASE`].
-pub(super) fn read_segment(segment: &wal::testing::Log) -> Result<LogEntries, NoReplay> {
+pub(super) fn read_segment(segment: &Log) -> Result<LogEntries, NoReplay> {
     read(&data_dir([([0, 0], segment.bytes())]), BASE)
 }
 
 /// A segment with these committed requests after [`BASE`].
-pub(super) fn segment_of(requests: &[Vec<u8>]) -> wal::testing::Log {
-    let mut segment = wal::testing::Log::new();
+pub(super) fn segment_of(requests: &[Vec<u8>]) -> Log {
+    let mut segment = Log::new();
     for (request, index) in requests.iter().zip(BASE + 1..) {
         segment.entry(1, index, request);
     }

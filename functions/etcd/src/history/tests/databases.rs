@@ -3,13 +3,16 @@
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
+use etcd_writers::bbolt::{PAGE, Page, bucket, value};
+use etcd_writers::mvcc::revision;
+use etcd_writers::protobuf::bytes;
+
 use super::building::{Database, told_after};
-use crate::bbolt::testing::{DbFile, PAGE, Page, bucket, revision, value};
+use crate::bbolt::testing::DbFile;
 use crate::error::DataError;
 use crate::files::{File, InMemory};
 use crate::history::stored::database_changed;
 use crate::history::{History, Place, Reach};
-use crate::protobuf::testing::bytes;
 
 fn history_of(file: &DbFile) -> Result<History, DataError> {
     History::of_database(Arc::new(InMemory(file.bytes())))

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use etcd_writers::bbolt::PAGE;
 use proptest::prelude::*;
 
 use super::building::{BASE, Database, data_dir, log_of, read, segment_of, told_after};
 use super::proofs::{later, requests};
 use super::requests::{all_of, compare, delete_range, put, read_at, transaction};
-use crate::bbolt::testing::PAGE;
 use crate::files::InMemory;
 use crate::history::{History, NoReplay};
 use crate::hostile::{Change, changed, changes};

@@ -1,17 +1,18 @@
 //! Which entries of a log count, and when a log is refused.
 
+use etcd_writers::wal::Log;
+
 use super::building::{BASE, Database, data_dir, read, read_segment, segment_of, tail_of};
 use super::requests::put;
 use crate::error::DataError;
 use crate::files::InMemory;
 use crate::history::{History, LogEntries, NoReplay, PartialLog};
-use crate::wal;
 
 fn put_c(value: &str) -> Vec<u8> {
     put("c", value).request()
 }
 
-fn tail(segment: &wal::testing::Log) -> Result<String, NoReplay> {
+fn tail(segment: &Log) -> Result<String, NoReplay> {
     read_segment(segment).map(|log| tail_of(&log))
 }
 
@@ -126,8 +127,8 @@ fn a_missing_or_damaged_segment_is_named() {
 }
 
 /// The tail of the first log, with the holes that the others can fill.
-fn filled(own: &wal::testing::Log, others: &[&wal::testing::Log]) -> Result<String, NoReplay> {
-    let files = |segment: &wal::testing::Log| data_dir([([0, 0], segment.bytes())]);
+fn filled(own: &Log, others: &[&Log]) -> Result<String, NoReplay> {
+    let files = |segment: &Log| data_dir([([0, 0], segment.bytes())]);
     let mut log = PartialLog::read(&files(own), "data", BASE, Box::new(InMemory(Vec::new())))?;
     for other in others {
         log.fill(&files(other), "data")?;

@@ -1,6 +1,6 @@
 //! Builds the requests of a log, by the numbers in etcd's `rpc.proto` and `raft_internal.proto`.
 
-use crate::protobuf::testing::{bytes, number};
+use etcd_writers::protobuf::{bytes, number};
 
 pub(super) const NO_SPACE: u64 = 1;
 pub(super) const CORRUPT: u64 = 2;

@@ -1,12 +1,13 @@
 //! What each kind of request does. All begin at `Database::base`.
 
+use etcd_writers::protobuf::{bytes, number};
+
 use super::building::{BASE, Database, log_of, tail_of, told_after};
 use super::requests::{
     CORRUPT, NO_SPACE, all_of, compact, compare, delete, delete_range, disarm, grant, grant_for,
     put, raise, read_at, request, revoke, transaction,
 };
 use crate::history::{History, NoReplay};
-use crate::protobuf::testing::{bytes, number};
 
 fn after(requests: &[Vec<u8>]) -> String {
     tail_of(&log_of(requests))

@@ -1,6 +1,8 @@
 //! Reads small logs.
 
-use super::super::testing::{self, Log};
+use etcd_writers::wal::{Log, METADATA, metadata};
+
+use super::super::testing;
 use super::*;
 use crate::files::InMemory;
 
@@ -90,7 +92,7 @@ fn of_segments_before_it_only_whose_they_are_is_read() {
     );
     assert!(after(Vec::new()).is_err(), "empty");
     let of_member = |member| {
-        let mut log = Log::of(member, 0xc);
+        let mut log = Log::without_a_snapshot(member);
         log.entry(1, 1, b"value");
         log.cut()
     };
@@ -208,7 +210,7 @@ fn another_members_record_and_more_bytes_than_the_volume_has_are_refused() {
     let mut log = Log::new();
     let mut too_many = log.bytes();
     too_many.resize((1 << 20) + 1, 0);
-    log.metadata(0xb, 0xc);
+    log.record(METADATA, &metadata(0xb));
     for bytes in [log.bytes(), too_many] {
         assert!(read(&[(FIRST, bytes)], 0, Depth::Shallow).is_err());
     }

@@ -1,11 +1,11 @@
 //! Random messages of every type.
 
+use etcd_writers::protobuf::{bytes, number, varint};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
 use super::super::names::{self, Field, Shape, ValueType as Type};
 use super::Decoder;
-use crate::testing::{bytes, number, varint};
 
 /// Makes random objects, in protobuf and as JSON. It writes the forms that `message.rs` reads, from
 /// the same names.

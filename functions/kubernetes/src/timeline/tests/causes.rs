@@ -1,11 +1,12 @@
 //! Where a deletion begins, and which deletions are one accident.
 
+use etcd_writers::kubernetes::stored;
+use etcd_writers::protobuf::{bytes, number};
 use serde_json::json;
 
 use super::etcd::{
     Etcd, accident, accidents_of, definition, everything, named, object, record, time,
 };
-use crate::testing::{bytes, number, stored};
 use crate::timeline::Damage;
 
 #[test]

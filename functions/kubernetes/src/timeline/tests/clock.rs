@@ -1,7 +1,9 @@
 //! The time of a revision.
 
+use etcd_writers::kubernetes::stored;
+use etcd_writers::protobuf::{bytes, number};
+
 use super::etcd::{ENCRYPTED, Etcd, SCHEDULER, everything, lease, object, time};
-use crate::testing::{bytes, number, stored};
 use crate::timeline::{Clock, Tick};
 
 fn clock_since(etcd: &Etcd, first: i64) -> Clock {

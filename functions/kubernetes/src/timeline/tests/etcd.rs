@@ -4,11 +4,15 @@ use std::sync::Arc;
 
 use etcd_backup_etcd::files::InMemory;
 use etcd_backup_etcd::history::History;
+use etcd_writers::bbolt::Element;
+use etcd_writers::kubernetes::stored;
+use etcd_writers::mvcc::deleted;
+use etcd_writers::protobuf::{bytes, number};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::Wanted;
-use crate::testing::{Element, bytes, db_compacted, deleted, number, put, stored};
+use crate::testing::{db_compacted, put};
 use crate::timeline::{self, Damage, Timeline};
 
 /// The time at which each test begins, in seconds since 1970.

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_etcd::files::InMemory;
+use etcd_writers::mvcc::KeyValue;
 use serde_json::{Value, json};
 
 use super::super::*;
 use crate::decoding::metadata::Metadata;
-use crate::testing::{bytes, revision, value};
 use crate::timeline::TakenBack;
 use crate::{Index, Kind, Wanted};
 
@@ -98,10 +98,7 @@ fn index(objects: &[Value], wanted: &Wanted) -> Index {
         let stored = object["sealed"]
             .as_str()
             .map_or(object.to_string(), |by| format!("k8s:enc:{by}:v1:key:…"));
-        value(
-            &revision(at, 0),
-            &[bytes(1, key.as_bytes()), bytes(5, stored.as_bytes())].concat(),
-        )
+        KeyValue::new(key.as_bytes(), stored.as_bytes()).at(at)
     };
     let db = crate::testing::db(objects.iter().zip(2..).map(element));
     Index::of(Box::new(InMemory(db)), wanted).unwrap()

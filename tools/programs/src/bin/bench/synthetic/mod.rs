@@ -2,6 +2,5 @@
 
 pub(crate) mod image;
 pub(crate) mod object;
-mod protobuf;
 pub(crate) mod store;
 pub(crate) mod wal;

@@ -1,9 +1,9 @@
 //! The objects of the simulated cluster, as the API server stores them. The numbers of the fields
 //! are those of `generated.proto` in `k8s.io/apimachinery` and `k8s.io/api`.
 
+use etcd_writers::kubernetes::stored;
+use etcd_writers::protobuf::{message, number, text};
 use jiff::Timestamp;
-
-use super::protobuf::{message, number, text};
 
 /// How many `ConfigMap`s a namespace has.
 pub(crate) const IN_NAMESPACE: u64 = 110;
@@ -106,8 +106,7 @@ impl Object {
             let renew_time = message(4, &[seconds]);
             fields.push(message(2, &[text(1, "holder"), renew_time]));
         }
-        let type_meta = message(1, &[text(1, kind.api_version), text(2, kind.name)]);
-        [b"k8s\0".to_vec(), type_meta, message(2, &fields)].concat()
+        stored(kind.api_version, kind.name, &fields.concat())
     }
 
     fn metadata(self, contents: Contents) -> Vec<u8> {

@@ -1,15 +1,17 @@
 //! A simulated etcd: it logs the API server's requests, and writes the database that they lead to.
-//! The numbers of the fields are those of etcd's `api/etcdserverpb` and `api/mvccpb`.
+//! The numbers of the fields are those of etcd's `api/etcdserverpb`.
 
 use std::collections::HashMap;
 use std::path::Path;
 use std::{fs, io};
 
-use scenarios::database::{self, Element, revision_key};
+use etcd_writers::bbolt::{Element, value};
+use etcd_writers::database::{self, IN_LEAF};
+use etcd_writers::mvcc::{self, KeyValue};
+use etcd_writers::protobuf::{bytes, message, number, text};
 use serde_json::json;
 
 use super::object::{Contents, Object};
-use super::protobuf::{field, message, number, text};
 use super::wal::{TERM, Wal};
 
 /// The revision of an etcd without keys.
@@ -47,7 +49,7 @@ impl Store {
 
     /// Creates or changes an object, and returns the request that does so.
     pub(crate) fn put(&mut self, object: Object, contents: Contents) -> Vec<u8> {
-        let put = [text(1, &object.key()), field(2, &object.value(contents))];
+        let put = [text(1, &object.key()), bytes(2, &object.value(contents))];
         let request = self.if_unchanged(object, message(2, &put));
         self.apply(object, Some(contents));
         request
@@ -120,34 +122,33 @@ impl Store {
         wal: &Wal,
         voters: &[u64],
     ) -> io::Result<u64> {
-        let element = |key: &str, value: &[u8]| (key.as_bytes().to_vec(), value.to_vec());
         let conf_state = json!({"voters": voters}).to_string();
         let mut meta = vec![
-            element("confState", conf_state.as_bytes()),
-            element("consistent_index", &wal.last_index.to_be_bytes()),
-            element("term", &TERM.to_be_bytes()),
+            value(b"confState", conf_state.as_bytes()),
+            value(b"consistent_index", &wal.last_index.to_be_bytes()),
+            value(b"term", &TERM.to_be_bytes()),
         ];
         if let Some(compacted) = self.compacted {
-            meta.push(element("finishedCompactRev", &revision_key(compacted)));
-            meta.push(element("scheduledCompactRev", &revision_key(compacted)));
+            meta.push(value(b"finishedCompactRev", &mvcc::revision(compacted, 0)));
+            meta.push(value(b"scheduledCompactRev", &mvcc::revision(compacted, 0)));
         }
-        meta.sort();
+        meta.sort_by(|a, b| a.key.cmp(&b.key));
         let member = |id: &u64| {
             let name = format!("{id:x}");
             let url = format!("https://{name}.invalid:2380");
             let member = json!({"id": id, "peerURLs": [url], "name": name});
-            element(&name, member.to_string().as_bytes())
+            value(name.as_bytes(), member.to_string().as_bytes())
         };
         let buckets = [
             ("alarm", Vec::new()),
-            ("cluster", vec![element("clusterVersion", b"3.5.0")]),
+            ("cluster", vec![value(b"clusterVersion", b"3.5.0")]),
             ("lease", Vec::new()),
             ("members", voters.iter().map(member).collect()),
             ("meta", meta),
         ];
         fs::create_dir_all(folder)?;
         let revisions = self.uncompacted().into_iter().map(Version::stored);
-        let file = database::write_buckets(&folder.join("db"), revisions, &buckets);
+        let file = database::write(&folder.join("db"), revisions, IN_LEAF, &buckets)?;
         Ok(file.metadata()?.len())
     }
 }
@@ -155,27 +156,25 @@ impl Store {
 impl Version {
     /// Its element in the bucket `key`.
     fn stored(&self) -> Element {
-        let mut place = revision_key(self.revision);
-        let key = text(1, &self.object.key());
+        let key = self.object.key();
         let Some(contents) = self.contents else {
-            place.push(b't');
-            return (place, key);
+            return mvcc::deleted(self.revision, &key);
         };
-        let key_value = [
-            key,
-            number(2, self.created),
-            number(3, self.revision),
-            number(4, self.count),
-            field(5, &self.object.value(contents)),
-        ];
-        (place, key_value.concat())
+        let key_value = KeyValue {
+            key: key.as_bytes(),
+            created: self.created,
+            modified: self.revision,
+            version: self.count,
+            value: &self.object.value(contents),
+            lease: 0,
+        };
+        key_value.at(self.revision)
     }
 }
 
 /// An `InternalRaftRequest` with this field, and with the header that etcd gives each.
 fn request(mut body: Vec<u8>) -> Vec<u8> {
-    /// Field 100, with the request's id 1.
-    const HEADER: [u8; 5] = [0xa2, 0x06, 2, 0x08, 1];
-    body.extend(HEADER);
+    let id = number(1, 1);
+    body.extend(message(100, &[id]));
     body
 }

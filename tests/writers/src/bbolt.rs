@@ -1,0 +1,201 @@
+//! The pages of bbolt. The caller chooses their ids, and so can link them in any way.
+
+/// The length of a page in bytes. A longer page overflows into the ids after its own.
+pub const PAGE: usize = 4096;
+/// The length of a page's header in bytes.
+pub const HEADER: usize = 16;
+/// The length of an element's header in bytes.
+pub const ELEMENT: usize = 16;
+/// The id of the first page after the two metas.
+pub const FIRST_PAGE: u64 = 2;
+
+/// An element of a leaf.
+#[derive(Clone)]
+pub struct Element {
+    /// In a sound leaf, the elements are sorted by it.
+    pub key: Vec<u8>,
+    /// The contents, or the header of a bucket.
+    pub value: Vec<u8>,
+    holds: Holds,
+}
+
+/// The flags of an element of a leaf.
+#[derive(Clone, Copy)]
+pub enum Holds {
+    /// Any bytes.
+    Value = 0,
+    /// A nested bucket.
+    Bucket = 1,
+}
+
+/// A key with its value.
+pub fn value(key: &[u8], value: &[u8]) -> Element {
+    Element {
+        key: key.to_vec(),
+        value: value.to_vec(),
+        holds: Holds::Value,
+    }
+}
+
+/// A bucket whose tree begins at the page `root`.
+pub fn bucket(name: &str, root: u64) -> Element {
+    let sequence = 0;
+    Element {
+        key: name.into(),
+        value: [root, sequence].map(u64::to_le_bytes).concat(),
+        holds: Holds::Bucket,
+    }
+}
+
+/// A bucket that is stored in its parent's value.
+pub fn inline(name: &str, elements: Vec<Element>) -> Element {
+    let mut bucket = bucket(name, 0);
+    bucket.value.extend(Page::Leaf(elements).bytes(0));
+    bucket
+}
+
+/// A page of a bucket's tree.
+#[derive(Clone)]
+pub enum Page {
+    /// The first key and the id of each page below it.
+    Branch(Vec<(Vec<u8>, u64)>),
+    /// Values and buckets.
+    Leaf(Vec<Element>),
+}
+
+impl Page {
+    /// The page up to the end of its last element.
+    pub fn bytes(&self, id: u64) -> Vec<u8> {
+        self.stretched(id, 0)
+    }
+
+    /// The page with as many zeros after it as make it `at_least` bytes long.
+    pub fn stretched(&self, id: u64, at_least: usize) -> Vec<u8> {
+        let (kind, count) = match self {
+            Self::Branch(children) => (Kind::Branch, children.len()),
+            Self::Leaf(elements) => (Kind::Leaf, elements.len()),
+        };
+        let mut headers = Vec::new();
+        let mut data = Vec::new();
+        for at in 0..count {
+            let distance = (count - at) * ELEMENT + data.len();
+            match self {
+                Self::Branch(children) => {
+                    let (key, child) = &children[at];
+                    headers.extend(branch_element(distance, key.len(), *child));
+                    data.extend_from_slice(key);
+                }
+                Self::Leaf(elements) => {
+                    let Element { key, value, holds } = &elements[at];
+                    headers.extend(leaf_element(*holds, distance, key.len(), value.len()));
+                    data.extend_from_slice(key);
+                    data.extend_from_slice(value);
+                }
+            }
+        }
+        let length = at_least.max(HEADER + headers.len() + data.len());
+        let mut page = [header(id, kind, count, length), headers, data].concat();
+        page.resize(length, 0);
+        page
+    }
+}
+
+/// The flags of a page.
+#[derive(Clone, Copy)]
+pub enum Kind {
+    /// See [`Page::Branch`].
+    Branch = 1,
+    /// See [`Page::Leaf`].
+    Leaf = 2,
+    /// One of the first two pages.
+    Meta = 4,
+}
+
+/// The header of a page that has `count` elements, and `length` bytes in all.
+pub fn header(id: u64, kind: Kind, count: usize, length: usize) -> Vec<u8> {
+    let count = u16::try_from(count).expect("few enough for one page");
+    let overflow = length.div_ceil(PAGE) - 1;
+    [
+        &id.to_le_bytes()[..],
+        &(kind as u16).to_le_bytes(),
+        &count.to_le_bytes(),
+        &four_bytes(overflow),
+    ]
+    .concat()
+}
+
+/// The header of a branch's element. Its key begins `distance` bytes after this header does.
+pub fn branch_element(distance: usize, key_length: usize, child: u64) -> Vec<u8> {
+    [
+        &four_bytes(distance)[..],
+        &four_bytes(key_length),
+        &child.to_le_bytes(),
+    ]
+    .concat()
+}
+
+/// The header of a leaf's element. Its key begins `distance` bytes after this header does.
+pub fn leaf_element(
+    holds: Holds,
+    distance: usize,
+    key_length: usize,
+    value_length: usize,
+) -> Vec<u8> {
+    [holds as usize, distance, key_length, value_length]
+        .map(four_bytes)
+        .concat()
+}
+
+/// How many ids a page takes.
+pub fn span(page: &[u8]) -> u64 {
+    page.len().div_ceil(PAGE) as u64
+}
+
+/// A whole file: two metas, each with its root and its transaction, and these pages from
+/// [`FIRST_PAGE`] on.
+pub fn file(metas: [(u64, u64); 2], pages: &[Vec<u8>]) -> Vec<u8> {
+    let high_water = FIRST_PAGE + pages.iter().map(|page| span(page)).sum::<u64>();
+    let mut file = meta_pages(metas, high_water);
+    for page in pages {
+        append_padded(&mut file, page);
+    }
+    file
+}
+
+/// The beginning of a file whose first unused id is `high_water`.
+pub(crate) fn meta_pages(metas: [(u64, u64); 2], high_water: u64) -> Vec<u8> {
+    const MAGIC: usize = 0xED0C_DAED;
+    const VERSION: usize = 2;
+    const NO_FREELIST: u64 = u64::MAX;
+    let (flags, sequence) = (0, 0);
+    let mut pages = Vec::new();
+    for (id, (root, transaction)) in (0..).zip(metas) {
+        let mut meta = [MAGIC, VERSION, PAGE, flags].map(four_bytes).concat();
+        for number in [root, sequence, NO_FREELIST, high_water, transaction] {
+            meta.extend(number.to_le_bytes());
+        }
+        meta.extend(checksum(&meta).to_le_bytes());
+        append_padded(
+            &mut pages,
+            &[header(id, Kind::Meta, 0, PAGE), meta].concat(),
+        );
+    }
+    pages
+}
+
+/// FNV-1a with 64 bits.
+fn checksum(bytes: &[u8]) -> u64 {
+    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x0100_0000_01b3;
+    let step = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(PRIME);
+    bytes.iter().fold(OFFSET_BASIS, step)
+}
+
+fn append_padded(file: &mut Vec<u8>, page: &[u8]) {
+    file.extend_from_slice(page);
+    file.resize(file.len().next_multiple_of(PAGE), 0);
+}
+
+fn four_bytes(number: usize) -> [u8; 4] {
+    u32::try_from(number).expect("a small number").to_le_bytes()
+}

@@ -1,0 +1,149 @@
+//! etcd's log, in the format of `server/storage/wal`.
+
+use crate::protobuf::{bytes, number};
+
+/// The type of the record that says whose log it is.
+pub const METADATA: u64 = 1;
+const ENTRY: u64 = 2;
+const STATE: u64 = 3;
+const CRC: u64 = 4;
+const SNAPSHOT: u64 = 5;
+
+/// The id of the member, unless a log is given another.
+pub const MEMBER: u64 = 0xa;
+/// The id of the cluster.
+const CLUSTER: u64 = 0xc;
+
+/// etcd 3 pads each record to a multiple of this many bytes.
+const ALIGNMENT: usize = 8;
+
+/// The name of a segment's file.
+pub fn segment_name(sequence: u64, first_index: u64) -> String {
+    format!("{sequence:016x}-{first_index:016x}.wal")
+}
+
+/// The data of this member's [`METADATA`].
+pub fn metadata(member: u64) -> Vec<u8> {
+    [number(1, member), number(2, CLUSTER)].concat()
+}
+
+/// A log that is being written.
+pub struct Log {
+    member: u64,
+    /// Each segment repeats it.
+    metadata: Vec<u8>,
+    alignment: usize,
+    /// The checksum of the data of all records so far.
+    crc: u32,
+    /// The bytes of the open segment that nobody has taken yet.
+    written: Vec<u8>,
+}
+
+impl Default for Log {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Log {
+    /// A new log as etcd writes it. It records the empty snapshot.
+    pub fn new() -> Self {
+        let mut log = Self::without_a_snapshot(MEMBER);
+        log.snapshot(0, 0);
+        log
+    }
+
+    /// The same as etcd 2 writes it, without padding.
+    pub fn of_etcd_2() -> Self {
+        let mut log = Self::begin(MEMBER, metadata(MEMBER), 1);
+        log.snapshot(0, 0);
+        log
+    }
+
+    /// A log of this member that records no snapshot yet, not even the empty one.
+    pub fn without_a_snapshot(member: u64) -> Self {
+        Self::begin(member, metadata(member), ALIGNMENT)
+    }
+
+    /// A log with any bytes as its metadata. It records no snapshot yet.
+    pub fn with_metadata(metadata: Vec<u8>) -> Self {
+        Self::begin(MEMBER, metadata, ALIGNMENT)
+    }
+
+    fn begin(member: u64, metadata: Vec<u8>, alignment: usize) -> Self {
+        let mut log = Self {
+            member,
+            metadata,
+            alignment,
+            crc: 0,
+            written: Vec::new(),
+        };
+        log.begin_segment();
+        log
+    }
+
+    fn begin_segment(&mut self) {
+        self.frame(&[number(1, CRC), number(2, self.crc.into())].concat());
+        self.record(METADATA, &self.metadata.clone());
+    }
+
+    /// A copy of the open segment, without what has been taken.
+    pub fn bytes(&self) -> Vec<u8> {
+        self.written.clone()
+    }
+
+    /// Takes the bytes that are written so far, so that a long log need not stay in memory.
+    pub fn take(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.written)
+    }
+
+    /// Takes the rest of the open segment, and begins the next one.
+    pub fn cut(&mut self) -> Vec<u8> {
+        let rest = self.take();
+        self.begin_segment();
+        rest
+    }
+
+    /// Appends a normal entry.
+    pub fn entry(&mut self, term: u64, index: u64, data: &[u8]) {
+        let is_normal = number(1, 0);
+        let entry = [is_normal, number(2, term), number(3, index), bytes(4, data)];
+        self.record(ENTRY, &entry.concat());
+    }
+
+    /// Appends short entries of one term.
+    pub fn entries(&mut self, term: u64, indexes: impl IntoIterator<Item = u64>) {
+        for index in indexes {
+            self.entry(term, index, b"value");
+        }
+    }
+
+    /// Appends a `HardState`, in which the member has voted for itself.
+    pub fn state(&mut self, term: u64, commit: u64) {
+        let vote = number(2, self.member);
+        self.record(STATE, &[number(1, term), vote, number(3, commit)].concat());
+    }
+
+    /// Records that raft has taken a snapshot.
+    pub fn snapshot(&mut self, index: u64, term: u64) {
+        self.record(SNAPSHOT, &[number(1, index), number(2, term)].concat());
+    }
+
+    /// Appends a record of any type, with a correct checksum.
+    pub fn record(&mut self, kind: u64, data: &[u8]) {
+        self.crc = crc32c::crc32c_append(self.crc, data);
+        self.frame(&[number(1, kind), number(2, self.crc.into()), bytes(3, data)].concat());
+    }
+
+    /// The highest byte of a record's length says how many bytes of padding follow the record.
+    fn frame(&mut self, record: &[u8]) {
+        let padding = record.len().next_multiple_of(self.alignment) - record.len();
+        let mut length = record.len() as u64;
+        if padding > 0 {
+            length |= (0x80 | padding as u64) << 56;
+        }
+        self.written.extend(length.to_le_bytes());
+        self.written.extend_from_slice(record);
+        self.written.resize(self.written.len() + padding, 0);
+    }
+}

@@ -1,0 +1,31 @@
+"""Reads and writes the fields of protobuf, for all tools in Python."""
+
+from typing import Any
+
+
+def message(data: bytes) -> dict[int, Any]:
+    """The fields of a protobuf message that has only numbers and bytes."""
+    fields: dict[int, Any] = {}
+    at = 0
+    while at < len(data):
+        key, at = read_varint(data, at)
+        value, at = read_varint(data, at)
+        fields[key >> 3] = data[at : at + value] if key & 7 == 2 else value
+        at += value if key & 7 == 2 else 0
+    return fields
+
+
+def read_varint(data: bytes, at: int) -> tuple[int, int]:
+    end = next(end for end in range(at, len(data)) if data[end] < 0x80) + 1
+    return sum((byte & 0x7F) << 7 * nth for nth, byte in enumerate(data[at:end])), end
+
+
+def varint(value: int) -> bytes:
+    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + varint(value >> 7)
+
+
+def field(number: int, value: int | bytes) -> bytes:
+    """A field that has a number or bytes."""
+    if isinstance(value, int):
+        return varint(number << 3) + varint(value)
+    return varint(number << 3 | 2) + varint(len(value)) + value
