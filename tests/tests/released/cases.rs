@@ -42,7 +42,7 @@ const KINDS: [&str; 20] = [
 
 /// One thing that a version left behind or accepted.
 pub(crate) struct Case {
-    /// The first version that had it.
+    /// The version in whose folder it is.
     pub(crate) version: String,
     value: Value,
 }
