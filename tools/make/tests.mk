@@ -7,7 +7,7 @@ TEST_THREADS := 8
 
 # The tests that take longest: a function that dies at each of its calls, a million objects, days of notifications, and
 # the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random sequences only
-# those that once broke a promise, and a few more. Those of `verify` need a machine that does little else, because its
+# those that once broke a promise, and a few more. Those of `verify` must not compete with other scenarios, because its
 # deadlines decide what it reads.
 ELECTIONS := model::raft::tests::model
 LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
