@@ -48,7 +48,7 @@ pub use lambda_runtime::Error;
 pub use self::invocation::invoke::{invoke, read_response};
 use self::invocation::run;
 
-/// Is the function that Lambda's variables name, until Lambda stops the program.
+/// Handles events until Lambda stops the program. Lambda's variables say for which function.
 #[inline(never)] // See `block_on`.
 pub fn serve() -> Result<(), Error> {
     block_on(serve_named_function())?
