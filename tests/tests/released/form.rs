@@ -40,6 +40,10 @@ fn collect(path: &str, value: &Value, found: &mut BTreeSet<String>) {
                 collect(&format!("{path}[]"), item, found);
             }
         }
+        // Only a digest is so large, and the number of its digits varies.
+        Value::Number(number) if number.as_u64() > Some(1 << 48) => {
+            found.insert(format!("{path} is a digest"));
+        }
         _ => {
             found.insert(format!("{path} is {}", zeroed(&value.to_string())));
         }
@@ -73,6 +77,7 @@ fn another_run_has_the_same_form() {
     // Each `known` is an object with an id, packed.
     let one = json!([
         {"vol-769d8c4a25c3117d4": "at=2026-12-28T22:51:03.35Z"},
+        {"of": 9_537_632_357_514_587_678_u64},
         {"file": r#"{"id": "20261228T225053.411Z-4de1b637", "message": "Wait"}"#},
         {"known": "eNqrVspMUbJSMklJNUwyMzZXqgUAK3oEuA"},
     ]);
@@ -80,6 +85,7 @@ fn another_run_has_the_same_form() {
         {"known": "eNqrVspMUbJSSrQ0Mk1JNU1SqgUAK70E6Q"},
         {"file": r#"{"id": "20261226T005642.845Z-a925de5b", "message": "Please wait"}"#},
         {"vol-960fdc407035dd0e2": "at=2026-11-21T12:00:00Z"},
+        {"of": 10_010_714_124_920_981_427_u64},
     ]);
     assert_eq!(form(&one), form(&other));
 }
