@@ -93,20 +93,19 @@ pub(crate) fn new_version() -> String {
     std::env::var("RECORD").expect("`make record` names the version")
 }
 
-/// Records those of the values that no version has yet. Returns whether there are any.
-pub(crate) fn add(kind: &str, values: impl IntoIterator<Item = Value>) -> bool {
+/// Records those of the values that no version has yet.
+pub(crate) fn add(kind: &str, values: impl IntoIterator<Item = Value>) {
     let mut values: Vec<Value> = values.into_iter().collect();
     assert!(!values.is_empty(), "the recorder has found no {kind}");
     let mut known: BTreeSet<_> = read(kind).iter().map(|case| form(&case.value)).collect();
     values.retain(|value| known.insert(form(value)));
     if values.is_empty() {
-        return false;
+        return;
     }
     let version = new_version();
     fs::create_dir_all(folder(&version)).unwrap();
     let mut file = fs::File::create_new(file(&version, kind)).unwrap();
     writeln!(file, "[{}]", indented(values.iter().map(laid_out))).unwrap();
-    true
 }
 
 fn root() -> PathBuf {

@@ -55,8 +55,16 @@ async fn record() {
         states.insert(team.name, state);
     }
     cluster.save(UNFINISHED.as_ref()).await;
-    let is_new = add("undeletes", [json!({"before": states, "marks": marks})]);
-    if is_new {
+    assert!(!marks.is_empty(), "the program has left no mark");
+    // Which marks a kill leaves, and what the controllers have written by then, is partly chance.
+    let recorded = cases("undeletes");
+    let is_known = |mark: &String| {
+        recorded
+            .iter()
+            .any(|case| case.list("marks").contains(&json!(mark)))
+    };
+    if !marks.iter().all(is_known) {
+        add("undeletes", [json!({"before": states, "marks": marks})]);
         for name in [BEFORE, UNFINISHED] {
             let file = gzipped(&new_version(), name);
             cluster.run(&format!("gzip -9nc {name} > '{}'", file.display()));
