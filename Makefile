@@ -15,7 +15,7 @@ include tools/make/benchmarks.mk
 include tools/make/fixtures.mk
 
 demo: check-tools ## The functions back up, recover and restore, on a local AWS
-	@echo "Building it (the first time the AWS SDK too: about 10 minutes) ..."
+	@echo "Building it (the first time the AWS SDK too, which takes minutes) ..."
 	@$(TOGETHER) local-aws build-demo
 	@$(TARGET)/debug/demo
 
