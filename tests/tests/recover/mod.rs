@@ -44,6 +44,9 @@ pub(crate) async fn running<'a>(
         .await
         .start()
         .await;
+    // A point's time is in whole seconds. Volumes that were made in the same second would look
+    // younger than the point, like the blank ones that kops makes after a loss.
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     let shell = plane.terminal();
     shell.answer("backup").await;
     (plane, shell)
