@@ -36,27 +36,43 @@ impl Gateway {
         path: &str,
         request: &Value,
     ) -> Option<Value> {
-        self.open(patience, path, request)?.next()
+        self.post(patience, path, request)?.next()
     }
 
     /// The answers of a stream.
     pub(crate) fn stream(self, path: &str, request: &Value) -> impl Iterator<Item = Value> + use<> {
-        self.open(PATIENCE, path, request)
+        self.post(PATIENCE, path, request)
             .expect("etcd opens the stream")
     }
 
-    fn open(
+    /// Whether a leader has set the cluster's version. It tries when it is elected, and if it
+    /// misses that, some seconds later (`etcdserver/server.go`, `monitorVersions`).
+    pub(crate) fn has_a_cluster_version(self) -> bool {
+        self.send(PATIENCE, "GET /version", "")
+            .and_then(|mut answers| answers.next())
+            .is_some_and(|versions| versions["etcdcluster"] != "not_decided")
+    }
+
+    fn post(
         self,
         patience: Duration,
         path: &str,
         request: &Value,
     ) -> Option<impl Iterator<Item = Value> + use<>> {
+        let method_and_path = format!("POST /{}/{path}", self.api);
+        self.send(patience, &method_and_path, &request.to_string())
+    }
+
+    fn send(
+        self,
+        patience: Duration,
+        method_and_path: &str,
+        body: &str,
+    ) -> Option<impl Iterator<Item = Value> + use<>> {
         let mut socket = TcpStream::connect((host(), self.port)).ok()?;
         socket.set_read_timeout(Some(patience)).ok()?;
-        let body = request.to_string();
         let head = format!(
-            "POST /{}/{path} HTTP/1.0\r\nHost: 127.0.0.1\r\nContent-Length: {}",
-            self.api,
+            "{method_and_path} HTTP/1.0\r\nHost: 127.0.0.1\r\nContent-Length: {}",
             body.len()
         );
         socket

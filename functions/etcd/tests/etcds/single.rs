@@ -57,8 +57,11 @@ impl Single {
         self.process.try_wait().expect("our process").is_some()
     }
 
-    /// After this, its database has all that is in its log.
+    /// After this, its database has the cluster's version, and all that is in its log.
     pub(crate) fn stop(mut self) {
+        wait_until("the cluster has a version", || {
+            self.gateway.has_a_cluster_version()
+        });
         signal(&self.process, "TERM");
         wait_until("etcd ends", || self.has_ended());
     }
