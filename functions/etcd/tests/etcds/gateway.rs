@@ -45,12 +45,15 @@ impl Gateway {
             .expect("etcd opens the stream")
     }
 
-    /// Whether a leader has set the cluster's version. It tries when it is elected, and if it
-    /// misses that, some seconds later (`etcdserver/server.go`, `monitorVersions`).
+    /// Whether the leader has set the cluster's version. A new leader usually sets it at once, but
+    /// sometimes serves for four seconds without one (`etcdserver/server.go`, `monitorVersions`).
     pub(crate) fn has_a_cluster_version(self) -> bool {
-        self.send(PATIENCE, "GET /version", "")
-            .and_then(|mut answers| answers.next())
-            .is_some_and(|versions| versions["etcdcluster"] != "not_decided")
+        let answers = self.send(PATIENCE, "GET /version", "");
+        let Some(versions) = answers.and_then(|mut answers| answers.next()) else {
+            return false;
+        };
+        let version = versions["etcdcluster"].as_str().expect("a text");
+        version != "not_decided"
     }
 
     fn post(
