@@ -143,7 +143,7 @@ fn refuse_old_volumes(
 ) -> Result<(), Refusal> {
     let mut old = Vec::new();
     for (_, volume) in &state.judged.roster.volumes {
-        if !last.is_some_and(|last| is_blank(volume, last.slot.time())) {
+        if !last.is_some_and(|last| is_blank(volume, last.started())) {
             old.push(&volume.id);
         }
     }

@@ -135,7 +135,7 @@ impl<'a> Roster<'a> {
             let newest = &of_one_cluster[0];
             let lives_on = self
                 .alive_since
-                .is_some_and(|since| since <= newest.slot.time());
+                .is_some_and(|since| since <= newest.started());
             if !lives_on && (own > 0 || is_made_anew(newest)) {
                 break;
             }

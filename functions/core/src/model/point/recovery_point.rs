@@ -64,6 +64,13 @@ impl RecoveryPoint {
         self.snapshots.iter().chain(&self.left_over)
     }
 
+    /// When its first snapshot began. Compare a volume's creation with this, because the slot is
+    /// rounded down, and so can be earlier than the creation of the point's own volumes.
+    pub(crate) fn started(&self) -> Timestamp {
+        let starts = self.snapshots.iter().map(|snapshot| snapshot.started);
+        starts.min().unwrap_or(self.slot.time())
+    }
+
     /// Whether one of the snapshots that a restore would use has no verdict.
     pub(crate) fn is_unread(&self) -> bool {
         self.chosen()

@@ -26,7 +26,7 @@ impl<'a> Target<'a> {
                 .live_volumes(points.name())
                 .iter()
                 .filter(|volume| !proposer.reads_later || is_backed_up(volume))
-                .any(|volume| is_blank(volume, oldest.slot.time()))
+                .any(|volume| is_blank(volume, oldest.started()))
         {
             points.newest_restorable(None)?;
         }

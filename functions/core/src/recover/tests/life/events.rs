@@ -109,7 +109,7 @@ impl Life {
     pub(super) fn have_an_accident(&mut self) -> Kept {
         let etcd = self.pick(self.etcd_clusters);
         if self.is_well() && self.one_in(6) {
-            return self.empty(etcd);
+            return self.empty_some_hours_later(etcd);
         }
         let accident = self.pick(&[
             Accident::VolumeLost,
@@ -168,18 +168,22 @@ impl Life {
         }
     }
 
-    /// etcd-manager moves the data to its trashcan (etcd-manager#299).
-    fn empty(&mut self, etcd: &'static str) -> Kept {
+    fn empty_some_hours_later(&mut self, etcd: &'static str) -> Kept {
         // That shows only beside an earlier verdict on the same volumes.
         let hours = self.pick(&[4, 5, 6]);
         self.wait_hours(hours)?;
         if self.one_in(2) {
             self.back_up_by_hand()?;
         }
+        self.empty(etcd);
+        Ok(())
+    }
+
+    /// etcd-manager moves the data to its trashcan (etcd-manager#299).
+    pub(super) fn empty(&mut self, etcd: &'static str) {
         self.tell(format!("{etcd} is emptied"));
         self.emptied.insert(etcd, self.etcds().newest[etcd]);
         self.start_empty_etcd(etcd);
         self.settle();
-        Ok(())
     }
 }

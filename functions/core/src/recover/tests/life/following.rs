@@ -248,7 +248,7 @@ impl Life {
         Err("the refusals of `recover` have a circle".to_owned())
     }
 
-    /// Sometimes the run is killed, and sometimes she undoes it then.
+    /// In a random life, the run is sometimes killed, and sometimes she undoes it then.
     fn carry_out(&mut self, proposal: &Proposal) -> Kept {
         let planned = &proposal.response;
         self.note(&planned.warnings);
@@ -264,7 +264,7 @@ impl Life {
             ));
         }
         let mut run = self.world.confirm(proposal);
-        if self.one_in(5) {
+        if self.dice.is_some() && self.one_in(5) {
             let steps = self.below(45);
             run.take_steps(&mut self.world, steps);
             self.tell(format!("  killed after {:?}", run.log.last()));

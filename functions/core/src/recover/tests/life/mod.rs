@@ -32,7 +32,8 @@ const VISITS: usize = 3;
 struct Life {
     world: World,
     etcd_clusters: &'static [&'static str],
-    dice: TestRng,
+    /// An explicit case has none, so that a new random draw cannot change its course.
+    dice: Option<TestRng>,
     story: Vec<String>,
     /// The last hour for which the schedule has run.
     scheduled: Slot,
@@ -45,18 +46,31 @@ struct Life {
 }
 
 impl Life {
-    fn new(seed: u64, etcd_clusters: &'static [&'static str]) -> Self {
+    fn new(etcd_clusters: &'static [&'static str]) -> Self {
         let mut world = World::new(&[], etcd_clusters);
         world.etcds = Some(Etcds::default());
         Self {
             world,
             etcd_clusters,
-            dice: TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4)),
+            dice: None,
             story: Vec::new(),
             scheduled: Period::DAY.slot(jiff::Timestamp::UNIX_EPOCH),
             good_points: Vec::new(),
             emptied: BTreeMap::new(),
             was_warned: false,
+        }
+    }
+
+    fn from_seed(seed: u64) -> Self {
+        let etcd_clusters = if seed.is_multiple_of(4) {
+            BOTH
+        } else {
+            ONLY_MAIN
+        };
+        let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
+        Self {
+            dice: Some(dice),
+            ..Self::new(etcd_clusters)
         }
     }
 
@@ -83,7 +97,8 @@ impl Life {
     }
 
     fn below(&mut self, limit: usize) -> usize {
-        self.dice.random_range(0..limit)
+        let dice = self.dice.as_mut().expect("only a seeded life is random");
+        dice.random_range(0..limit)
     }
 
     fn one_in(&mut self, cases: usize) -> bool {
@@ -107,29 +122,9 @@ fn number_from(variable: &str) -> Option<u64> {
 fn following_our_advice_ends_with_the_newest_data() {
     let first = number_from("LIFE_SEED").unwrap_or(0);
     let lives = number_from("LIVES").unwrap_or(LIVES);
-    live_through(first..first + lives);
-}
-
-#[test]
-fn the_promises_hold_in_rare_lives() {
-    let new_members_lose_their_groups_and_data = 7700;
-    let a_member_joins_an_emptied_etcd = 9005;
-    let all_is_lost_just_after_members_were_given_up = 9022;
-    let the_newest_point_is_corrupt_after_a_restore = 9359;
-    let the_quorum_ends_beside_a_member_without_a_group = 9438;
-    live_through([
-        new_members_lose_their_groups_and_data,
-        a_member_joins_an_emptied_etcd,
-        all_is_lost_just_after_members_were_given_up,
-        the_newest_point_is_corrupt_after_a_restore,
-        the_quorum_ends_beside_a_member_without_a_group,
-    ]);
-}
-
-fn live_through(seeds: impl IntoIterator<Item = u64>) {
     let mut stories = Vec::new();
-    for seed in seeds {
-        let mut life = Life::new(seed, if seed % 4 == 0 { BOTH } else { ONLY_MAIN });
+    for seed in first..first + lives {
+        let mut life = Life::from_seed(seed);
         let outcome = catch_unwind(AssertUnwindSafe(|| life.live()));
         if let Err(broken) = outcome.unwrap_or_else(|_| Err("it panics".to_owned())) {
             stories.push(format!(

@@ -10,20 +10,20 @@ use crate::recover::tests::world::CLUSTER;
 use crate::status::assess;
 
 impl Life {
-    fn accept_deletion(&mut self, etcd_cluster: Option<&str>) -> Kept {
+    pub(super) fn accept_deletion(&mut self, etcd_cluster: Option<&str>) -> Kept {
         let event =
             json!({"cluster": CLUSTER, "etcd_cluster": etcd_cluster, "accept_deletion": true});
         self.send_to_backup(&serde_json::from_value(event).unwrap())
     }
 
-    fn delete_volumes_of(&mut self, etcd: &str) {
+    pub(super) fn delete_volumes_of(&mut self, etcd: &str) {
         for member in self.world.members.clone() {
             self.strike(Accident::VolumeLost, etcd, member);
         }
     }
 
     /// It must be the same whether or not somebody names the cluster.
-    fn need_of(&self, etcd: &str) -> Need {
+    pub(super) fn need_of(&self, etcd: &str) -> Need {
         let [unnamed, named] = [None, Some(CLUSTER)].map(|cluster| {
             let scope = ClusterSet::All.narrowed(cluster, Some(etcd)).unwrap();
             assess(&self.listing(), &scope, &settings(), self.world.now).etcd_clusters[0]

@@ -1,9 +1,11 @@
 //! Single moments of a life, each with what is right then.
 
+mod combined;
 mod damage;
 mod deletion;
 mod members;
 mod points;
+mod same_second;
 
 use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
@@ -17,7 +19,7 @@ use crate::restore::RefusalKind;
 impl Life {
     /// It is just after 05:00, and the point of that hour is verified.
     fn of(size: usize, etcd_clusters: &'static [&'static str]) -> Self {
-        let mut life = Self::new(0, etcd_clusters);
+        let mut life = Self::new(etcd_clusters);
         life.create_cluster_of(size);
         life.hours_pass(3);
         life

@@ -1,0 +1,87 @@
+//! Several failures at once. A random life has each combination only once in thousands.
+
+use etcd_backup_contract::backup;
+
+use super::*;
+
+const ALL: &[&str] = &["a", "b", "c"];
+
+impl Life {
+    fn take_a_manual_backup(&mut self) {
+        self.send_to_backup(&backup::Event::default()).unwrap();
+    }
+}
+
+#[test]
+fn new_members_lose_their_groups_and_data() {
+    let mut life = Life::of(1, BOTH);
+    life.hours_pass(1);
+    life.resize_to(3);
+    life.hours_pass(1);
+    life.suffer(Accident::GroupDeleted, &["b", "c"]);
+    for member in ALL {
+        life.strike(Accident::DatabaseDamaged, "events", member);
+    }
+    life.settle();
+    life.hours_pass(1);
+    life.ends_well();
+}
+
+#[test]
+fn a_member_joins_an_emptied_etcd() {
+    let mut life = Life::of(5, ONLY_MAIN);
+    life.hours_pass(5);
+    life.empty("main");
+    life.suffer(Accident::LogDamaged, &["a", "b"]);
+    life.update_cluster();
+    life.settle();
+    life.take_a_manual_backup();
+    life.suffer(Accident::VolumeLost, &["a"]);
+    life.take_a_manual_backup();
+    life.ends_well();
+}
+
+#[test]
+fn all_is_lost_just_after_members_were_given_up() {
+    let mut life = Life::of(5, ONLY_MAIN);
+    life.resize_to(3);
+    life.hours_pass(1);
+    life.wait_days(19).unwrap();
+    for member in ["c", "a"] {
+        life.suffer(Accident::LogDamaged, &[member]);
+        life.hours_pass(4);
+    }
+    life.ends_well();
+
+    life.suffer(Accident::VolumeLost, ALL);
+    life.ends_well();
+}
+
+#[test]
+fn the_newest_point_is_corrupt_after_a_restore() {
+    let mut life = Life::of(3, ONLY_MAIN);
+    life.hours_pass(7);
+    life.empty("main");
+    life.hours_pass(2);
+    life.suffer(Accident::GroupDeleted, ALL);
+    life.hours_pass(4);
+    life.ends_well();
+
+    life.hours_pass(2);
+    life.suffer(Accident::DatabaseDamagedUnnoticed, &["c"]);
+    life.wait_days(2).unwrap();
+    life.suffer(Accident::DatabaseDamaged, ALL);
+    life.hours_pass(2);
+    life.ends_well();
+}
+
+#[test]
+fn the_quorum_ends_beside_a_member_without_a_group() {
+    let mut life = Life::of(3, ONLY_MAIN);
+    life.wait_days(2).unwrap();
+    life.suffer(Accident::GroupDeleted, &["b"]);
+    life.wait_days(2).unwrap();
+    life.suffer(Accident::DatabaseDamaged, &["c"]);
+    life.take_a_manual_backup();
+    life.ends_well();
+}
