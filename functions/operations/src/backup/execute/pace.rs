@@ -59,7 +59,8 @@ impl Pace {
     async fn tokens(&self, calls: usize) {
         let calls = u32::try_from(calls).unwrap_or(u32::MAX);
         while let Err(wait) = self.with_bucket(|bucket, now| bucket.take(calls, now)) {
-            sleep(wait).await;
+            // A rounding error can leave a wait of zero, with which this loop would spin.
+            sleep(wait.max(Duration::from_millis(1))).await;
         }
     }
 
