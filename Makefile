@@ -1,7 +1,7 @@
 # The targets for every day. `make` alone lists them. The others, and the steps of these, are in tools/make.
 
 .DEFAULT_GOAL := help
-.PHONY: help help-tools demo tour quick test test-long fmt tables release audit check-tools
+.PHONY: help help-tools demo tour quick test test-long fmt tables release audit check-tools check-build-tools
 
 # The order matters: each file uses variables of those before it.
 include tools/make/cargo.mk
@@ -14,7 +14,7 @@ include tools/make/release.mk
 include tools/make/benchmarks.mk
 include tools/make/fixtures.mk
 
-demo: check-tools ## The functions back up, recover and restore, on a local AWS
+demo: check-build-tools ## The functions back up, recover and restore, on a local AWS
 	@echo "Building it (the first time the AWS SDK too, which takes minutes) ..."
 	@$(TOGETHER) local-aws build-demo
 	@$(TARGET)/debug/demo
@@ -27,7 +27,7 @@ tour: demo
 # TESTS=retention runs only the tests that have this in their names.
 QUICK := --package etcd-backup-contract --package etcd-backup-core --package etcd-backup-etcd --package etcd-backup-kubernetes
 
-quick: check-tools ## While you work: lints and unit tests without the AWS SDK
+quick: check-build-tools ## While you work: lints and unit tests without the AWS SDK
 	cargo fmt --all --check
 	$(LINTED) LIVES=2 PROPTEST_CASES=16 cargo test $(QUICK) --lib --locked -- $(LONG:%=--skip %) $(TESTS)
 
@@ -35,7 +35,7 @@ test: check-tools ## Before a pull request: lints, docs and nearly all tests
 	@$(TOGETHER) build-tests check-without-cargo
 	@$(TOGETHER) scenarios unit-tests
 
-test-long: check-tools build-tests ## The slow tests that make test leaves out
+test-long: check-tools build-tests lint-tools ## The slow tests that make test leaves out
 	@$(TOGETHER) long-scenarios long-checks
 
 fmt: ## Formats the code
@@ -47,15 +47,18 @@ tables: stack-tools ## Writes the schemas and the tables in docs/reference
 	cd tools/docs && WRITE=1 $(STACK_PYTHON) -m unittest test_parameters
 
 # ARCHITECTURES=arm64 takes half the time.
-release: check-tools $(INSTALLED)/release/.ready ## Builds dist/, from which a stack is deployed
+release: check-build-tools $(INSTALLED)/release/.ready ## Builds dist/, from which a stack is deployed
 	@$(TOGETHER) ARCHITECTURES="$(ARCHITECTURES)" executables $(INSTALLED)/bin/cargo-cyclonedx
 	@$(RELEASE)
 
-audit: check-tools $(INSTALLED)/bin/cargo-deny $(INSTALLED)/bin/cargo-machete ## Checks licences, advisories and unused dependencies
+audit: check-build-tools $(INSTALLED)/bin/cargo-deny $(INSTALLED)/bin/cargo-machete ## Checks licences, advisories and unused dependencies
 	@tools/audit $(INSTALLED)/bin
 
-check-tools: ## Says what this machine lacks
-	@tools/check-tools
+check-tools: ## Says what this machine lacks for make demo and make test
+	@tools/check-tools test
+
+check-build-tools:
+	@tools/check-tools build
 
 # Lists the targets in these files that have a description.
 list = @awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "make %-16s %s\n", $$1, $$2 }' $(1)

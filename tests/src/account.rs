@@ -1,7 +1,5 @@
 //! One AWS account of the local AWS: its behaviour, and the calls that it got.
 
-use std::time::Duration;
-
 use aws_sdk_ec2::Client;
 use aws_sdk_ec2::config::SharedHttpClient;
 use aws_sdk_ec2::config::retry::RetryConfig;
@@ -9,12 +7,11 @@ use aws_smithy_http_client::Builder;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
 
-use crate::REGION;
 use crate::contract::check_notification;
 use crate::control::Control;
 use crate::observed::{Call, Event, Snapshot, Volume};
+use crate::{REGION, wait};
 
 /// The connections to the local AWS, which has no certificate.
 pub fn http() -> SharedHttpClient {
@@ -35,6 +32,15 @@ macro_rules! config {
                 None,
                 "scenarios",
             ))
+            // The SDK's default limits are seconds of real time, which a busy machine can exceed.
+            .stalled_stream_protection($service::config::StalledStreamProtectionConfig::disabled())
+            .identity_cache($service::config::IdentityCache::no_cache())
+            .timeout_config(
+                $service::config::timeout::TimeoutConfig::builder()
+                    .disable_connect_timeout()
+                    .operation_timeout($crate::wait::LIMIT)
+                    .build(),
+            )
             .endpoint_url($url)
     };
 }
@@ -131,12 +137,12 @@ impl Account {
         self.control.put("clock", &json!({ "now": now })).await;
     }
 
-    /// Makes the account's clock follow the machine's clock again.
+    /// Makes the account's clock follow the scenario's clock again.
     pub async fn real_clock(&self) {
         self.control.put("clock", &json!({ "now": null })).await;
     }
 
-    /// Sets the account's clock this many seconds behind the machine's clock.
+    /// Sets the account's clock this many seconds behind the scenario's clock.
     pub async fn clock_behind(&self, seconds: u8) {
         self.control
             .put("clock", &json!({ "now": null, "behind": seconds }))
@@ -180,9 +186,10 @@ impl Account {
 
     /// Polls only the count, because polling the whole call log would take most of a test's time.
     async fn until_counted(&self, which: &str, calls: usize) {
-        while self.control.get("calls/counts").await[which].as_u64() < u64::try_from(calls).ok() {
-            sleep(Duration::from_millis(5)).await;
-        }
+        wait::until(&format!("{calls} calls have {which}"), || async {
+            self.control.get("calls/counts").await[which].as_u64() >= u64::try_from(calls).ok()
+        })
+        .await;
     }
 
     /// Waits until this many calls of the action have arrived, so that a test can do something in
@@ -204,24 +211,12 @@ impl Account {
         action: &str,
         found: fn(Call) -> Option<T>,
     ) -> Vec<T> {
-        let limit = Instant::now() + Duration::from_secs(30);
-        loop {
-            let calls: Vec<T> = self
-                .calls(action)
-                .await
-                .into_iter()
-                .filter_map(found)
-                .collect();
-            if calls.len() >= times {
-                return calls;
-            }
-            assert!(
-                Instant::now() < limit,
-                "{action} was called {} times, never {times}",
-                calls.len()
-            );
-            sleep(Duration::from_millis(10)).await;
-        }
+        wait::until_some(&format!("{action} is called {times} times"), || async {
+            let calls = self.calls(action).await;
+            let calls: Vec<T> = calls.into_iter().filter_map(found).collect();
+            (calls.len() >= times).then_some(calls)
+        })
+        .await
     }
 
     /// Removes the account and everything in it. The local AWS keeps accounts in memory, and a long

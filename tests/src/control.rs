@@ -7,6 +7,8 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
 
+use crate::wait;
+
 /// A client for `{url}/_local/{account}/…`.
 pub(crate) struct Control {
     base: String,
@@ -54,7 +56,8 @@ impl Control {
             .uri(url)
             .header("Content-Type", "application/json");
         let request = request.body(body.map_or_else(Body::empty, |body| body.to_string().into()));
-        let response = self.http.request(request.expect("a request")).await;
+        let response = self.http.request(request.expect("a request"));
+        let response = wait::limited(&format!("{what} is answered"), response).await;
         let response = response.unwrap_or_else(|error| panic!("{what}: {error:?}"));
         let status = response.status();
         let text = to_bytes(Body::new(response.into_body()), usize::MAX).await;

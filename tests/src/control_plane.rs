@@ -13,7 +13,7 @@ use crate::disk::Written;
 use crate::function::Function;
 use crate::kops::KopsVolume;
 use crate::terminal::Terminal;
-use crate::{Account, Disk, Kops, REGION, RawVolume};
+use crate::{Account, Disk, Kops, REGION, RawVolume, clock};
 
 /// The bucket of kops' state.
 pub const STATE: &str = "state-store";
@@ -412,9 +412,10 @@ impl Account {
                 .expect("a list")
                 .contains(&json!(process))
         };
+        // The process can change nothing after its death, so a late look does no harm.
         let death = async {
             while !is_dead().await {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+                clock::sleep(Duration::from_millis(500)).await;
             }
         };
         let result = tokio::select! {

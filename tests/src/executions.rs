@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::account::Account;
 use crate::function::RunningFunction;
+use crate::wait;
 
 /// The timeout of the function in the stack.
 pub const STEP: Duration = Duration::from_mins(15);
@@ -28,17 +29,16 @@ impl Account {
 
     /// Waits until an execution runs, and returns the newest one before its first step.
     pub async fn next_execution(&self) -> Execution<'_> {
-        loop {
+        let running = wait::until_some("an execution runs", || async {
             let all = self.executions().await;
-            if let Some(running) = all.iter().rfind(|one| one["status"] == "RUNNING") {
-                let text = |field: &str| running[field].as_str().expect("text");
-                return Execution {
-                    arn: text("executionArn").to_owned(),
-                    event: serde_json::from_str(text("input")).expect("JSON"),
-                    account: self,
-                };
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            all.into_iter().rfind(|one| one["status"] == "RUNNING")
+        })
+        .await;
+        let text = |field: &str| running[field].as_str().expect("text");
+        Execution {
+            arn: text("executionArn").to_owned(),
+            event: serde_json::from_str(text("input")).expect("JSON"),
+            account: self,
         }
     }
 }
@@ -46,11 +46,14 @@ impl Account {
 impl Execution<'_> {
     /// Makes all remaining steps, each with this timeout, and returns the last response.
     pub async fn finish(&mut self, function: &RunningFunction, timeout: Duration) -> Value {
-        loop {
-            if let Some(end) = self.step(function, timeout).await {
-                return end;
+        let steps = async {
+            loop {
+                if let Some(end) = self.step(function, timeout).await {
+                    return end;
+                }
             }
-        }
+        };
+        wait::limited("the execution ends", steps).await
     }
 
     /// Makes one step, and returns its response if that ends the execution.

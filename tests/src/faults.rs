@@ -6,7 +6,7 @@
 
 use std::future::{Future, IntoFuture};
 use std::pin::Pin;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -133,12 +133,6 @@ impl Fault<'_> {
             "effect",
             json!({ "delay_ms": delay.as_millis(), "when": "after" }),
         )
-    }
-
-    /// EC2 carries out the call at once, and answers at this time, whenever the call has arrived.
-    pub fn answered_at(self, time: SystemTime) -> Self {
-        let since_1970 = time.duration_since(UNIX_EPOCH).expect("it is after 1970");
-        self.set("effect", json!({ "answered_at": since_1970.as_secs_f64() }))
     }
 
     /// EC2 carries out the call only after this delay, and then answers. The call was delayed on

@@ -5,7 +5,6 @@ mod binary;
 mod builder;
 mod console;
 mod error;
-pub(crate) mod fast_clock;
 mod process;
 mod runtime_api;
 
@@ -14,15 +13,15 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Bytes;
+pub(crate) use binary::profile_folder;
 pub use builder::Function;
 pub(crate) use builder::{CERTIFICATES, ROOT};
 pub use error::FunctionError;
 use process::Process;
 use runtime_api::RuntimeApi;
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
-use crate::{Account, contract};
+use crate::{Account, clock, contract, wait};
 
 /// The default timeout of an invocation.
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -36,7 +35,6 @@ pub struct RunningFunction {
     session_token: String,
     api: RuntimeApi,
     process: Process,
-    speed: u32,
     init_time: Duration,
     run_time: Mutex<Duration>,
     last_body: Mutex<Bytes>,
@@ -97,15 +95,16 @@ impl RunningFunction {
         event: &Value,
         client: Option<String>,
     ) -> Result<Value, FunctionError> {
+        let what = format!("{} responds to {event}", self.name);
         tokio::select! {
             biased;
-            answer = self.api.deliver(id, time, event, client) => {
-                *self.run_time.lock().unwrap_or_else(PoisonError::into_inner) = answer.took * self.speed;
+            answer = wait::limited(&what, self.api.deliver(id, time, event, client)) => {
+                *self.run_time.lock().unwrap_or_else(PoisonError::into_inner) = answer.took;
                 *self.last_body.lock().unwrap_or_else(PoisonError::into_inner) = answer.body;
                 answer.result.inspect(|answer| contract::check_answer(&self.name, answer))
             }
             status = self.process.ended() => Err(FunctionError::exited(id, &status)),
-            () = sleep(time / self.speed + GRACE) => panic!(
+            () = clock::sleep(time + GRACE) => panic!(
                 "{} did not answer within {time:?} and {GRACE:?} more; it was sent {event} and wrote:\n{}",
                 self.name, self.process.output(),
             ),

@@ -5,7 +5,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinHandle;
-use tokio::time::sleep;
+
+use crate::clock::sleep;
 
 /// How an endpoint hangs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,9 +15,8 @@ pub enum Hangs {
     Unreachable,
     /// It accepts the connection and the call, but never answers.
     Silent,
-    /// It answers with one byte per second, by the clock of a function that runs this many times
-    /// [as fast](crate::Function::faster).
-    Trickling(u32),
+    /// It answers with one byte per second.
+    Trickling,
 }
 
 /// An endpoint that hangs. Dropping it closes it.
@@ -48,9 +48,7 @@ impl HungEndpoint {
                 })
             }
             Hangs::Silent => tokio::spawn(serve(listener, None)),
-            Hangs::Trickling(speed) => {
-                tokio::spawn(serve(listener, Some(Duration::from_secs(1) / speed)))
-            }
+            Hangs::Trickling => tokio::spawn(serve(listener, Some(Duration::from_secs(1)))),
         };
         Self {
             url: format!("http://{address}"),

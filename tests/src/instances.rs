@@ -2,11 +2,11 @@
 //! snapshots.
 
 use aws_sdk_ec2::types::{InstanceType, LockMode, Placement, Tag};
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 
-use crate::Account;
 use crate::raw::sdk_tags;
 use crate::tags::Tags;
+use crate::{Account, clock};
 
 impl Account {
     /// Starts an instance in this zone. Returns its id.
@@ -40,7 +40,7 @@ impl Account {
 
     /// Attaches these volumes to new instances, as if that had happened this many seconds ago.
     pub async fn attached_for(&self, volumes: &[&str], seconds: i64) {
-        self.clock(&(Timestamp::now() - SignedDuration::from_secs(seconds)).to_string())
+        self.clock(&(clock::now() - SignedDuration::from_secs(seconds)).to_string())
             .await;
         for volume in volumes {
             let zone = self.volume(volume).await.expect("a volume").zone;

@@ -16,9 +16,10 @@ use axum::http::{Method, Request, Response};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use serde_json::{Value, json};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::disk::{Written, written};
+use crate::wait;
 
 /// The token of an administrator, and that of the user `guest`, who has no role.
 pub const TOKENS: [&str; 2] = ["token-of-admin", "token-of-guest"];
@@ -353,11 +354,12 @@ fn free_port() -> u16 {
         .expect("a free port")
 }
 
-/// Waits until something is so. A controller on a busy machine may take a minute.
+/// Like [`wait::until`], but it polls less often, because a check often starts `kubectl`.
 pub async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
-    let end = Instant::now() + Duration::from_mins(3);
-    while !is_so().await {
-        assert!(Instant::now() < end, "it is still not so that {what}");
-        sleep(Duration::from_millis(250)).await;
-    }
+    let polling = async {
+        while !is_so().await {
+            sleep(Duration::from_millis(250)).await;
+        }
+    };
+    wait::limited(what, polling).await;
 }

@@ -28,6 +28,7 @@ pub mod account;
 pub mod browser;
 pub mod bucket;
 pub mod changes;
+pub mod clock;
 pub mod contract;
 mod control;
 pub mod control_plane;
@@ -51,6 +52,7 @@ pub mod stack;
 pub mod tags;
 pub mod terminal;
 pub mod terraform;
+pub mod wait;
 pub mod weather;
 
 pub use account::Account;

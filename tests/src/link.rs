@@ -9,12 +9,14 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Mutex;
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::Instant;
+
+use crate::clock;
 
 /// How many bytes a connection sends when it is its turn.
-const PIECE: usize = 4096;
-/// A timer is this late, which must not make the line slower.
-const SLACK: Duration = Duration::from_millis(20);
+const PIECE: usize = 8192;
+/// Data arrives in bursts this far apart, because a timer for every piece would slow the tests down.
+const BURSTS: Duration = Duration::from_millis(500);
 
 /// A line. Dropping it cuts it.
 pub struct Link {
@@ -26,6 +28,7 @@ pub struct Link {
 struct Line {
     /// The time for one byte.
     each: Duration,
+    opened: Instant,
     /// When all that was sent so far has passed.
     free: Mutex<Instant>,
     /// How many more long answers stop halfway.
@@ -34,13 +37,13 @@ struct Line {
 }
 
 impl Link {
-    /// A line to this server with so many bits a second, by the clock of a program that runs
-    /// `speed` times as fast.
-    pub async fn to(url: &str, bits: u32, speed: u32) -> Self {
-        let each = Duration::from_secs(8) / bits / speed;
+    /// A line to this server with so many bits a second.
+    pub async fn to(url: &str, bits: u32) -> Self {
+        let each = Duration::from_secs(8) / bits;
         let line = Arc::new(Line {
             each,
-            free: Mutex::new(Instant::now()),
+            opened: clock::instant(),
+            free: Mutex::new(clock::instant()),
             stalls: AtomicUsize::new(0),
             is_down: AtomicBool::new(false),
         });
@@ -74,7 +77,7 @@ impl Link {
     /// For this long, every connection breaks as soon as it is used.
     pub async fn down_for(&self, time: Duration) {
         self.line.is_down.store(true, Ordering::Relaxed);
-        sleep(time).await;
+        clock::sleep(time).await;
         self.line.is_down.store(false, Ordering::Relaxed);
     }
 
@@ -108,13 +111,14 @@ impl Line {
             }
             let passed = {
                 let mut free = self.free.lock().await;
-                *free = (*free).max(Instant::now() - SLACK)
+                *free = (*free).max(clock::instant())
                     + self.each * u32::try_from(length).expect("a piece");
                 *free
             };
-            if passed > Instant::now() {
-                sleep_until(passed).await;
-            }
+            let bursts = (passed - self.opened).div_duration_f64(BURSTS).floor();
+            clock::sleep_until(self.opened + BURSTS.mul_f64(bursts)).await;
+            // The other connections get their turn in this burst.
+            tokio::task::yield_now().await;
             if to.write_all(&piece[..length]).await.is_err() {
                 break;
             }

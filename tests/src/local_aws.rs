@@ -1,40 +1,84 @@
-//! The local AWS. All tests of an executable share its processes, and each test has its own
-//! account.
+//! The processes of the local AWS. A scenario has one to itself, so that they can share a
+//! [clock](crate::clock). The next scenario reuses it, because a start takes seconds.
 
-use std::io::{self, BufRead, BufReader};
+use std::cell::OnceCell;
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::thread;
+use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
-use crate::Account;
-
-/// A Python process uses one core, and the local AWS needs most of the tests' processor time.
-static SHARED: [OnceLock<LocalAws>; 2] = [const { OnceLock::new() }; 2];
-static ACCOUNTS: AtomicU64 = AtomicU64::new(111_122_220_001);
-static THREADS: AtomicUsize = AtomicUsize::new(0);
+use crate::{Account, clock};
 
 thread_local! {
     /// Each test has its own thread. All its accounts are in the same process, so that they can
     /// share snapshots.
-    static PROCESS: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARED.len();
+    static LEASE: OnceCell<Lease> = const { OnceCell::new() };
 }
 
 /// A running local AWS. It ends when its standard input closes, and so it also ends if this process
 /// is killed.
 pub struct LocalAws {
     url: String,
-    _process: Child,
-    _stdin: ChildStdin,
+    process: Child,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
+}
+
+/// A local AWS that becomes free for another scenario when this is dropped.
+struct Lease(Option<LocalAws>);
+
+impl Lease {
+    fn take() -> Self {
+        let free = free_servers().pop();
+        let mut server = free.unwrap_or_else(LocalAws::start);
+        server.begin_scenario(&clock::simulate(server.process.id()));
+        Self(Some(server))
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        free_servers().extend(self.0.take());
+    }
+}
+
+fn free_servers() -> MutexGuard<'static, Vec<LocalAws>> {
+    static FREE: Mutex<Vec<LocalAws>> = Mutex::new(Vec::new());
+    FREE.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl LocalAws {
-    /// A new account, which is isolated from all others.
+    /// A new account, which is isolated from all others. A scenario's first account starts its
+    /// simulated clock.
     pub fn account() -> Account {
-        let id = ACCOUNTS.fetch_add(1, Ordering::Relaxed);
-        let process = &SHARED[PROCESS.with(|process| *process)];
-        Account::new(&process.get_or_init(Self::start).url, &id.to_string())
+        LEASE.with(|lease| {
+            let Lease(server) = lease.get_or_init(Lease::take);
+            server.as_ref().expect("it is leased").new_account()
+        })
+    }
+
+    /// A new account on the machine's clock, for benchmarks and for real etcds or Kubernetes.
+    pub fn account_in_real_time() -> Account {
+        static SHARED: LazyLock<LocalAws> = LazyLock::new(LocalAws::start);
+        let is_simulated = LEASE.with(|lease| lease.get().is_some());
+        assert!(!is_simulated, "this scenario already has a simulated clock");
+        SHARED.new_account()
+    }
+
+    fn new_account(&self) -> Account {
+        static NEXT_ID: AtomicU64 = AtomicU64::new(111_122_220_001);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        Account::new(&self.url, &id.to_string())
+    }
+
+    /// Makes the server forget its accounts, and follow the clock in this folder.
+    fn begin_scenario(&mut self, clock: &Path) {
+        let mut said = String::new();
+        writeln!(self.stdin, "{}", clock.display())
+            .and_then(|()| self.stdout.read_line(&mut said))
+            .expect("the local AWS still runs");
+        assert_eq!(said, "ready\n");
     }
 
     fn start() -> Self {
@@ -43,6 +87,9 @@ impl LocalAws {
         let mut process = Command::new(&python)
             .arg(&server)
             .args(["--port", "0", "--until-stdin-closes"])
+            // glibc would otherwise return the memory of each block to the kernel, and fetch it again.
+            .env("MALLOC_ARENA_MAX", "1")
+            .env("MALLOC_TOP_PAD_", "67108864")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -60,12 +107,11 @@ impl LocalAws {
         let Some(url) = said.trim().strip_prefix("listening on ").map(str::to_owned) else {
             panic!("the local AWS did not start, it said {said:?}. {HINT}");
         };
-        // A full pipe would stop the server.
-        thread::spawn(move || io::copy(&mut stdout, &mut io::sink()));
         Self {
             url,
-            _process: process,
-            _stdin: stdin,
+            process,
+            stdin,
+            stdout,
         }
     }
 }

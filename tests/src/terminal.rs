@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
-use crate::function::{CERTIFICATES, Function, ROOT, fast_clock};
-use crate::{Account, REGION, RunningFunction};
+use crate::function::{CERTIFICATES, Function, ROOT};
+use crate::{Account, REGION, RunningFunction, clock, wait};
 
 impl Ran {
     /// All that it wrote, as one line, whatever the width of a screen is.
@@ -124,16 +124,6 @@ impl Terminal {
         self
     }
 
-    /// Makes time pass this many times as fast for the program.
-    pub fn faster(mut self, times: u32) -> Self {
-        self.env.extend(
-            fast_clock::environment(times)
-                .into_iter()
-                .map(|(name, value)| (name.to_owned(), value)),
-        );
-        self
-    }
-
     /// Removes the variables whose names begin so.
     #[must_use]
     pub fn without(mut self, prefix: &str) -> Self {
@@ -163,6 +153,7 @@ impl Terminal {
             .current_dir(&self.folder)
             .env_clear()
             .envs(&self.env)
+            .envs(clock::environment(&self.program()))
             .stdin(Stdio::null())
             .kill_on_drop(true);
         command
@@ -183,13 +174,9 @@ impl Terminal {
             .or_else(|| std::env::var("PATH").ok());
         let path = format!("{folder}:{}", path.unwrap_or_default());
         let mut shell = self.in_folder(Path::new("/bin/sh"));
-        shell
-            .env("PATH", path)
-            .args(["-c", line])
-            .output()
-            .await
-            .expect("a shell starts")
-            .into()
+        shell.env("PATH", path).args(["-c", line]);
+        let output = wait::limited(&format!("`{line}` ends"), shell.output()).await;
+        output.expect("a shell starts").into()
     }
 
     /// Starts the program, and kills it when `until` happens, unless it has ended before.
@@ -200,9 +187,10 @@ impl Terminal {
             .stderr(Stdio::null())
             .spawn()
             .expect("the program starts");
+        let what = format!("`{arguments}` ends");
         tokio::select! {
             _ = until => process.kill().await.expect("it can be killed"),
-            _ = process.wait() => {}
+            _ = wait::limited(&what, process.wait()) => {}
         }
     }
 
@@ -230,8 +218,10 @@ impl Terminal {
                 .expect("a shell starts");
             std::future::pending().await
         };
+        let what = format!("`{arguments}` ends");
+        let ending = wait::limited(&what, process.wait_with_output());
         let output = tokio::select! {
-            output = process.wait_with_output() => output.expect("its output can be read"),
+            output = ending => output.expect("its output can be read"),
             never = pressing => never,
         };
         output.into()

@@ -8,9 +8,6 @@ use serde_json::{Value, json};
 
 use crate::Account;
 
-/// How fast time passes for functions in bad weather. Otherwise they would wait for seconds at each
-/// time-out.
-pub const SPEED: u32 = 10;
 /// Longer than any function waits for EC2's answer.
 const TOO_LATE: Duration = Duration::from_secs(16);
 /// How far EC2's listings may lag behind.
@@ -66,12 +63,10 @@ impl Sort {
 }
 
 impl Account {
-    /// From now on, the functions' calls have these problems. Start the functions
-    /// [faster](crate::Function::faster) by [`SPEED`].
+    /// From now on, the functions' calls have these problems.
     pub async fn weather(&self, weather: Weather) {
-        let scaled = |time: Duration| (time / SPEED).as_millis();
         let weather = json!({ "seed": weather.seed, "sort": weather.sort,
-            "timeout_ms": scaled(TOO_LATE), "lag_ms": scaled(LAG) });
+            "timeout_ms": TOO_LATE.as_millis(), "lag_ms": LAG.as_millis() });
         self.control.put("weather", &weather).await;
     }
 

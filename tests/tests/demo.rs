@@ -1,14 +1,15 @@
 //! `make demo` must work, and the README and the pages must show real screens.
 
-use scenarios::LocalAws;
+use scenarios::{LocalAws, wait};
 use tokio::process::Command;
 
 use crate::readme::screens_are_in;
 use crate::recover::running;
 
-/// Runs a program of the harness, and returns what it prints.
-async fn printed(program: &str) -> String {
-    let output = Command::new(program)
+/// Runs the demo, and returns what it prints.
+async fn printed() -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_demo"))
+        .arg("--simulated-clock")
         .kill_on_drop(true)
         .output()
         .await
@@ -24,7 +25,7 @@ async fn printed(program: &str) -> String {
 
 #[tokio::test]
 async fn the_demo_prints_what_the_pages_show() {
-    let printed = printed(env!("CARGO_BIN_EXE_demo")).await;
+    let printed = wait::limited("the demo ends", printed()).await;
     let is_of_a_function = |screen: &str| !screen.starts_with("etcd-backup");
     assert_eq!(screens_are_in(&printed, is_of_a_function), 1);
 }

@@ -12,8 +12,6 @@ use serde_json::{Value, json};
 
 use crate::etcds::{CLUSTER, POINT, one, three};
 
-/// A minute takes two seconds.
-const SPEED: u32 = 30;
 const STORE: &str = "s3://backups/{cluster}/{etcd_cluster}";
 /// Two of the time-outs in `template.yaml`.
 const SHORT: Duration = Duration::from_mins(5);
@@ -43,6 +41,7 @@ fn functions() -> [(Function, Value, Duration); 7] {
 }
 
 async fn hangs(how: Hangs) {
+    let account = LocalAws::account();
     let endpoint = HungEndpoint::start(how).await;
     let tested = functions()
         .into_iter()
@@ -55,8 +54,7 @@ async fn hangs(how: Hangs) {
     );
     let runs = functions().map(async |(function, event, time)| {
         let function = function
-            .endpoint(endpoint.url(), "111122223333")
-            .faster(SPEED)
+            .endpoint(endpoint.url(), account.id())
             .start()
             .await;
         let error = function.invoke_within(time, event).await.unwrap_err();
@@ -73,8 +71,8 @@ async fn hangs(how: Hangs) {
     }
     let console = Function::named("console")
         .in_stack("console")
-        .endpoint(endpoint.url(), "111122223333");
-    let console = console.faster(SPEED).start().await;
+        .endpoint(endpoint.url(), account.id());
+    let console = console.start().await;
     // A dashboard can show an error only in the view.
     let view = console.invoke_within(SHORT, json!({})).await.unwrap();
     assert!(
@@ -95,7 +93,7 @@ async fn where_aws_never_answers_every_function_says_so_in_time() {
 
 #[tokio::test]
 async fn where_aws_answers_a_byte_a_second_every_function_says_so_in_time() {
-    hangs(Hangs::Trickling(SPEED)).await;
+    hangs(Hangs::Trickling).await;
 }
 
 /// Runs the function in an account in which one service hangs.
@@ -108,8 +106,7 @@ async fn without(
     let endpoint = HungEndpoint::start(how).await;
     let function = function
         .account(account)
-        .env(&format!("AWS_ENDPOINT_URL_{service}"), endpoint.url())
-        .faster(SPEED);
+        .env(&format!("AWS_ENDPOINT_URL_{service}"), endpoint.url());
     (endpoint, function)
 }
 
@@ -149,7 +146,7 @@ async fn a_backup_is_taken_though_eventbridge_never_answers_and_waits_for_it_but
 
 #[tokio::test]
 async fn where_no_block_comes_the_readers_say_so_in_time() {
-    for how in [Hangs::Silent, Hangs::Trickling(SPEED)] {
+    for how in [Hangs::Silent, Hangs::Trickling] {
         let account = LocalAws::account();
         let snapshot = one(&account, &written([1].as_slice())).await;
         account.bucket("backups").await;
@@ -175,7 +172,7 @@ async fn where_no_block_comes_the_readers_say_so_in_time() {
 async fn where_the_store_hangs_an_export_says_so_in_time_however_little_there_is() {
     for (how, time) in [
         (Hangs::Silent, LONG),
-        (Hangs::Trickling(SPEED), LONG),
+        (Hangs::Trickling, LONG),
         (Hangs::Silent, LONG / 10),
     ] {
         let account = LocalAws::account();
@@ -196,8 +193,7 @@ async fn where_credentials_never_come_every_function_says_so_in_time() {
     for (function, event, time) in functions() {
         let function = function
             .env("AWS_ENDPOINT_URL", LocalAws::account().url())
-            .env("AWS_CONTAINER_CREDENTIALS_FULL_URI", endpoint.url())
-            .faster(SPEED);
+            .env("AWS_CONTAINER_CREDENTIALS_FULL_URI", endpoint.url());
         let function = function.start().await;
         let error = function.invoke_within(time, event).await.unwrap_err();
         assert!(error.sentence().contains("identity"), "{error}");

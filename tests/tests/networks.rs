@@ -13,7 +13,7 @@ use axum::{Json, Router};
 use scenarios::disk::of_objects;
 use scenarios::link::Link;
 use scenarios::terminal::Terminal;
-use scenarios::{Disk, Kops, LocalAws, REGION};
+use scenarios::{Disk, Kops, LocalAws, REGION, wait};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpListener;
@@ -21,8 +21,6 @@ use tokio::process::Command;
 
 use crate::etcds::{CLUSTER, one};
 
-/// A minute takes twelve seconds.
-const SPEED: u32 = 5;
 const LINE: u32 = 2_000_000;
 
 async fn serve(router: Router) -> String {
@@ -39,22 +37,14 @@ async fn objects_and_verify_finish_over_a_line_with_2_mbit() {
     let over_the_line = async |command: &str| {
         let account = LocalAws::account();
         let snapshot = one(&account, &Disk::fixture("dirty-journal-3.5").bytes).await;
-        let link = Link::to(account.url(), LINE, SPEED).await;
-        let shell = Terminal::of(&account)
-            .env("AWS_ENDPOINT_URL_EBS", link.url())
-            .faster(SPEED);
+        let link = Link::to(account.url(), LINE).await;
+        let shell = Terminal::of(&account).env("AWS_ENDPOINT_URL_EBS", link.url());
         let answer = shell
             .answer(&format!("{command} --snapshot {snapshot}"))
             .await;
         let calls = account.calls("GetSnapshotBlock").await;
         let blocks: BTreeSet<_> = calls.iter().map(|call| call.param("BlockIndex")).collect();
-        // A busy machine may hold up a few.
-        assert!(
-            calls.len() < blocks.len() * 3 / 2,
-            "{command}: {} calls for {} blocks",
-            calls.len(),
-            blocks.len()
-        );
+        assert_eq!(calls.len(), blocks.len(), "{command} repeats no call");
         answer
     };
     let (verified, listed) = tokio::join!(over_the_line("verify"), over_the_line("objects list"));
@@ -69,10 +59,8 @@ async fn objects_and_verify_finish_over_a_line_with_2_mbit() {
 async fn a_block_that_stalls_is_asked_for_again_and_then_given_up() {
     let account = LocalAws::account();
     let snapshot = one(&account, &of_objects("before")).await;
-    let link = Link::to(account.url(), 100 * LINE, SPEED).await;
-    let shell = Terminal::of(&account)
-        .env("AWS_ENDPOINT_URL_EBS", link.url())
-        .faster(SPEED);
+    let link = Link::to(account.url(), 100 * LINE).await;
+    let shell = Terminal::of(&account).env("AWS_ENDPOINT_URL_EBS", link.url());
     link.stall(1);
     assert_eq!(
         shell.answer(&format!("verify --snapshot {snapshot}")).await["members"][0]["verdict"],
@@ -92,9 +80,7 @@ async fn a_block_that_stalls_is_asked_for_again_and_then_given_up() {
 #[tokio::test]
 async fn the_authority_of_a_companys_proxy_is_trusted_as_by_the_aws_cli() {
     let account = LocalAws::account();
-    let shell = Terminal::of(&account)
-        .env("AWS_MAX_ATTEMPTS", "1")
-        .faster(SPEED);
+    let shell = Terminal::of(&account).env("AWS_MAX_ATTEMPTS", "1");
     let mut proxy = Command::new(scenarios::local_aws::python());
     proxy.arg(concat!(
         env!("CARGO_MANIFEST_DIR"),
@@ -206,7 +192,7 @@ async fn the_connection_of_an_invocation_is_kept_alive() {
         }
     };
     tokio::select! {
-        (kind, left) = timer => assert!(kind == "02" && left < 350 * 100, "{kind} {left}"),
+        (kind, left) = wait::limited("the call is acknowledged", timer) => assert!(kind == "02" && left < 350 * 100, "{kind} {left}"),
         ran = shell.run("list --invoke") => panic!("{ran:?}"),
     }
 }
@@ -251,9 +237,8 @@ async fn a_call_that_lambda_has_throttled_is_repeated_and_no_other_invocation() 
                 error(StatusCode::INTERNAL_SERVER_ERROR, "ServiceException")
             })),
         );
-    let shell = Terminal::of(&LocalAws::account())
-        .env("AWS_ENDPOINT_URL_LAMBDA", &serve(lambda).await)
-        .faster(SPEED);
+    let shell =
+        Terminal::of(&LocalAws::account()).env("AWS_ENDPOINT_URL_LAMBDA", &serve(lambda).await);
 
     let ran = shell.run(&format!("list --cluster {CLUSTER}")).await;
     assert!(

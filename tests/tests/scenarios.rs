@@ -29,6 +29,7 @@ mod restore_model;
 mod saving;
 mod screens;
 mod sequences;
+mod simulated_clock;
 mod stack;
 mod terminal;
 mod trial;

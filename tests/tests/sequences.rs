@@ -10,6 +10,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write};
+use std::panic::resume_unwind;
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -24,7 +25,7 @@ use scenarios::weather::Sort;
 use scenarios::{Account, LocalAws, Weather};
 use serde_json::json;
 
-/// A case mostly waits.
+/// How many cases run at once.
 const THREADS: u32 = 3;
 /// A case takes seconds. So we stop shrinking a sequence after this many attempts, or this many
 /// milliseconds.
@@ -78,7 +79,7 @@ struct Schedule {
 
 impl Sequences {
     /// Runs a test with generated operations and setups. Each case has an account of its own.
-    pub(crate) fn run<O: Debug, S: Debug, M: Strategy<Value = (Vec<O>, S)>>(
+    pub(crate) fn run<O: Debug + Sync, S: Debug + Sync, M: Strategy<Value = (Vec<O>, S)>>(
         &self,
         made_up: impl Fn() -> M + Sync,
         case: impl AsyncFn(&Account, &S, &[O], &Tally) -> Kept + Sync,
@@ -90,16 +91,7 @@ impl Sequences {
             for operation in operations {
                 tally.saw(operation);
             }
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .unwrap();
-            runtime.block_on(async {
-                let account = LocalAws::account();
-                let kept = case(&account, setup, operations, &tally).await;
-                account.close().await;
-                kept
-            })
+            as_a_scenario(|| async { case(&LocalAws::account(), setup, operations, &tally).await })
         };
         let one = |seed| {
             if let Err(why) = run(seed, &made_up(), in_an_account) {
@@ -170,6 +162,15 @@ impl Schedule {
         };
         goes_on.then_some(self.first + n)
     }
+}
+
+/// Runs a case in a thread of its own, which gives it a new clock.
+fn as_a_scenario<F: Future<Output = Kept>>(case: impl FnOnce() -> F + Send) -> Kept {
+    let run = || {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.enable_all().build().unwrap().block_on(case())
+    };
+    thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(|why| resume_unwind(why))
 }
 
 /// With `MODEL_TELL`, prints the calls and the answer of a delivery.

@@ -6,20 +6,17 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use scenarios::disk::of_objects;
 use scenarios::events::{queued, scheduled, snapshot_taken};
 use scenarios::terminal::{Deployed, Ran, Terminal};
-use scenarios::{Account, Function, Kops, LocalAws, RunningFunction};
+use scenarios::{Account, Function, Kops, LocalAws, RunningFunction, clock};
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
 const TRY: &str = "try --yes --json";
 /// A tag that a policy requires.
 const TAG: &str = "CostCenter=42";
 const STORE: &str = "s3://backups/{cluster}/{etcd_cluster}";
-/// A minute takes six seconds.
-const SPEED: u32 = 10;
 
 /// The ids of all volumes and snapshots.
 async fn everything(account: &Account) -> BTreeSet<String> {
@@ -37,10 +34,7 @@ async fn with_a_cluster(account: &Account) -> (Terminal, BTreeSet<String>) {
         .await;
     cluster.past_point("main", "2026-11-23T02:00:00Z").await;
     account.forget_calls().await;
-    (
-        Terminal::of(account).faster(SPEED),
-        everything(account).await,
-    )
+    (Terminal::of(account), everything(account).await)
 }
 
 fn steps(report: &Value) -> Vec<(&str, &str)> {
@@ -181,7 +175,7 @@ async fn notifications(
                     .unwrap();
             }
         }
-        sleep(Duration::from_millis(100)).await;
+        clock::sleep(Duration::from_millis(100)).await;
     }
 }
 
@@ -407,7 +401,7 @@ async fn a_stack_that_exports_every_point_exports_none_of_a_trial() {
 #[tokio::test]
 async fn another_backup_meanwhile_does_not_fail_it_and_is_deleted_too() {
     let account = LocalAws::account();
-    let shell = Terminal::of(&account).faster(SPEED);
+    let shell = Terminal::of(&account);
     // The trial waits in its step `verify`, for less than a time-out.
     account
         .on_next("ListSnapshotBlocks")
@@ -419,7 +413,7 @@ async fn another_backup_meanwhile_does_not_fail_it_and_is_deleted_too() {
         account.until_called("ListSnapshotBlocks", 1).await;
         account.snapshots_stay_pending().await;
         account
-            .clock(&(Timestamp::now() + SignedDuration::from_mins(5)).to_string())
+            .clock(&(clock::now() + SignedDuration::from_mins(5)).to_string())
             .await;
         let taken = hourly.invoke(json!({})).await.unwrap();
         account.clear_faults().await;
@@ -438,8 +432,7 @@ async fn another_backup_meanwhile_does_not_fail_it_and_is_deleted_too() {
 async fn ctrl_c_leaves_nothing_or_says_so() {
     let account = LocalAws::account();
     let (shell, before) = with_a_cluster(&account).await;
-    // For the program, EC2 lists the volume after twenty seconds.
-    let late = Duration::from_secs(20) / SPEED;
+    let late = Duration::from_secs(20);
     account
         .on_next("CreateVolume")
         .without_text("DryRun")
@@ -450,7 +443,7 @@ async fn ctrl_c_leaves_nothing_or_says_so() {
         last_steps(&ran),
         ["make the cluster's volume stopped", "clean-up ok"]
     );
-    sleep(late).await;
+    clock::sleep(late).await;
     is_untouched(&account, &before).await;
 
     account.forget_calls().await;

@@ -9,7 +9,7 @@ const browser = await launch()
 const look = looker(folder)
 const LIGHT = { theme: 'light', width: 1100 }
 const NARROW = { theme: 'dark', width: 320 }
-const MOST_PRESSES = 180
+const MOST_PRESSES = 900
 
 async function press(page, label) {
   await click(page, label)

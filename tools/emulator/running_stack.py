@@ -66,7 +66,10 @@ class RunningStack:
 
     def wait_for_the_end(self, execution: str) -> Json:
         """The execution with this ARN, as Step Functions describes it when it has ended."""
-        wait_until(lambda: self.step_functions.describe_execution(executionArn=execution)["status"] != "RUNNING")
+        wait_until(
+            "the execution has ended",
+            lambda: self.step_functions.describe_execution(executionArn=execution)["status"] != "RUNNING",
+        )
         return self.step_functions.describe_execution(executionArn=execution)
 
     def begin_hour(self, time: str) -> Json:

@@ -63,7 +63,7 @@ class Protokube(Emulated):
         self.assert_all_members_have("after", 5)
         self.set_clock_to_the_present()
         self.cluster.keep_writing("meanwhile")
-        wait_until(lambda: min(self.cluster.keys("meanwhile").values()) > 0)
+        wait_until("every member has a new key", lambda: min(self.cluster.keys("meanwhile").values()) > 0)
         self.cluster.lose_volumes(MEMBERS[1:])
         acknowledged_by_the_survivor = self.cluster.wait_for_the_writer()
 
@@ -77,7 +77,7 @@ class Protokube(Emulated):
         self.assert_all_members_have("before", 30)
         self.assert_all_members_have("after", 5)
         self.assertGreaterEqual(min(self.cluster.keys("meanwhile").values()), acknowledged_by_the_survivor)
-        wait_until(self.on_call.messages)
+        wait_until("the result is sent", self.on_call.messages)
         self.assertEqual(self.on_call.messages(), [json.loads(execution["output"])["mail"]["message"]])
         followed = self.stack.send("recover", {"cluster": CLUSTER, "follow": execution["executionArn"]})
         self.assertEqual(followed["outcome"], "recovered", followed)
@@ -106,7 +106,7 @@ class Protokube(Emulated):
         """By default, `verify` reads the points of 02:00, 05:00, and so on."""
         for snapshot in self.cluster.points()[point]:
             self.stack.announce(snapshot)
-        wait_until(lambda: {"unread", "begun"}.isdisjoint(self.cluster.verdicts(point)))
+        wait_until("the point is verified", lambda: {"unread", "begun"}.isdisjoint(self.cluster.verdicts(point)))
         self.assertEqual(self.cluster.verdicts(point), ["ok"] * len(MEMBERS), self.cluster.points()[point])
 
     def lose_the_volumes(self, next_hour: str) -> None:
@@ -116,10 +116,10 @@ class Protokube(Emulated):
             self.stack.begin_hour(self.set_clock(next_hour))
         self.assertEqual(failed.exception.type, "BackupIncomplete")
 
-        wait_until(self.on_call.texts)
+        wait_until("the failure notification is sent", self.on_call.texts)
         [text] = self.on_call.texts()
         self.assertIn(CLUSTER, text)
-        wait_until(self.on_call.alarms)
+        wait_until("an alarm fires", self.on_call.alarms)
         self.assertEqual(self.on_call.alarms(), [f"{NAME}-backup-failed"])
 
     def listed_points(self) -> set[str]:

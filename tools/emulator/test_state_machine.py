@@ -100,7 +100,7 @@ class StateMachine(Emulated):
         return self.stack.wait_for_the_end(self.start(**script))
 
     def next_mail(self) -> str:
-        wait_until(lambda: len(self.on_call.messages()) > self.mails_read)
+        wait_until("the next email is sent", lambda: len(self.on_call.messages()) > self.mails_read)
         [mail] = self.on_call.messages()[self.mails_read :]
         self.mails_read += 1
         return mail

@@ -1,7 +1,6 @@
 """The state of an account that the local AWS keeps in addition to moto's."""
 
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from datetime import UTC, datetime, timedelta
@@ -10,6 +9,7 @@ from urllib.parse import unquote_plus
 
 from moto.ec2.models import ec2_backends
 
+import clock
 from past import Past
 from weather import Weather
 
@@ -23,7 +23,7 @@ DEFAULT_SETTINGS = {
 }
 
 RULE = {"action", "where", "contains", "lacks", "skip", "times", "effect"}
-EFFECTS = {"error", "dropped", "lost", "late", "delay_ms", "when", "answered_at"}
+EFFECTS = {"error", "dropped", "lost", "late", "delay_ms", "when"}
 
 
 class Fault:
@@ -74,7 +74,7 @@ class Account:
         self.lock = threading.RLock()
         self.settings: dict[str, Any] = dict(DEFAULT_SETTINGS)
         self.clock: datetime | None = None
-        # How far the account's clock is behind the machine's clock, unless it is stopped.
+        # How far the account's clock is behind the server's clock, unless it is stopped.
         self.behind = timedelta()
         self.calls: list[dict[str, Any]] = []
         self.faults: list[Fault] = []
@@ -98,12 +98,12 @@ class Account:
 
     def now(self) -> datetime:
         """The account's time in moto's form: UTC without a time zone, in milliseconds like EC2's."""
-        now = self.clock or datetime.now(UTC).replace(tzinfo=None) - self.behind
+        now = self.clock or datetime.fromtimestamp(clock.now(), UTC).replace(tzinfo=None) - self.behind
         return now.replace(microsecond=now.microsecond // 1000 * 1000)
 
     def begin(self, action: str, params: dict[str, Any], session_token: str | None) -> dict[str, Any] | None:
         """The call's entry in the log, or None if its process was killed before the call arrived."""
-        call = {"action": action, "params": params, "started": time.time(), "done": None, "ended": None, "status": None}
+        call = {"action": action, "params": params, "started": clock.now(), "done": None, "ended": None, "status": None}
         call |= {"error": None, "performed": True, "made": None}
         with self.lock:
             if session_token in self.killed:
@@ -156,6 +156,11 @@ def account(account_id: str) -> Account:
 def forget(gone: Account) -> None:
     with _accounts_lock:
         _accounts.pop(gone.id, None)
+
+
+def forget_all() -> None:
+    with _accounts_lock:
+        _accounts.clear()
 
 
 def utc(text: str) -> datetime:

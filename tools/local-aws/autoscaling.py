@@ -1,6 +1,5 @@
 """The calls of Auto Scaling, and what tests can do to groups without AWS calls."""
 
-import time
 from collections.abc import Callable
 from typing import Any
 from uuid import uuid4
@@ -8,6 +7,7 @@ from xml.sax.saxutils import escape
 
 from moto.ec2.models import ec2_backends
 
+import clock
 from account import Account
 from disks import DISKS
 from etcds import Etcds
@@ -166,7 +166,7 @@ def patch_groups(owner: Account, patch: dict[str, Any]) -> None:
             elif name == "hooks_end":
                 for node in group.nodes:
                     if node.leaves_at is not None:
-                        node.leaves_at = time.monotonic()
+                        node.leaves_at = clock.now()
             elif name == "node_tags":
                 group.nodes[-1].tags = group.nodes[-1].tags | value
             elif name == "deletes_volumes":

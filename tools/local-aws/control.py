@@ -1,10 +1,13 @@
 """Tests can change and read an account without AWS calls: JSON under `/_local/<account>/`."""
 
+import gc
 import json
 from collections.abc import Callable
 from datetime import timedelta
 from typing import Any
 
+from moto.core.base_backend import BackendDict
+from moto.core.model_instances import reset_model_data
 from moto.ebs.models import ebs_backends
 from moto.ec2.models import ec2_backends
 
@@ -15,7 +18,7 @@ import recording
 import resources
 import states
 import status_checks
-from account import DEFAULT_SETTINGS, Account, Fault, account, forget, utc
+from account import DEFAULT_SETTINGS, Account, Fault, account, forget, forget_all, utc
 from gateway import Answer, Request
 from past import Past
 from weather import Weather
@@ -93,6 +96,20 @@ def delete_account(owner: Account, _: None) -> dict[str, Any]:
     for backends in (ebs_backends, ec2_backends):
         backends.pop(owner.id, None)
     return {}
+
+
+def delete_all_accounts() -> None:
+    forget_all()
+    # `BackendDict.reset` would first set up each region of each account again.
+    for accounts in list(BackendDict._instances):
+        for regions in list(accounts.values()):
+            regions.clear()
+        accounts.clear()
+    # moto also keeps a list of every object that it has made.
+    reset_model_data()
+    gc.collect()
+    # What is left are caches, such as the models of services. The next collection can skip them.
+    gc.freeze()
 
 
 ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {

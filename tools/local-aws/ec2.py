@@ -1,6 +1,5 @@
 """moto's EC2, corrected to behave like the real one: volumes, snapshots, tags, pages."""
 
-import time
 from types import SimpleNamespace
 from typing import Any
 from uuid import uuid4
@@ -10,6 +9,7 @@ from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import elastic_block_store
 from moto.ec2.utils import filter_dict_attribute_mapping, is_tag_filter
 
+import clock
 import views
 from ec2_call import is_visible
 from rules import check_count, check_key, checked_tags, invalid, select
@@ -45,7 +45,7 @@ class LocalEC2(StatusCheckCalls):
         page, token = self._page("volumeSet", found, whole=bool(ids))
         return views.response("DescribeVolumes", volumeSet=[views.volume(each) for each in page], nextToken=token)
 
-    def describe_instances(self) -> ActionResult:
+    def describe_instances(self) -> str:
         self.error_on_dryrun()
         ids, filters = self._get_param("InstanceIds", []), self._filters_from_querystring()
         for name in filters:
@@ -55,9 +55,10 @@ class LocalEC2(StatusCheckCalls):
         if ids:
             found = self.ec2_backend.get_reservations_by_instance_ids(ids, filters=filters)
         else:
-            found = self.ec2_backend.describe_instances(filters=filters) + self._reservations()
-        page, token = self._page("instancesSet", found, whole=bool(ids))
-        return ActionResult({"Reservations": page, "NextToken": token})
+            found = self.ec2_backend.describe_instances(filters=filters)
+        reservations = [views.reservation(each) for each in found] + ([] if ids else self._reservations())
+        page, token = self._page("instancesSet", reservations, whole=bool(ids))
+        return views.response("DescribeInstances", reservationSet=page, nextToken=token)
 
     # Snapshots.
 
@@ -140,7 +141,7 @@ class LocalEC2(StatusCheckCalls):
             snapshot.blocks = self.account.groups.members.capture(snapshot.volume)
         # We save the current size, because the volume may grow.
         snapshot.volume = SimpleNamespace(id=snapshot.volume.id, size=snapshot.volume.size)
-        snapshot.hidden_until = time.monotonic() + self.account.late_seconds
+        snapshot.hidden_until = clock.now() + self.account.late_seconds
         snapshot.status = "pending"
         view = views.snapshot(snapshot)
         if not self.account.settings["pending_snapshots"]:
@@ -171,7 +172,7 @@ class LocalEC2(StatusCheckCalls):
         volume.restore = self._specified_tags("volume").get("etcd-backup/restore")
         if not self._get_param("KmsKeyId"):
             self._encrypt_by_default(volume, source)
-        volume.hidden_until = time.monotonic() + self.account.late_seconds
+        volume.hidden_until = clock.now() + self.account.late_seconds
         volume.kms_key_id = self._key_arn(volume.kms_key_id or (source and source.kms_key_id))
         volume.forced_state = "creating"
         view = views.volume(volume)

@@ -1,6 +1,5 @@
 """The common part of all corrected EC2 calls: the account, the resources that a call names, and pages."""
 
-import time
 from typing import Any
 from uuid import uuid4
 
@@ -9,6 +8,7 @@ from moto.ec2.models import ec2_backends, validate_resource_ids
 from moto.ec2.models.core import TaggedEC2Resource
 from moto.ec2.responses import EC2Response
 
+import clock
 from account import Account, account
 from rules import check_ids, checked_specifications, invalid
 
@@ -24,7 +24,7 @@ TaggedEC2Resource.get_tags = tags_of
 
 
 def is_visible(resource: Any) -> bool:
-    return time.monotonic() >= getattr(resource, "hidden_until", 0.0)
+    return clock.now() >= getattr(resource, "hidden_until", 0.0)
 
 
 class EC2Call(EC2Response):

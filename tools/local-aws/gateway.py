@@ -4,8 +4,8 @@ import functools
 import json
 import re
 import sys
-import time
 import traceback
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC
 from email.message import Message
@@ -19,12 +19,15 @@ from xml.sax.saxutils import escape
 
 import moto.core.responses
 from moto.core.base_backend import BackendDict
+from moto.core.exceptions import ServiceException
 from moto.core.request import Request as MotoRequest
 from moto.events.responses import EventsHandler
 from moto.sqs.responses import SQSResponse
 from moto.sts.responses import TokenResponse
 
 import autoscaling
+import clock
+import shortcuts
 import states
 from account import Account, account
 from chunked import unpacked
@@ -50,7 +53,7 @@ SERVICES = {
     "sts": TokenResponse,
 }
 
-CREDENTIAL = re.compile(r"Credential=(\d{12})/\d+/[^/]+/([^/]+)/")
+CREDENTIAL = re.compile(r"Credential=(\d{12})/\d+/([^/]+)/([^/]+)/")
 VOLUME_ID = re.compile(r"<volumeId>([^<]+)</volumeId>")
 ERROR_CODE = re.compile(rb"<Code>([^<]+)</Code>")
 # Headers that the server writes itself. moto's values are dropped.
@@ -90,7 +93,7 @@ def handle(request: Request) -> Answer | None:
     credential = CREDENTIAL.search(request.headers.get("Authorization", ""))
     if not credential:
         return xml_error("AuthFailure", "The access key id must be a 12-digit account number.", 401)
-    owner, service = account(credential[1]), credential[2]
+    owner, service = account(credential[1]), credential[3]
     if service == "lambda":
         # No stack is deployed here.
         missing = {"X-Amzn-ErrorType": "ResourceNotFoundException"}
@@ -114,11 +117,12 @@ def handle(request: Request) -> Answer | None:
     # A call whose answer is lost has still been carried out.
     call["performed"] = not (effect.get("error") or effect.get("dropped"))
     answer = perform(request, owner, service, call, effect)
+    clock.finish_call()
     if answer:
         answer.date = format_datetime(owner.now().replace(tzinfo=UTC), usegmt=True)
     call["status"] = answer and answer.status
     call["error"] = answer and error_code(answer)
-    call["ended"] = time.time()
+    call["ended"] = clock.now()
     return answer
 
 
@@ -157,7 +161,7 @@ def perform(
 ) -> Answer | None:
     delay = effect.get("delay_ms", 0) / 1000
     if delay and effect.get("when", "before") == "before":
-        time.sleep(delay)
+        clock.sleep(delay)
     if error := effect.get("error"):
         return error_answer(request, error["code"], error.get("message", ""), error.get("status", 400), error.get("reason"))
     if effect.get("dropped"):
@@ -173,16 +177,14 @@ def perform(
         finally:
             owner.late_seconds, owner.odd_pages = 0.0, None
         if not error_code(answer):
-            call["done"] = time.time()
+            call["done"] = clock.now()
         if call["action"] == "PutEvents" and answer.status == 200:
             keep_events(owner, call["params"], answer)
         if call["action"] == "CreateVolume" and answer.status == 200:
             call["made"] = VOLUME_ID.search(answer.body.decode())[1]
 
     if effect.get("when") == "after":
-        time.sleep(delay)
-    if answered_at := effect.get("answered_at"):
-        time.sleep(max(0, answered_at - time.time()))
+        clock.sleep(delay)
     if late or lost == "connection":
         return None
     if lost:
@@ -202,10 +204,22 @@ def ask(request: Request, owner: Account, service: str, params: dict[str, Any]) 
         status, body = states.answer(owner, *call_of(request, service))
         answer = Answer(status, default_content_type(request), json.dumps(body).encode())
     else:
-        answer = ask_moto(request, owner, service)
+        answer = ask_directly(request, owner, params) or ask_moto(request, owner, service)
     if owner.groups:
         owner.groups.move_on()
     return answer
+
+
+def ask_directly(request: Request, owner: Account, params: dict[str, Any]) -> Answer | None:
+    """`None` if the call has no shortcut, or if it fails. These calls only read, so moto can repeat them for the error."""
+    region = CREDENTIAL.search(request.headers["Authorization"])[2]
+    with suppress(ServiceException):
+        if params.get("Action") in shortcuts.LISTINGS:
+            return Answer(200, default_content_type(request), shortcuts.listing(owner.id, region, params))
+        if request.method == "GET" and "BlockIndex" in params:
+            data, headers = shortcuts.block(owner.id, region, params, request.query)
+            return Answer(200, headers.pop("Content-Type"), data, headers)
+    return None
 
 
 def ask_moto(request: Request, owner: Account, service: str) -> Answer:

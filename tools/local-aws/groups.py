@@ -14,7 +14,6 @@ account gets a call:
 - In a zone that is down, nothing ends or starts. EC2 goes on listing what it last saw there.
 """
 
-import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -24,6 +23,7 @@ from typing import Any
 from moto.ec2.models.elastic_block_store import VolumeAttachment
 from moto.ec2.utils import random_instance_id
 
+import clock
 from members import Members, Running, is_restored
 
 ETCD = "k8s.io/etcd/"
@@ -80,11 +80,11 @@ class Group:
     failed_at: datetime | None = None
 
     def listed(self) -> list[Node]:
-        return [node for node in self.nodes if node.leaves_at is None or node.leaves_at > time.monotonic()]
+        return [node for node in self.nodes if node.leaves_at is None or node.leaves_at > clock.now()]
 
     def shut_down(self, node: Node) -> None:
         if node.state == "running":
-            node.state, node.ends_at = "shutting-down", time.monotonic() + self.shutdown_seconds
+            node.state, node.ends_at = "shutting-down", clock.now() + self.shutdown_seconds
 
 
 class Groups:
@@ -116,10 +116,10 @@ class Groups:
                 continue
             self.scale(group)
             for node in group.nodes:
-                if node.state == "shutting-down" and time.monotonic() >= (node.ends_at or 0):
+                if node.state == "shutting-down" and clock.now() >= (node.ends_at or 0):
                     self.end(node)
-                if node.state == "running" and time.monotonic() >= node.looks_at and "k8s.io/role/master" in group.tags:
-                    node.looks_at = time.monotonic() + group.look_seconds
+                if node.state == "running" and clock.now() >= node.looks_at and "k8s.io/role/master" in group.tags:
+                    node.looks_at = clock.now() + group.look_seconds
                     self.attach(group, node)
         running = [Running(name, volume) for _, node in self.nodes() for name, volume in node.volumes.items()]
         if [one.volume.id for one in running] != [one.volume.id for one in self.running]:
@@ -131,10 +131,10 @@ class Groups:
     def waits_to_join(self, volume: Any) -> bool:
         """Whether etcd-manager has not yet let the member on this blank volume join."""
         [group] = [group for group, node in self.nodes() if volume in node.volumes.values()]
-        return not getattr(volume, "blocks", None) and time.monotonic() < volume.mounted_at + group.join_seconds
+        return not getattr(volume, "blocks", None) and clock.now() < volume.mounted_at + group.join_seconds
 
     def scale(self, group: Group) -> None:
-        now = time.monotonic()
+        now = clock.now()
         replaces = not {"HealthCheck", "ReplaceUnhealthy", "Terminate"} & set(group.suspended)
         for node in group.nodes:
             if node.leaves_at is None and node.state != "running" and replaces:
@@ -171,7 +171,7 @@ class Groups:
         volume.attachment.attach_time = self.owner.now()
         node.block_device_mapping[device] = SimpleNamespace(volume_id=volume.id, delete_on_termination=group.deletes_volumes)
         node.volumes[name] = volume
-        volume.mounted_at = time.monotonic()
+        volume.mounted_at = clock.now()
 
     def end(self, node: Node) -> None:
         for mapping in node.block_device_mapping.values():
@@ -204,6 +204,6 @@ class Groups:
         is_up = bool(serving) and len(serving) > serving[0].size // 2
         is_down = bool(self.outages) and self.outages[-1][1] is None
         if is_up and is_down:
-            self.outages[-1][1] = time.time()
+            self.outages[-1][1] = clock.now()
         if not is_up and not is_down:
-            self.outages.append([time.time(), None])
+            self.outages.append([clock.now(), None])

@@ -1,5 +1,6 @@
 """The etcd members behind attached volumes. These are simulated: only their logs change."""
 
+import functools
 import struct
 from base64 import b64encode
 from collections import defaultdict
@@ -110,10 +111,11 @@ class Log:
 
     def __init__(self, volume: Any):
         self.volume = volume
+        self.unsaved: dict[int, bytearray] = {}
         if hasattr(volume, "wal_end"):
             self.at, self.end, self.crc, self.term, self.index, self.commit = volume.wal_end
             return
-        (_, before), *last = records_of(volume.blocks)
+        (_, before), *last = records_of(tuple((index, one.block_data) for index, one in volume.blocks.items()))
         self.crc, self.at, self.end = before[2], last[0][0], last[-1][0] - PAGE
         self.write(bytes(last[-1][0] + PAGE - self.at))
         for _, record in last:
@@ -135,19 +137,24 @@ class Log:
 
     def write(self, data: bytes) -> None:
         index, within = divmod(self.at, BLOCK_SIZE)
-        old = self.volume.blocks[index].block_data
+        if index not in self.unsaved:
+            self.unsaved[index] = bytearray(self.volume.blocks[index].block_data)
         assert within + len(data) <= BLOCK_SIZE
-        self.volume.blocks = self.volume.blocks | {index: block(old[:within] + data + old[within + len(data) :])}
+        self.unsaved[index][within : within + len(data)] = data
 
     def save(self) -> None:
+        self.volume.blocks = self.volume.blocks | {index: block(bytes(data)) for index, data in self.unsaved.items()}
         self.volume.wal_end = self.at, self.end, self.crc, self.term, self.index, self.commit
 
 
-def records_of(blocks: dict[int, Block]) -> list[tuple[int, dict[int, Any]]]:
+# Most scenarios use the same few disks.
+@functools.lru_cache(maxsize=8)
+def records_of(disk: tuple[tuple[int, bytes], ...]) -> list[tuple[int, dict[int, Any]]]:
     """The last records of the WAL, each with its place on the volume."""
-    first = next(index for index in sorted(blocks) if WAL_BEGINS in blocks[index].block_data)
+    blocks = dict(disk)
+    first = next(index for index in sorted(blocks) if WAL_BEGINS in blocks[index])
     count = next(count for count in range(len(blocks) + 1) if first + count not in blocks)
-    data = b"".join(blocks[first + nth].block_data for nth in range(count)) + bytes(8)
+    data = b"".join(blocks[first + nth] for nth in range(count)) + bytes(8)
     at, frames = data.index(WAL_BEGINS), []
     while header := struct.unpack_from("<Q", data, at)[0]:
         frames.append((at, header & (2**56 - 1)))

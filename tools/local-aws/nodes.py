@@ -22,7 +22,7 @@ class NodeCalls(EC2Call):
         """The nodes that match the call's filters, which must be about tags."""
         nodes = [node for _, node in self._nodes()]
         found = select(nodes, self._get_param("Filters", []), {}, {node.id: node.tags for node in nodes}) if nodes else []
-        return [{"Instances": [shown(node)]} for node in found]
+        return [{"instancesSet": [views.instance(node, node.zone, node.tags)]} for node in found]
 
     def terminate_instances(self) -> ActionResult:
         ids = self._get_param("InstanceIds", [])
@@ -51,17 +51,3 @@ class NodeCalls(EC2Call):
         groups = [self._group(image.removeprefix("ami-")) for image in self._get_param("ImageIds", [])]
         found = [{"imageId": f"ami-{one.name}", "imageState": "available"} for one in groups if one and not one.image_is_gone]
         return views.response("DescribeImages", imagesSet=found)
-
-
-def shown(node: Node) -> dict[str, Any]:
-    return {
-        "InstanceId": node.id,
-        "Placement": {"AvailabilityZone": node.zone},
-        "State": {"Name": node.state},
-        "LaunchTime": node.launch_time,
-        "BlockDeviceMappings": [
-            {"DeviceName": device, "Ebs": {"VolumeId": one.volume_id, "DeleteOnTermination": one.delete_on_termination}}
-            for device, one in node.block_device_mapping.items()
-        ],
-        "Tags": [{"Key": key, "Value": value} for key, value in node.tags.items()],
-    }

@@ -1,11 +1,12 @@
 """The earlier state of an account, for listings that are out of date."""
 
-import time
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
+
+import clock
 
 LISTED = ("volumes", "snapshots")
 
@@ -29,12 +30,12 @@ class Past:
         """Saves the state before a change."""
         tags = defaultdict(dict, {each: dict(tags) for each, tags in backend.tags.items()})
         listed = {name: type(getattr(backend, name))(getattr(backend, name)) for name in LISTED}
-        self.states.append(State(time.monotonic(), backend, listed, tags))
+        self.states.append(State(clock.now(), backend, listed, tags))
 
     @contextmanager
     def shown(self, backend: Any, lag: float) -> Iterator[None]:
         """Shows the region's state of this many seconds ago. The caller holds the account's lock meanwhile."""
-        then = time.monotonic() - lag
+        then = clock.now() - lag
         state = next((each for each in self.states if each.backend is backend and each.until > then), None)
         if state is None:
             yield

@@ -4,12 +4,12 @@ A recording only names the disk of each volume and snapshot. It leaves out the e
 their logs, so the members elect a leader anew when they are put back.
 """
 
-import time
 from collections.abc import Callable
 from typing import Any
 
 from moto.ec2.models import ec2_backends
 
+import clock
 import recording
 from account import Account, utc
 from groups import Group, Groups, Node
@@ -93,7 +93,7 @@ def put_group(groups: Groups, recorded: dict[str, Any]) -> None:
         launched = utc(each["launch_time"])
         node = Node(each["id"], each["zone"], each["tags"], launched, template_version=1, looks_at=0, state=each["state"])
         if each["is_leaving"]:
-            node.leaves_at = time.monotonic() + group.hook_seconds
+            node.leaves_at = clock.now() + group.hook_seconds
         group.nodes.append(node)
         for mounted in each["volumes"]:
             volume = groups.backend.volumes[mounted["id"]]

@@ -4,6 +4,9 @@
 
 It prints `listening on http://127.0.0.1:PORT` once it can answer. A request's access key id is a 12-digit number, which
 selects the account. So tests that run at once can share a server.
+
+With `--until-stdin-closes`, each line of input begins a scenario: the server forgets all accounts, follows the simulated
+clock in the folder that the line names, and prints `ready`.
 """
 
 import argparse
@@ -16,6 +19,7 @@ import sys
 import threading
 import traceback
 from http.server import BaseHTTPRequestHandler
+from pathlib import Path
 from socketserver import TCPServer, ThreadingMixIn
 
 from botocore.loaders import JSONFileLoader
@@ -29,6 +33,7 @@ os.environ.pop("MOTO_ACCOUNT_ID", None)
 load_once = functools.cache(JSONFileLoader().load_file)
 JSONFileLoader.load_file = lambda _, path: load_once(path)
 
+import clock  # noqa: E402
 import control  # noqa: E402
 import etcds  # noqa: E402
 import gateway  # noqa: E402
@@ -51,6 +56,9 @@ class Handler(BaseHTTPRequestHandler):
         try:
             handle = control.handle if path.startswith("/_local/") else gateway.handle
             answer = handle(request)
+        except ConnectionError:
+            # The call was delayed beyond the end of its scenario.
+            answer = None
         except Exception:
             traceback.print_exc()
             answer = Answer(500, "text/plain", traceback.format_exc().encode())
@@ -63,16 +71,16 @@ class Handler(BaseHTTPRequestHandler):
 
     def send(self, answer: Answer) -> None:
         self.send_response_only(answer.status)
-        self.send_header("Date", answer.date or self.date_time_string())
+        self.send_header("Date", answer.date or self.date_time_string(clock.now()))
         self.send_header("Content-Type", answer.content_type)
         self.send_header("Content-Length", str(len(answer.body) if answer.length is None else answer.length))
         for name, value in answer.headers.items():
             self.send_header(name, value)
         self._headers_buffer.append(b"\r\n")
-        if self.command != "HEAD":
-            # We send head and body in one write, because a delayed ACK could hold back a second small segment.
-            self._headers_buffer.append(answer.body[: len(answer.body) // 2] if answer.truncated else answer.body)
-        self.flush_headers()
+        head, self._headers_buffer = b"".join(self._headers_buffer), []
+        body = b"" if self.command == "HEAD" else answer.body
+        # One write wakes the client only once, and this one does not copy the body first.
+        self.connection.sendmsg([head, body[: len(body) // 2] if answer.truncated else body])
         if answer.truncated:
             self.hang_up()
 
@@ -104,9 +112,11 @@ def exit_now(*_: object) -> None:
     os._exit(0)
 
 
-def exit_when_stdin_closes() -> None:
-    while sys.stdin.buffer.read(4096):
-        pass
+def serve_scenarios() -> None:
+    for line in sys.stdin:
+        control.delete_all_accounts()
+        clock.follow(Path(line.rstrip("\n")))
+        print("ready", flush=True)
     exit_now()
 
 
@@ -119,10 +129,9 @@ def main() -> None:
     signal.signal(signal.SIGTERM, exit_now)
     signal.signal(signal.SIGINT, exit_now)
     if options.until_stdin_closes:
-        threading.Thread(target=exit_when_stdin_closes, daemon=True).start()
+        threading.Thread(target=serve_scenarios, daemon=True).start()
 
-    # The server keeps all accounts, so there is little garbage. Python would search all of moto's objects for it again
-    # and again.
+    # Python would otherwise search all of moto's objects for garbage again and again.
     gc.freeze()
     gc.set_threshold(100_000)
 

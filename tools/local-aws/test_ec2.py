@@ -49,9 +49,10 @@ class Snapshots(LocalAws):
         self.assertEqual((done["Progress"], done["CompletionTime"]), ("100%", answer["StartTime"]))
 
     def test_are_completed_at_once_by_default(self) -> None:
+        before = int(time.time())
         self.assertEqual(self.ec2.create_snapshot(VolumeId=self.volume())["State"], "pending")
         self.assertEqual(self.snapshots()[0]["State"], "completed")
-        self.assertLess(abs(self.snapshots()[0]["StartTime"].timestamp() - time.time()), 60)
+        self.assertTrue(before <= self.snapshots()[0]["StartTime"].timestamp() <= time.time())
 
     def test_can_fail_and_change_hands(self) -> None:
         snapshot = self.snapshot(self.volume())

@@ -1,6 +1,5 @@
 """S3's objects, lists, accounts, faults and bodies in pieces. Its uploads are in test_s3_uploads.py."""
 
-import time
 import zlib
 from base64 import b64encode
 from datetime import UTC, datetime
@@ -213,15 +212,6 @@ class Faults(InBucket):
                 self.put("a", b"data")
             self.assertEqual(self.keys(), kept)
         self.assertEqual([each["performed"] for each in self.logged("PutObject")], [False, True, True])
-
-    def test_delay(self) -> None:
-        self.fault("GetObject", {"delay_ms": 300, "when": "after"}, where={"Range": "bytes=0-0"})
-        self.put("a", b"data")
-        begun = time.monotonic()
-        self.got("a")
-        self.assertLess(time.monotonic() - begun, 0.3)
-        self.got("a", Range="bytes=0-0")
-        self.assertGreaterEqual(time.monotonic() - begun, 0.3)
 
 
 class Bodies(InBucket):

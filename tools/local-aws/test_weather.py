@@ -1,6 +1,5 @@
 """Tests of the weather: its effects, the calls that it affects, and that a seed repeats it."""
 
-import time
 import unittest
 from typing import Any
 
@@ -54,12 +53,6 @@ class InWeather(LocalAws):
         }
         self.assertEqual(seen, {(1, "before"), (2, "after")})
         self.assertEqual([each["VolumeId"] for each in self.ec2.describe_volumes()["Volumes"]], [old, new])
-
-    def test_a_change_is_seen_by_all_once_the_lag_is_over(self) -> None:
-        self.weather("lagging", lag_ms=50)
-        self.volume()
-        time.sleep(0.06)
-        self.assertEqual({len(self.function.describe_volumes()["Volumes"]) for _ in range(40)}, {1})
 
     def test_odd_pages_have_everything_all_the_same(self) -> None:
         volumes = {self.volume() for _ in range(5)}

@@ -27,23 +27,23 @@ NIGHT = "2026-11-23T02:00:00.041Z"
 
 
 @functools.cache
-def server_url() -> str:
+def running_server() -> tuple[subprocess.Popen[str], str]:
     """Starts the server. It ends with the module's tests, or with this process, which closes its standard input."""
     command = [os.environ.get("LOCAL_AWS_PYTHON", sys.executable), SERVER, "--until-stdin-closes"]
     server = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     unittest.addModuleCleanup(stop, server)
-    return server.stdout.readline().split()[-1]
+    return server, server.stdout.readline().split()[-1]
 
 
 def stop(server: subprocess.Popen[str]) -> None:
     with server:
         server.stdin.close()
-    server_url.cache_clear()
+    running_server.cache_clear()
 
 
 class LocalAws(unittest.TestCase):
     def setUp(self) -> None:
-        self.url = server_url()
+        self.server, self.url = running_server()
         self.account = str(next(ACCOUNTS))
         self.ec2 = self.client("ec2")
         self.addCleanup(self.ec2.close)

@@ -1,4 +1,4 @@
-"""Volumes and snapshots as EC2 shows them, and what its filters compare.
+"""Volumes, snapshots and instances as EC2 shows them, and what its filters compare.
 
 We write the XML here, because moto's serializer drops milliseconds, and takes half a second for a thousand snapshots.
 """
@@ -20,14 +20,16 @@ def response(action: str, **content: Any) -> str:
 
 
 def fields(view: dict[str, Any]) -> str:
-    return "".join(element(name, value) for name, value in view.items())
+    return "".join([element(name, value) for name, value in view.items()])
 
 
 def element(name: str, value: Any) -> str:
     """Nothing for `None`, an item for each of a list, and escaped text for the rest."""
     if value is None:
         return ""
-    if isinstance(value, list):
+    if isinstance(value, str):
+        content = escape(value)
+    elif isinstance(value, list):
         content = "".join(element("item", each) for each in value)
     elif isinstance(value, dict):
         content = fields(value)
@@ -91,6 +93,26 @@ def attachment(attachment: Any) -> dict[str, Any]:
         "status": attachment.status,
         "attachTime": attachment.attach_time,
         "deleteOnTermination": deletes_on_termination(attachment),
+    }
+
+
+def reservation(reservation: Any) -> dict[str, Any]:
+    instances = [instance(each, each.placement.zone, each.ec2_backend.tags.get(each.id, {})) for each in reservation.instances]
+    return {"reservationId": reservation.id, "instancesSet": instances}
+
+
+def instance(instance: Any, zone: str, tags: dict[str, str]) -> dict[str, Any]:
+    """One of moto's instances, or the node of a group."""
+    return {
+        "instanceId": instance.id,
+        "placement": {"availabilityZone": zone},
+        "instanceState": {"name": instance.state},
+        "launchTime": instance.launch_time,
+        "blockDeviceMapping": [
+            {"deviceName": device, "ebs": {"volumeId": one.volume_id, "deleteOnTermination": one.delete_on_termination}}
+            for device, one in instance.block_device_mapping.items()
+        ],
+        "tagSet": [{"key": key, "value": value} for key, value in tags.items()],
     }
 
 

@@ -22,7 +22,7 @@ check-docs: check-tools stack-tools ## Checks the documents' links, names, comma
 	@python3 -m unittest discover --start-directory tools/costs
 	@SAM_CLI_TELEMETRY=0 $(STACK_PYTHON) -m unittest discover --start-directory tools/docs
 
-check-recording: check-tools ## Tests the recorder, and that the README's recording is up to date
+check-recording: check-build-tools ## Tests the recorder, and that the README's recording is up to date
 	@python3 -m unittest discover --start-directory tools/recording
 
 check-python: stack-tools ## Lints the Python sources, and checks their types
@@ -30,8 +30,8 @@ check-python: stack-tools ## Lints the Python sources, and checks their types
 	@$(STACK)/bin/mypy --cache-dir $(TARGET)/mypy --disallow-untyped-defs --ignore-missing-imports --no-site-packages \
 		--disable-error-code import-untyped --follow-imports silent $$($(STACK)/bin/ruff check --show-files tools | grep '\.py$$')
 
-check-links: check-tools stack-tools ## Checks the links to other sites (needs the internet)
+check-links: check-build-tools stack-tools ## Checks the links to other sites (needs the internet)
 	@cd tools/docs && $(STACK_PYTHON) -m unittest elsewhere
 
-check-template: check-tools stack-tools $(INSTALLED)/checkov/.ready ## SAM, cfn-lint, checkov, parliament, and the release's template
+check-template: check-build-tools stack-tools $(INSTALLED)/checkov/.ready ## SAM, cfn-lint, checkov, parliament, and the release's template
 	@tools/stack/check $(STACK) $(INSTALLED)/checkov

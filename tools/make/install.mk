@@ -74,5 +74,5 @@ $(INSTALLED)/kubernetes-%/bin/kube-apiserver:
 	micromamba create --quiet --yes --prefix $(INSTALLED)/kubernetes-$* --channel conda-forge $(PACKAGES)
 
 # Run this after a change of a requirements*.in.
-pins: check-tools $(UV)/.ready ## Pins the tools' Python packages, with their hashes
+pins: check-build-tools $(UV)/.ready ## Pins the tools' Python packages, with their hashes
 	@tools/pins/make $(UV)

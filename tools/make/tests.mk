@@ -1,46 +1,57 @@
 # The steps of `make test`, and the tests that need more than the local AWS or more time.
 
 .PHONY: build-tests scenarios unit-tests long-scenarios long-checks test-etcd test-kubernetes test-console dashboard soak
+.PHONY: lint-tools slowest test-released test-terraform test-public-objects
 
-# Most scenarios wait, for a function or for the local AWS.
-TEST_THREADS := 8
+# A scenario mostly computes, and each one that runs needs a local AWS of its own.
+TEST_THREADS := 4
 
 # The tests that take longest: a function that dies at each of its calls, a million objects, days of notifications, and
 # the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random sequences only
-# those that once broke a promise, and a few more. Those of `verify` must not compete with other scenarios, because its
-# deadlines decide what it reads.
+# those that once broke a promise, and a few more.
 ELECTIONS := model::raft::tests::model
 LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
 
 # The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
 test long-scenarios long-checks: export PROPTEST_RNG_SEED = 1
 
-MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= nice -n $(1) cargo test --workspace --locked $(2) -- $(LONG:%=--skip %) $(TESTS)
+MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= cargo test --workspace --locked $(1) -- $(LONG:%=--skip %) $(TESTS)
 
 scenarios: local-aws build-program ## The scenarios of make test; TESTS=backup::prune runs only these
-	@RUST_TEST_THREADS=$(TEST_THREADS) $(call MOST_TESTS,0,--test scenarios)
+	@RUST_TEST_THREADS=$(TEST_THREADS) $(call MOST_TESTS,--test scenarios)
 
-# They run while the scenarios wait, and print their results at the end.
+# They run beside the scenarios, and print their results at the end.
 unit-tests:
-	@$(call MOST_TESTS,19,--lib --test volumes --test memory --test etcds) > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
+	@$(call MOST_TESTS,--lib --test volumes --test memory --test etcds) > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
 
-# Functions that die at each call, and more random sequences. The last line lints the tools.
+# libtest reports durations only with an unstable option. The runner allows that for the tests, and not for the compiler.
+TIMED := --config 'target."cfg(unix)".runner = "env RUSTC_BOOTSTRAP=1"'
+
+slowest: check-tools local-aws stack-tools build-tests ## Prints the 30 slowest tests of make test and make test-long
+	@$(LINTED) cargo test $(TIMED) --workspace --locked -- -Zunstable-options --report-time $(TESTS) > $(TARGET)/durations.log \
+		|| { cat $(TARGET)/durations.log; exit 1; }
+	@sed -n 's/^test \(.*\) \.\.\. ok <\(.*\)s>$$/\2 s  \1/p' $(TARGET)/durations.log | sort -rn | sed -n 1,30p
+
+# Functions that die at each call, and more random sequences.
 long-scenarios: local-aws build-program
-	$(LINTED) MAKEFLAGS= RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --test scenarios -- dies_at in_any_weather hostile::
-	$(LINTED) MAKEFLAGS= RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
-	$(LINTED) MAKEFLAGS= cargo build --workspace --locked --bins
+	$(LINTED) MAKEFLAGS= RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --test scenarios -- dies_at in_any_weather hostile:: model::the_promises
 
-# More random inputs, raft's elections, and the links in comments. These only compute, so they get the time in which other
-# tests wait. rustdoc has its own output folder, because cargo would lock those tests out of theirs for minutes.
+# More random inputs, raft's elections, and the links in comments. rustdoc has its own output folder, because cargo
+# would lock the other tests out of theirs for minutes.
 long-checks:
-	$(LINTED) MAKEFLAGS= nice -n 19 cargo test --quiet --workspace --locked --test volumes --test memory -- among_a_million hostile::
-	$(LINTED) MAKEFLAGS= LIVES=60 nice -n 19 cargo test --quiet --workspace --locked --lib
-	RUSTDOCFLAGS=-Dwarnings MAKEFLAGS= nice -n 19 cargo doc --quiet --workspace --locked --lib --no-deps --document-private-items \
+	$(LINTED) MAKEFLAGS= cargo test --quiet --workspace --locked --test volumes --test memory -- among_a_million hostile::
+	$(LINTED) MAKEFLAGS= LIVES=60 cargo test --quiet --workspace --locked --lib
+	RUSTDOCFLAGS=-Dwarnings MAKEFLAGS= cargo doc --quiet --workspace --locked --lib --no-deps --document-private-items \
 		--target-dir $(TARGET)/comments
 
+# Compiling the benchmarks and the other tools lints them.
+lint-tools:
+	$(LINTED) MAKEFLAGS= cargo build --workspace --locked --bins
+
+# cargo writes how long each crate took to cargo-timings/ in its output folder.
 build-tests:
 	cargo fmt --all --check
-	@$(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
+	@$(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run --timings
 	@$(MAKE) --no-print-directory build-program
 
 # conda-forge has no etcd 3.5, so this is Debian's. ETCD_3_5=/path/to/etcd takes another one, which needs its
@@ -66,7 +77,20 @@ test-kubernetes: check-tools local-aws build-program $(KUBERNETES)/kube-apiserve
 test-console: dashboard ## A recovery of real etcds, and a restore with its undo, in the dashboard, in a browser
 	@ETCD=$(ETCD) $(TARGET)/debug/dashboard clicks $(TARGET)/console
 
-dashboard: check-tools local-aws browser build-dashboard $(ETCD)
+dashboard: check-build-tools local-aws browser build-dashboard $(ETCD)
+
+# These three need something that the repository cannot install.
+test-released: check-tools local-aws build-program ## RELEASED_PROGRAM=path does no harm to this version's unfinished recoveries
+	@test -x "$(RELEASED_PROGRAM)" || { echo "Set RELEASED_PROGRAM to the program of a released version"; exit 1; }
+	$(LINTED) RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) cargo test --workspace --locked --test scenarios -- --ignored an_earlier_version_does_no_harm
+
+test-terraform: check-tools local-aws build-program ## The real Terraform plans no change after a restore (downloads its AWS provider)
+	@command -v terraform >/dev/null || { echo "Install Terraform"; exit 1; }
+	$(LINTED) cargo test --workspace --locked --test scenarios -- --ignored the_real_terraform
+
+test-public-objects: check-tools ## Decodes Kubernetes' own test data in OBJECTS=folder
+	@test -f "$(OBJECTS)/kinds.db" || { echo "Set OBJECTS to a folder with kinds.db and its JSON files: see CONTRIBUTING.md"; exit 1; }
+	$(LINTED) OBJECTS=$(abspath $(OBJECTS)) cargo test --workspace --locked --test volumes -- --ignored each_public_object
 
 # A soak reports the promises that backup, restore and verify break.
 # Each soak generates new sequences. SEED=7 repeats those of the soak with this seed.
@@ -74,4 +98,4 @@ MINUTES := 10
 SEED = $(shell date +%s)
 
 soak: check-tools local-aws build-program ## Random sequences with failures of AWS, for MINUTES=10
-	MODEL_MINUTES=$(MINUTES) MODEL_SEED=$(SEED) nice cargo test --workspace --locked --test scenarios -- --nocapture model::the_promises
+	$(LINTED) MODEL_MINUTES=$(MINUTES) MODEL_SEED=$(SEED) nice cargo test --workspace --locked --test scenarios -- --nocapture model::the_promises

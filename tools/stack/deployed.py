@@ -4,6 +4,7 @@ parameters, as JSON. The answer is a line with the result.
 moto only makes the resources that it supports, but this script resolves the properties of all.
 """
 
+import gc
 import json
 import logging
 import os
@@ -65,8 +66,10 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
     logging.disable()
     # moto answers within this process, but only calls to AWS's own addresses. A developer may have configured another.
     only_moto = patch.dict(os.environ, AWS_IGNORE_CONFIGURED_ENDPOINT_URLS="true")
+    # A new session would load the models of all services again.
+    mocked = mock_aws(config={"core": {"reset_boto3_session": False}})
     # We give moto JSON, which its parser of YAML reads ten times more slowly.
-    with only_moto, mock_aws(), patch("yaml.load", lambda text, **_: json.loads(text)):
+    with only_moto, mocked, patch("yaml.load", lambda text, **_: json.loads(text)):
         put_what_is_there(parameters)
         cloudformation = boto3.client("cloudformation")
         cloudformation.create_stack(
@@ -101,6 +104,8 @@ def put_what_is_there(parameters: dict[str, str]) -> None:
 
 
 if __name__ == "__main__":
+    # Python would otherwise search all of moto's objects for garbage again and again.
+    gc.set_threshold(100_000)
     answers = {}
     for line in sys.stdin:
         if line not in answers:

@@ -22,7 +22,7 @@ pub(super) fn path() -> PathBuf {
 }
 
 /// The folder `target/<profile>`. It contains this executable, directly or in `deps`.
-pub(super) fn profile_folder() -> PathBuf {
+pub(crate) fn profile_folder() -> PathBuf {
     let executable = env::current_exe().expect("this executable has a path");
     let folder = executable.parent().expect("an executable is in a folder");
     let folder = if folder.ends_with("deps") {

@@ -4,16 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use super::process::Process;
 use super::runtime_api::RuntimeApi;
-use super::{RunningFunction, binary, fast_clock};
+use super::{RunningFunction, binary};
 use crate::local_aws::repository;
-use crate::{Account, REGION};
-
-/// This includes the time to load a debug binary on a busy machine.
-const START_LIMIT: Duration = Duration::from_secs(30);
+use crate::{Account, REGION, clock, wait};
 
 /// Names the file with the root certificates.
 pub(crate) const CERTIFICATES: &str = "SSL_CERT_FILE";
@@ -31,7 +27,6 @@ pub struct Function {
     name: String,
     path: Option<PathBuf>,
     env: BTreeMap<String, String>,
-    speed: u32,
 }
 
 impl Function {
@@ -79,7 +74,6 @@ impl Function {
             name: name.to_owned(),
             path: None,
             env,
-            speed: 1,
         }
     }
 
@@ -131,18 +125,10 @@ impl Function {
         self
     }
 
-    /// Makes time pass this many times as fast for the function, including time-outs, pauses and
-    /// its deadline. The date and the time of day stay correct.
-    pub fn faster(mut self, times: u32) -> Self {
-        self.speed = times;
-        self
-    }
-
     /// Lets the function begin at this earlier time.
     pub fn back_at(self, time: jiff::Timestamp) -> Self {
-        fast_clock::back_to(time)
-            .iter()
-            .fold(self, |this, (name, value)| this.env(name, value))
+        let behind = clock::now().duration_since(time).as_secs();
+        self.env("CLOCK_BEHIND", &behind.to_string())
     }
 
     /// Starts the function, and waits until it polls for its first invocation.
@@ -150,19 +136,16 @@ impl Function {
         let binary = self.path.clone().unwrap_or_else(binary::path);
         let api = RuntimeApi::serve(&self.env["AWS_LAMBDA_FUNCTION_NAME"]).await;
         let session_token = session_token();
-        let speed = self.speed;
-        let this = self
+        let mut this = self
             .env("AWS_LAMBDA_RUNTIME_API", api.address())
             .env("AWS_SESSION_TOKEN", &session_token);
-        let this = fast_clock::environment(speed)
-            .iter()
-            .fold(this, |this, (name, value)| this.env(name, value));
+        this.env.extend(clock::environment(&binary));
         let process = Process::spawn(&binary, &this.env);
         let name = this.name;
         let started = tokio::select! {
             started = api.started() => started,
             status = process.ended() => Err(format!("it ended at once: {status}")),
-            () = tokio::time::sleep(START_LIMIT) => Err("it never polled".to_owned()),
+            () = tokio::time::sleep(wait::LIMIT) => Err("it never polled".to_owned()),
         };
         let polled = started
             .unwrap_or_else(|why| panic!("{name} did not start: {why}\n{}", process.output()));
@@ -172,7 +155,6 @@ impl Function {
             session_token,
             api,
             process,
-            speed,
             init_time,
             run_time: Mutex::default(),
             last_body: Mutex::default(),

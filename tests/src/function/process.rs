@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::future::poll_fn;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::pin::pin;
+use std::process::Stdio;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use tokio::time::sleep;
+use tokio::process::{Child, Command};
 
 /// A running binary. Dropping this kills it.
 pub(super) struct Process {
@@ -29,6 +31,7 @@ impl Process {
             .stdin(Stdio::null())
             .stdout(output.try_clone().expect("a file can be shared"))
             .stderr(output.try_clone().expect("a file can be shared"))
+            .kill_on_drop(true)
             .spawn()
             .unwrap_or_else(|error| panic!("{} does not start: {error}", binary.display()));
         Self {
@@ -48,18 +51,14 @@ impl Process {
 
     pub(super) fn kill(&self) {
         // An error means that the process has just ended by itself.
-        let _ = self.child().kill();
+        let _ = self.child().start_kill();
     }
 
     /// Waits until the process ends, and returns its exit status.
     pub(super) async fn ended(&self) -> String {
-        loop {
-            let ended = self.child().try_wait().expect("this is our process");
-            if let Some(status) = ended {
-                return status.to_string();
-            }
-            sleep(Duration::from_millis(5)).await;
-        }
+        // The lock is held only during each poll, so that the process can be killed meanwhile.
+        let status = poll_fn(|context| pin!(self.child().wait()).poll(context)).await;
+        status.expect("this is our process").to_string()
     }
 
     /// The output so far. When an answer arrives, this contains everything that the function wrote
@@ -79,7 +78,10 @@ impl Process {
 
     pub(super) fn temporary_bytes(&self) -> u64 {
         let output = self.output.metadata().expect("an open file").ino();
-        let open = fs::read_dir(format!("/proc/{}/fd", self.child().id()));
+        let Some(id) = self.child().id() else {
+            return 0;
+        };
+        let open = fs::read_dir(format!("/proc/{id}/fd"));
         open.into_iter()
             .flatten()
             .filter_map(|entry| fs::metadata(entry.ok()?.path()).ok())
@@ -89,19 +91,12 @@ impl Process {
     }
 
     pub(super) fn peak_memory(&self) -> Option<u64> {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.child().id())).ok()?;
+        let status = fs::read_to_string(format!("/proc/{}/status", self.child().id()?)).ok()?;
         let line = status
             .lines()
             .find_map(|line| line.strip_prefix("VmHWM:"))?;
         let kib: u64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
         Some(kib * 1024)
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.kill();
-        let _ = self.child().wait();
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::body::Bytes;
@@ -15,7 +15,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 
 use super::error::FunctionError;
-use crate::REGION;
+use crate::{REGION, clock};
 
 /// The largest answer that Lambda accepts.
 const ANSWER_LIMIT: usize = 6 * 1024 * 1024;
@@ -41,7 +41,7 @@ struct Invocation {
 struct Exchange {
     function: String,
     waiting: tokio::sync::Mutex<mpsc::UnboundedReceiver<Invocation>>,
-    handed_out: Mutex<HashMap<String, (Instant, oneshot::Sender<Answer>)>>,
+    handed_out: Mutex<HashMap<String, (tokio::time::Instant, oneshot::Sender<Answer>)>>,
     /// The time of the first poll, or the error that the process reports if its start fails.
     started: watch::Sender<Option<Result<Instant, String>>>,
 }
@@ -164,15 +164,13 @@ async fn next(exchange: &Exchange) -> Response {
     else {
         return StatusCode::GONE.into_response();
     };
-    let deadline = (SystemTime::now() + time)
-        .duration_since(SystemTime::UNIX_EPOCH)
-        .expect("after 1970");
+    let deadline = clock::now() + time;
     let headers = [
         ("Content-Type", "application/json".to_owned()),
         ("Lambda-Runtime-Aws-Request-Id", id.clone()),
         (
             "Lambda-Runtime-Deadline-Ms",
-            deadline.as_millis().to_string(),
+            deadline.as_millisecond().to_string(),
         ),
         (
             "Lambda-Runtime-Invoked-Function-Arn",
@@ -190,7 +188,7 @@ async fn next(exchange: &Exchange) -> Response {
         .handed_out
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
-    handed_out.insert(id, (Instant::now(), answer));
+    handed_out.insert(id, (clock::instant(), answer));
     (
         headers,
         client_context.map(|context| [("Lambda-Runtime-Client-Context", context)]),
@@ -200,7 +198,7 @@ async fn next(exchange: &Exchange) -> Response {
 }
 
 fn answer(exchange: &Exchange, id: &str, body: Result<Bytes, Bytes>) -> StatusCode {
-    let at = Instant::now();
+    let at = clock::instant();
     let mut handed_out = exchange
         .handed_out
         .lock()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::{Function, Kops, LocalAws};
+use scenarios::{Function, Kops, LocalAws, clock};
 use serde_json::json;
 
 use super::{backup, backup_with, each, hours_ago, pruned, scheduled, warns};
@@ -15,7 +15,7 @@ async fn a_backup_is_of_this_moment_and_pinned_if_asked_for() {
         .create(&account)
         .await;
     let backup = backup(&account).await;
-    let before = jiff::Timestamp::now();
+    let before = clock::now();
 
     let result = backup.invoke(json!({"keep": true})).await.unwrap();
 
@@ -42,7 +42,7 @@ async fn a_redelivery_of_the_same_invocation_takes_no_second_snapshot() {
     let request = "11111111-2222-4333-8444-555555555555";
 
     let first = backup.invoke_as(request, json!({})).await.unwrap();
-    tokio::time::sleep(Duration::from_millis(1100)).await;
+    clock::sleep(Duration::from_millis(1100)).await;
     let again = backup.invoke_as(request, json!({})).await.unwrap();
 
     assert_eq!(first["slot"], again["slot"]);

@@ -119,12 +119,13 @@ async fn calls_for_a_fleet(
     (most, seconds): (usize, u64),
     rate: &str,
 ) -> Vec<Arrival> {
+    let account = LocalAws::account();
     let fleet = Fleet::of_clusters(clusters);
     let ec2 =
         StandIn::serve_with_pending(fleet, Duration::ZERO, most, Duration::from_secs(seconds))
             .await;
     let function = Function::named("backup")
-        .endpoint(ec2.url(), "111122223333")
+        .endpoint(ec2.url(), account.id())
         .env("EVENT_BUS", "");
     let backup = function.env("SNAPSHOT_RATE", rate).start().await;
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Failures are reported, and everything else continues.
 
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use scenarios::{Function, Kops, LocalAws, events};
 
@@ -128,17 +128,15 @@ async fn near_the_deadline_no_snapshot_and_no_deletion_is_started_and_the_rest_i
         .await;
 
     // The run stops making new calls 3 s before its deadline, and stops waiting 1.5 s before it. The
-    // answers come in between, however long the run has needed for its listings.
+    // answers come in between.
     let time = Duration::from_secs(15);
-    let deadline = SystemTime::now() + time;
     account
         .on_next("CreateSnapshot")
-        .answered_at(deadline - Duration::from_millis(2800))
+        .answered_after(Duration::from_secs(13))
         .always()
         .await;
 
-    let left = deadline.duration_since(SystemTime::now()).unwrap();
-    let error = backup.invoke_within(left, scheduled(1)).await.unwrap_err();
+    let error = backup.invoke_within(time, scheduled(1)).await.unwrap_err();
 
     assert!(
         error.sentence().contains("3 of 6 members"),
@@ -153,7 +151,7 @@ async fn near_the_deadline_no_snapshot_and_no_deletion_is_started_and_the_rest_i
     assert_eq!(account.calls("CreateSnapshot").await.len(), 3);
     assert!(account.calls("DeleteSnapshot").await.is_empty());
     assert_eq!(backup.metric("PruneBacklog", &[]), [12.0]);
-    assert!(backup.run_time() < left);
+    assert!(backup.run_time() < time);
 }
 
 #[tokio::test]

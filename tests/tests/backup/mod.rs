@@ -11,10 +11,8 @@ mod policies;
 mod prune;
 mod schedule;
 
-use std::sync::LazyLock;
-
 use scenarios::contract::warns;
-use scenarios::{Account, Function, RunningFunction, events};
+use scenarios::{Account, Function, RunningFunction, clock, events};
 use serde_json::Value;
 
 /// The function with its defaults.
@@ -31,11 +29,10 @@ async fn backup_with(account: &Account, name: &str, value: &str) -> RunningFunct
         .await
 }
 
-/// The full hour this many hours before the tests began. We use the real time, because the function
-/// does too.
+/// The full hour this many hours before the scenario began.
 pub(crate) fn hours_ago(hours: i64) -> String {
-    static NOW: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second());
-    jiff::Timestamp::from_second(*NOW - *NOW % 3600 - hours * 3600)
+    let start = clock::start().as_second();
+    jiff::Timestamp::from_second(start - start % 3600 - hours * 3600)
         .unwrap()
         .to_string()
 }

@@ -76,17 +76,16 @@ async fn damage_that_shows_after_parts_were_sent_leaves_nothing() {
 /// Four parts within 20 s need 13 Mbit/s.
 #[tokio::test]
 async fn parts_that_take_long_get_more_time() {
-    const SPEED: u32 = 10;
     let account = LocalAws::account();
     let snapshot = one(&account, &Disk::fixture("clean-3.5").bytes).await;
     store(&account).await;
     account
         .on_next("UploadPart")
         .always()
-        .answered_after(Duration::from_secs(25) / SPEED)
+        .answered_after(Duration::from_secs(25))
         .await;
 
-    let export = function(&account).faster(SPEED).start().await;
+    let export = function(&account).start().await;
     let answer = export
         .invoke_within(Duration::from_mins(15), json!({"snapshot": snapshot}))
         .await

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use scenarios::terminal::Terminal;
-use scenarios::{Kops, LocalAws, events};
+use scenarios::{Kops, LocalAws, clock, events};
 
 use super::*;
 use crate::backup::hours_ago;
@@ -109,8 +109,8 @@ async fn the_age_of_the_newest_backup_is_a_metric_and_its_contents_are_read_once
     let account = LocalAws::account();
     living(&account).await;
     let bucket = store(&account).await;
-    let two_hours_ago = (jiff::Timestamp::now() - jiff::SignedDuration::from_hours(2))
-        .strftime("%Y-%m-%dT%H:%M:%SZ");
+    let two_hours_ago =
+        (clock::now() - jiff::SignedDuration::from_hours(2)).strftime("%Y-%m-%dT%H:%M:%SZ");
     put(&bucket, &format!("{two_hours_ago}-000001"), b"no gzip").await;
     let export = export(&account).await;
 

@@ -7,9 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::TestCaseError;
 use proptest::prop_assert;
 use scenarios::observed::{Call, Snapshot};
-use scenarios::{FunctionError, events};
+use scenarios::{FunctionError, clock, events};
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
 use super::operations::Trouble;
 use super::points::{AllPoints, Point, slot_name};
@@ -140,7 +139,7 @@ impl World<'_> {
                 .any(|trouble| matches!(trouble, Trouble::SeenLate(_)))
         {
             // Lambda repeats an event after a minute. By then EC2 lists the snapshot.
-            sleep(SEEN_AFTER).await;
+            clock::sleep(SEEN_AFTER).await;
         }
         // The account's clock does not move. A volume that is replaced next must be newer than
         // these snapshots.

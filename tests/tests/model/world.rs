@@ -2,11 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use scenarios::observed::Snapshot;
 use scenarios::tags::Tags;
-use scenarios::weather::SPEED;
-use scenarios::{Account, Function, Kops, RunningFunction, Weather};
+use scenarios::{Account, Function, Kops, RunningFunction, Weather, clock};
 use serde_json::Value;
 
 use super::operations::{Past, Second, Setup};
@@ -65,7 +64,7 @@ impl<'a> World<'a> {
         if !setup.at_once {
             account.snapshots_stay_pending().await;
         }
-        let now = Timestamp::now().as_second();
+        let now = clock::now().as_second();
         let slot = now - now % HOUR - BEGIN;
         account
             .clock(&slot_name(past_slot(setup, slot, setup.past.len())))
@@ -186,8 +185,7 @@ pub(super) fn function(account: &Account, setup: &Setup) -> Function {
         .env("RETENTION", &setup.rules.to_string())
         .env("MAX_PRUNE", &setup.max_prune.to_string())
         .env("CONCURRENCY", &setup.concurrency.to_string())
-        .env("EVENT_BUS", if setup.event_bus { "default" } else { "" })
-        .faster(if setup.weather.is_some() { SPEED } else { 1 });
+        .env("EVENT_BUS", if setup.event_bus { "default" } else { "" });
     if setup.second == Second::OutOfScope {
         function.env("CLUSTERS", CLUSTER)
     } else {

@@ -1,5 +1,6 @@
 //! `--fresh` waits until its recovery point has the newest data, but not for ever.
 
+use scenarios::clock;
 use scenarios::kubernetes::until;
 
 use super::*;
@@ -44,8 +45,7 @@ async fn it_does_not_settle_for_the_first_snapshot_and_does_not_advise_itself() 
 }
 
 /// EC2 refuses a second snapshot of a volume within 15 seconds, and another tool may keep taking
-/// them. The fast clock needs Linux.
-#[cfg(target_os = "linux")]
+/// them.
 #[tokio::test]
 async fn it_goes_on_without_a_member_whose_snapshot_ec2_keeps_refusing() {
     let account = LocalAws::account();
@@ -56,9 +56,9 @@ async fn it_goes_on_without_a_member_whose_snapshot_ec2_keeps_refusing() {
         .with("SnapshotCreationPerVolumeRateExceeded", 400)
         .await;
 
-    let shell = scene.shell.clone().faster(10);
-    let a_third_of_a_backup = std::time::Duration::from_secs(30);
-    let ran = tokio::time::timeout(a_third_of_a_backup, shell.run("objects log --fresh")).await;
-    let ran = ran.expect("it gives up that member after three minutes");
+    let began = clock::instant();
+    let ran = scene.shell.run("objects log --fresh").await;
+    let a_third_of_a_backup = std::time::Duration::from_mins(5);
+    assert!(clock::instant() - began < a_third_of_a_backup, "{ran:?}");
     assert!(ran.words().contains("a member got no snapshot"), "{ran:?}");
 }

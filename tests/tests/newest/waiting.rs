@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use scenarios::terminal::Ran;
-use tokio::time::{sleep, timeout};
+use scenarios::{clock, wait};
 
 use super::*;
 
@@ -26,20 +26,19 @@ async fn interrupted_at(scene: &Scene<'_>, snapshot: &str, arguments: &str) -> R
             .iter()
             .any(|call| call.params["SnapshotId"] == snapshot && call.ended.is_none())
     };
-    let waits = async {
-        while !is_waiting().await {
-            sleep(Duration::from_millis(50)).await;
-        }
-    };
+    let waits = wait::until("a block of the snapshot is requested", is_waiting);
     let temporary = scene.shell.file("temporary");
     std::fs::create_dir(&temporary).unwrap();
     let shell = scene
         .shell
         .clone()
         .env("TMPDIR", temporary.to_str().unwrap());
-    let ran = timeout(Duration::from_mins(1), shell.interrupted(arguments, waits)).await;
+    let began = clock::instant();
+    let ran = shell.interrupted(arguments, waits).await;
+    let took = clock::instant() - began;
+    assert!(took < Duration::from_secs(1), "it waited for the snapshot");
     assert_eq!(temporary.read_dir().unwrap().count(), 0);
-    ran.expect("it does not wait for the snapshot")
+    ran
 }
 
 /// What `objects log` writes to standard error if that is a terminal.

@@ -63,11 +63,10 @@ async fn an_instance_in_standby_that_ec2_has_forgotten_is_no_obstacle() {
             json!({"forgotten_in_standby": ["i-0123456789abcdef0"]}),
         )
         .await;
-    let ended = tokio::time::timeout(
-        std::time::Duration::from_mins(3),
-        succeeds(&shell, "--replace", "recovered"),
-    );
-    ended.await.expect("it waits for the instance");
+    let began = clock::now();
+    succeeds(&shell, "--replace", "recovered").await;
+    let took = clock::now().duration_since(began);
+    assert!(took.as_mins() < 3, "it waited for the instance");
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
@@ -81,11 +80,10 @@ async fn expired_credentials_stop_it_at_once_and_the_same_command_goes_on() {
         .saying("RequestExpired", "Request has expired.", 400)
         .always()
         .await;
-    let ended = tokio::time::timeout(
-        std::time::Duration::from_mins(3),
-        shell.run("recover --replace --yes"),
-    );
-    let ran = ended.await.expect("it goes on trying");
+    let began = clock::now();
+    let ran = shell.run("recover --replace --yes").await;
+    let took = clock::now().duration_since(began);
+    assert!(took.as_mins() < 3, "it kept trying");
     assert!(
         ran.code == 1 && ran.words().contains("Renew them, and run the same command"),
         "{ran:?}"

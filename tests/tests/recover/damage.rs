@@ -16,9 +16,10 @@ pub(super) async fn leave_time_for_second_probes(account: &Account) {
 
 async fn until_first_probes(account: &Account) {
     let is_probe = |snapshot: &&Snapshot| snapshot.tags.contains_key("etcd-backup/probe");
-    while account.snapshots().await.iter().filter(is_probe).count() < ALL.len() {
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    wait::until("each member has a temporary snapshot", async || {
+        account.snapshots().await.iter().filter(is_probe).count() >= ALL.len()
+    })
+    .await;
 }
 
 /// Awaits a run of `recover`, and lets the time between its probes pass at once.
@@ -40,7 +41,7 @@ pub(super) async fn between_probes<T>(
         meanwhile.await;
         for behind in (0..SKIPPED).step_by(20).rev() {
             account.clock_behind(behind).await;
-            tokio::time::sleep(Duration::from_secs(2)).await;
+            clock::sleep(Duration::from_secs(2)).await;
         }
         std::future::pending().await
     };

@@ -103,7 +103,7 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
         later(&account, 5).await;
         let before = live(&plane).await;
         // With a time, the first change is the record, and not the survivor's probe.
-        let at = format!("--at {}", Timestamp::now());
+        let at = format!("--at {}", clock::now());
         let command = format!("recover {at} --yes");
         let has_died = account.dying(&shell, &command, nth).await;
         let ran = shell.run("recover --undo --yes").await;

@@ -1,7 +1,6 @@
 //! Recoveries with real etcds behind the volumes. `make test-etcd` installs one, and runs these.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use super::*;
 
@@ -88,7 +87,7 @@ pub(super) async fn all_have(plane: &ControlPlane<'_>, etcd: &str, members: usiz
 }
 
 async fn all_volumes_are_lost(members: usize, etcd: &[&str]) {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, members, etcd).await;
     for name in etcd {
         plane.lose(name, &NAMES[..members]).await;
@@ -122,10 +121,9 @@ async fn five_members_come_back() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn blank_volumes_that_kops_made_are_replaced() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main"]).await;
     plane.lose("main", &ALL).await;
-    tokio::time::sleep(Duration::from_secs(1)).await;
     plane.kops_update().await;
     plane
         .change_groups(
@@ -144,7 +142,7 @@ async fn blank_volumes_that_kops_made_are_replaced() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn a_roll_back_and_its_undo() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main", "events"]).await;
     succeeds(&shell, "--replace", "recovered").await;
     plane.write("main", "since", 7).await;
@@ -163,7 +161,7 @@ async fn a_roll_back_and_its_undo() {
 #[ignore = "needs etcd"]
 async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_never_starts_is_named()
 {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main"]).await;
     // A point in which each log is longer than the one before: a, b, c.
     let slot = Timestamp::now().strftime("%FT%TZ").to_string();
@@ -180,9 +178,7 @@ async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_neve
         account.until_called("ListSnapshotBlocks", 3 + 4).await;
         assert_eq!(plane.live("main", "a").await, None);
         plane.silence(&["main/a"]).await;
-        while plane.live("main", "a").await.is_none() {
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
+        wait::until_some("member a has a volume", || plane.live("main", "a")).await;
         later(&account, 21).await;
     });
     assert!(

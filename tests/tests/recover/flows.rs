@@ -195,7 +195,7 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
         )
         .await;
     later(&account, 5).await;
-    let now = Timestamp::now() + SignedDuration::from_mins(4);
+    let now = clock::now() + SignedDuration::from_mins(4);
     let ran = shell.run(&format!("recover --at {now} --yes")).await;
     assert!(
         ran.code == 0

@@ -1,7 +1,7 @@
 //! Others act while a recovery runs: a second operator, kops, Terraform, an intruder, and AWS
 //! itself.
 
-use scenarios::weather::{SPEED, Sort};
+use scenarios::weather::Sort;
 use scenarios::{RawVolume, Weather};
 
 use super::*;
@@ -303,17 +303,10 @@ async fn a_roll_back_happens_once_in_any_weather() {
         account.weather(Weather { seed: 1, sort }).await;
         let shell = shell.env("AWS_SESSION_TOKEN", "in bad weather");
         let recover = format!("recover --cluster {CLUSTER} --replace --yes");
-        let mut speed = SPEED;
         let mut tries = Vec::new();
         while tries.last().is_none_or(|ran: &Ran| ran.code != 0) {
             assert!(tries.len() < 20, "{sort:?}: {tries:#?}");
-            let ran = shell.clone().faster(speed).run(&recover).await;
-            // None of these sorts delays an answer. The fast clock has shortened the time-outs
-            // below what the local AWS needs on a busy machine.
-            if ran.words().contains("request has timed out") {
-                speed = speed.div_ceil(2);
-            }
-            tries.push(ran);
+            tries.push(shell.run(&recover).await);
         }
         account.fine_weather().await;
         assert!(is_restored(&account, &plane, "main").await, "{sort:?}");

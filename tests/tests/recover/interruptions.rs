@@ -25,17 +25,10 @@ async fn after_ctrl_c_with_the_nodes_down_each_screen_says_so_and_names_the_undo
         .answered_after(Duration::from_mins(1))
         .times(3)
         .await;
-    let all_at_zero = async {
-        while plane
-            .groups()
-            .await
-            .groups
-            .values()
-            .any(|group| group.desired > 0)
-        {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
+    let all_at_zero = wait::until("all groups are scaled to zero", async || {
+        let groups = plane.groups().await.groups;
+        groups.values().all(|group| group.desired == 0)
+    });
 
     let ran = shell
         .interrupted("recover --replace --yes", all_at_zero)
@@ -73,7 +66,7 @@ async fn credentials_that_expire_soon_are_a_warning_before_the_question() {
     let account = LocalAws::account();
     let (_plane, shell) = running(&account, &["main"]).await;
     for (minutes, is_soon) in [(10, true), (55, false)] {
-        let expiry = Timestamp::now() + SignedDuration::from_mins(minutes);
+        let expiry = clock::now() + SignedDuration::from_mins(minutes);
         let expiry = expiry.strftime("%FT%T+00:00").to_string();
         let shell = shell.clone().env("AWS_CREDENTIAL_EXPIRATION", &expiry);
         // Without a terminal, it shows what it would have asked about.
@@ -122,7 +115,7 @@ async fn a_spec_that_is_older_than_the_data_of_events_is_named_and_the_advice_wo
             .overwrite(plane.kops.volume("events", member), &upgraded.bytes)
             .await;
     }
-    tokio::time::sleep(Duration::from_secs(1)).await;
+    clock::sleep(Duration::from_secs(1)).await;
     let spec = r#"{"memberCount": 3, "etcdVersion": "3.5.16"}"#;
     plane
         .state
@@ -164,7 +157,7 @@ async fn a_line_that_drops_before_the_recovery_begins_only_delays_it() {
         // The SDK itself tries five times.
         calls.losing_the_request().times(6).await;
     }
-    let ran = shell.faster(4).run("recover --yes").await;
+    let ran = shell.run("recover --yes").await;
     assert!(
         ran.code == 0 && !ran.words().contains("cannot be listed"),
         "{ran:?}"

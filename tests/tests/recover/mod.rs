@@ -25,7 +25,7 @@ use jiff::{SignedDuration, Timestamp};
 use scenarios::control_plane::ControlPlane;
 use scenarios::observed::Snapshot;
 use scenarios::terminal::{Ran, Terminal};
-use scenarios::{Account, Kops, LocalAws, tags};
+use scenarios::{Account, Kops, LocalAws, clock, tags, wait};
 use serde_json::{Value, json};
 
 use crate::etcds::CLUSTER;
@@ -44,9 +44,6 @@ pub(crate) async fn running<'a>(
         .await
         .start()
         .await;
-    // A point's time is in whole seconds. Volumes that were made in the same second would look
-    // younger than the point, like the blank ones that kops makes after a loss.
-    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
     let shell = plane.terminal();
     shell.answer("backup").await;
     (plane, shell)
@@ -55,7 +52,7 @@ pub(crate) async fn running<'a>(
 /// Sets the account's clock ahead, and stops it there.
 async fn later(account: &Account, minutes: i64) {
     account
-        .clock(&(Timestamp::now() + SignedDuration::from_mins(minutes)).to_string())
+        .clock(&(clock::now() + SignedDuration::from_mins(minutes)).to_string())
         .await;
 }
 
@@ -71,17 +68,17 @@ async fn is_marked(account: &Account, mark: &str) -> bool {
 }
 
 async fn until_marked(account: &Account, mark: &str) {
-    while !is_marked(account, mark).await {
-        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-    }
+    let what = format!("the record has the mark {mark}");
+    wait::until(&what, || is_marked(account, mark)).await;
 }
 
 /// Waits until a node has attached each volume that a member finds.
 async fn until_attached(account: &Account, plane: &ControlPlane<'_>) {
     for volume in live(plane).await.into_iter().flatten() {
-        while account.volume(&volume).await.unwrap().instance.is_none() {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
+        wait::until(&format!("{volume} is attached"), async || {
+            account.volume(&volume).await.unwrap().instance.is_some()
+        })
+        .await;
     }
 }
 
@@ -99,12 +96,8 @@ async fn overdue(
     let pass = async {
         until_marked(account, mark).await;
         until_attached(account, plane).await;
-        account
-            .until_called(
-                "DescribeVolumes",
-                account.calls("DescribeVolumes").await.len() + 2,
-            )
-            .await;
+        // The run records the last marks that it can, from which it counts its time.
+        clock::sleep(std::time::Duration::from_secs(5)).await;
         later(account, minute).await;
     };
     tokio::join!(shell.run(&arguments), pass).0

@@ -6,7 +6,7 @@ use super::*;
 
 /// With a low `--snapshot-count` in the flags, the members start from `.snap` files.
 async fn continues_from_a_survivor_and_then_loses_all(variable: &str, flags: &[&str]) {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real_of(variable, &account, 3, &["main"], flags).await;
     // protokube has no store, although the shell knows kops' state.
     for key in plane.state.keys().await {

@@ -4,14 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use scenarios::link::Link;
-use tokio::time::{sleep, timeout};
 
 use super::survivors::only_c_survives;
 use super::*;
 
 const GET_BLOCK: &str = "GetSnapshotBlock";
-/// A minute takes three seconds.
-const SPEED: u32 = 20;
 const FAST_LINE: u32 = 100_000_000;
 
 /// For how many different snapshots, or blocks of them, this action was called.
@@ -33,10 +30,10 @@ fn continues_from_c(ran: &Ran) {
     assert_eq!(answer["etcd_clusters"][0]["continued_from"], json!(["c"]));
 }
 
-/// A dry run, which reads the three snapshots of the point over this line. It makes few calls at
-/// once, so that a busy machine answers each in time.
+/// A dry run, which reads the three snapshots of the point over this line. It makes one call
+/// at a time.
 async fn dry_run_over(link: &Link, shell: Terminal) -> Ran {
-    let shell = shell.env("AWS_ENDPOINT_URL_EBS", link.url()).faster(SPEED);
+    let shell = shell.env("AWS_ENDPOINT_URL_EBS", link.url());
     shell
         .env("CONCURRENCY", "1")
         .run("recover --dry-run --json")
@@ -53,7 +50,7 @@ async fn the_point_is_read_while_ebs_copies_the_probe_and_no_block_is_fetched_tw
         account.until_called("ListSnapshotBlocks", 3).await;
         loop {
             account.settle_snapshots().await;
-            sleep(Duration::from_millis(200)).await;
+            clock::sleep(Duration::from_millis(200)).await;
         }
     };
     let ran = tokio::select! {
@@ -96,15 +93,14 @@ async fn a_command_that_is_killed_leaves_no_block_on_the_disk() {
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn an_invocation_that_ends_in_a_reading_leaves_no_block_and_no_call() {
-    const SPEED: u32 = 5;
     let account = LocalAws::account();
     let (plane, ..) = only_c_survives(&account).await;
-    let function = plane.recover_function().faster(SPEED).start().await;
+    let function = plane.recover_function().start().await;
     account.fail_next(GET_BLOCK).after(3).always().await;
     let mut plan = Box::pin(function.invoke(json!({"cluster": CLUSTER, "dry_run": true})));
-    while function.temporary_bytes() == 0 {
-        let ended = timeout(Duration::from_millis(50), &mut plan).await;
-        assert!(ended.is_err(), "it has kept no block: {ended:?}");
+    tokio::select! {
+        () = wait::until("a block is on the disk", async || function.temporary_bytes() > 0) => {}
+        ended = &mut plan => panic!("it has kept no block: {ended:?}"),
     }
     assert_eq!(plan.await.unwrap()["outcome"], "refused");
     assert_eq!(function.temporary_bytes(), 0);
@@ -112,7 +108,7 @@ async fn an_invocation_that_ends_in_a_reading_leaves_no_block_and_no_call() {
     // A reading that went on would now advance to other blocks.
     account.clear_faults().await;
     let before = distinct(&account, GET_BLOCK).await;
-    sleep(Duration::from_secs(20) / SPEED).await;
+    clock::sleep(Duration::from_secs(20)).await;
     assert_eq!(distinct(&account, GET_BLOCK).await, before);
 }
 
@@ -120,11 +116,11 @@ async fn an_invocation_that_ends_in_a_reading_leaves_no_block_and_no_call() {
 async fn a_reading_outlasts_two_minutes_without_a_line_each_time() {
     let account = LocalAws::account();
     let (_plane, shell, _) = only_c_survives(&account).await;
-    let link = Link::to(account.url(), 4_000_000, SPEED).await;
+    let link = Link::to(account.url(), 4_000_000).await;
     let drop_twice = async {
         for blocks in [1, 15] {
             account.until_called(GET_BLOCK, blocks).await;
-            link.down_for(Duration::from_mins(2) / SPEED).await;
+            link.down_for(Duration::from_mins(2)).await;
         }
     };
     let (ran, ()) = tokio::join!(dry_run_over(&link, shell), drop_twice);
@@ -136,7 +132,7 @@ async fn a_steady_reading_may_take_more_than_a_quarter_of_an_hour() {
     const LINE: u32 = 270_000;
     let account = LocalAws::account();
     let (_plane, shell, _) = only_c_survives(&account).await;
-    let link = Link::to(account.url(), LINE, SPEED).await;
+    let link = Link::to(account.url(), LINE).await;
     result(&dry_run_over(&link, shell).await, "planned");
     let blocks = distinct(&account, GET_BLOCK).await;
     let seconds_on_the_line = blocks * scenarios::disk::BLOCK * 8 / LINE as usize;
@@ -147,7 +143,7 @@ async fn a_steady_reading_may_take_more_than_a_quarter_of_an_hour() {
 async fn a_reading_whose_blocks_always_stall_is_given_up() {
     let account = LocalAws::account();
     let (_plane, shell, _) = only_c_survives(&account).await;
-    let link = Link::to(account.url(), FAST_LINE, SPEED).await;
+    let link = Link::to(account.url(), FAST_LINE).await;
     link.stall(usize::MAX);
     let ran = dry_run_over(&link, shell).await;
     assert!(ran.code == 1 && ran.words().contains(GET_BLOCK), "{ran:?}");

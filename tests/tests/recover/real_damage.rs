@@ -11,7 +11,7 @@ use super::*;
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn the_command_of_status_keeps_every_write_and_the_damaged_volumes() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     leave_time_for_second_probes(&account).await;
     let (plane, shell) = real(&account, 3, &["main"]).await;
     shell.answer("verify").await;
@@ -52,7 +52,7 @@ async fn the_command_of_status_keeps_every_write_and_the_damaged_volumes() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn no_node_is_stopped_while_the_damaged_members_take_writes() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     leave_time_for_second_probes(&account).await;
     let (plane, shell) = real(&account, 3, &["main"]).await;
     shell.answer("verify").await;

@@ -8,7 +8,7 @@ use super::*;
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn five_members_become_three_and_come_back_with_their_newest_data() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (mut plane, shell) = real(&account, 5, &["main"]).await;
     shell.answer("verify").await;
     let removed = ["d", "e"];

@@ -42,7 +42,7 @@ fn of_etcd<'a>(answer: &'a Value, etcd: &str) -> &'a Value {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn the_leader_of_main_survives_and_another_member_of_events_that_followed() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main", "events"]).await;
     let leader = plane.leader("main").await;
     let of_events = plane.leader("events").await;
@@ -70,7 +70,7 @@ async fn the_leader_of_main_survives_and_another_member_of_events_that_followed(
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn restored_members_get_the_survivors_database_while_events_has_no_survivor() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let flags = ["--snapshot-count", "20"];
     let (plane, shell) = real_with(&account, 3, &["main", "events"], &flags).await;
     plane.write("main", "more", 50).await;
@@ -85,7 +85,7 @@ async fn restored_members_get_the_survivors_database_while_events_has_no_survivo
 }
 
 async fn five_members_continue_from(survivors: &[&str]) {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 5, &["main"]).await;
     let acknowledged = lose_under_writes(&plane, "main", 5, survivors).await;
     let answer = succeeds(&shell, "", "recovered").await;
@@ -111,7 +111,7 @@ async fn five_members_continue_from_two() {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn the_point_that_a_roll_back_has_abandoned_is_passed_over_for_an_older_one() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main"]).await;
     let first = shell.answer("list").await["recovery_points"][0]["recovery_point"].clone();
     let back_to_first = format!("--replace --at {}", first.as_str().unwrap());
@@ -136,7 +136,7 @@ async fn the_point_that_a_roll_back_has_abandoned_is_passed_over_for_an_older_on
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn the_screen_has_the_time_of_the_last_write_and_the_history_goes_on_without_a_gap() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main"]).await;
     let renew_lease = async || {
         let now = Timestamp::now().strftime("%FT%TZ").to_string();

@@ -295,7 +295,7 @@ async fn no_other_time_and_no_other_etcd_cluster_while_one_is_under_way() {
     let (_plane, shell) = running(&account, &["events", "main"]).await;
     later(&account, 30).await;
     shell.answer("backup").await;
-    let earlier = (Timestamp::now() + SignedDuration::from_mins(10)).to_string();
+    let earlier = (clock::now() + SignedDuration::from_mins(10)).to_string();
     super::interference::killed_at(
         &account,
         &shell,

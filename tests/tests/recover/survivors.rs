@@ -42,7 +42,7 @@ async fn prune_for_days(account: &Account, program: &Path) -> usize {
     // The clock goes back, and no point may be of the future.
     account.real_clock().await;
     for snapshot in account.snapshots().await {
-        if snapshot.start_time > Timestamp::now() {
+        if snapshot.start_time > clock::now() {
             let deletion = account.ec2().delete_snapshot().snapshot_id(snapshot.id);
             deletion.send().await.unwrap();
         }
@@ -133,11 +133,9 @@ async fn whoever_cannot_wait_for_the_probe_goes_back_to_the_point_as_the_screen_
     let (plane, shell, _) = only_c_survives(&account).await;
     account.snapshots_stay_pending().await;
     account.forget_calls().await;
-    let has_probe = async {
-        while account.snapshots().await.len() == 3 {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
+    let has_probe = wait::until("the temporary snapshot exists", async || {
+        account.snapshots().await.len() > 3
+    });
     let ran = shell.interrupted("recover --yes", has_probe).await;
     assert!(ran.words().contains("Only probes were taken"), "{ran:?}");
 
@@ -150,7 +148,7 @@ async fn whoever_cannot_wait_for_the_probe_goes_back_to_the_point_as_the_screen_
     let complete_snapshots = async {
         loop {
             account.settle_snapshots().await;
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+            clock::sleep(std::time::Duration::from_millis(200)).await;
         }
     };
     let ran = tokio::select! {
@@ -168,7 +166,7 @@ async fn after_a_total_loss_the_newer_backup_is_named_and_a_denial_only_warns() 
     let (plane, shell) = running(&account, &["main"]).await;
     let folder = format!("{CLUSTER}/backups/etcd/main/");
     let back_up_in = async |minutes| {
-        let time = Timestamp::now() + SignedDuration::from_mins(minutes);
+        let time = clock::now() + SignedDuration::from_mins(minutes);
         let name = format!("{}-000001", time.strftime("%FT%TZ"));
         for file in ["etcd.backup.gz", "_etcd_backup.meta"] {
             plane

@@ -57,9 +57,6 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
                 .split_once('-')
                 .unwrap();
             let updated_at = planned.parse::<Timestamp>().unwrap() + SignedDuration::from_hours(1);
-            // The function's clock can only be set back, and a new recording may be less than an
-            // hour old.
-            let updated_at = updated_at.min(Timestamp::now());
             // The points of version 0.1 need not be taken over first.
             for (is_updated, continues) in [(true, true), (false, true), (false, false)] {
                 let account = left_with(&points, &recorded["volumes"]).await;

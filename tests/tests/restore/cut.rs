@@ -260,7 +260,7 @@ pub(super) async fn each_cut<F: Future<Output = ()> + Send + 'static>(
     cases.join_all().await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn whatever_call_an_apply_dies_at_it_goes_on_or_is_undone_and_nothing_is_lost() {
     let whole = Scene::set().await;
     each_cut(
@@ -272,7 +272,7 @@ async fn whatever_call_an_apply_dies_at_it_goes_on_or_is_undone_and_nothing_is_l
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn whatever_call_it_dies_at_while_one_is_to_join_empty_it_goes_on_or_is_undone_and_nothing_is_lost()
  {
     let whole = Scene::with_one_that_joins_empty().await;
@@ -285,7 +285,7 @@ async fn whatever_call_it_dies_at_while_one_is_to_join_empty_it_goes_on_or_is_un
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn whatever_call_an_undo_dies_at_it_goes_on_and_nothing_is_lost() {
     let whole = Scene::set().await;
     let result = finishes(&restore(&whole.account).await, &whole.apply).await;
@@ -298,7 +298,7 @@ async fn whatever_call_an_undo_dies_at_it_goes_on_and_nothing_is_lost() {
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn whatever_call_a_restore_of_a_lost_volume_dies_at_it_goes_on() {
     let whole = Scene::of_a_lost_volume().await;
     let calls = whole.calls_of(&whole.apply).await;

@@ -39,7 +39,7 @@ async fn survive_in_the_second_stage(cut: Cut) {
     scene.undo(&restore).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn whatever_call_the_first_stage_dies_at_it_goes_on_or_is_undone_and_nothing_is_lost() {
     let whole = Scene::in_stages().await;
     each_cut(
@@ -51,7 +51,7 @@ async fn whatever_call_the_first_stage_dies_at_it_goes_on_or_is_undone_and_nothi
     .await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[tokio::test]
 async fn whatever_call_the_second_stage_dies_at_it_goes_on_or_is_undone_and_nothing_is_lost() {
     let whole = Scene::in_stages().await;
     let first = finishes(&restore(&whole.account).await, &whole.apply).await;

@@ -1,7 +1,7 @@
 //! A refused plan changes nothing. The plan shows each refusal, and the apply is refused for the
 //! same reason. If the reason is a risk that an operator may accept, `allow_…` removes it.
 
-use scenarios::RawVolume;
+use scenarios::{RawVolume, clock};
 
 use super::*;
 
@@ -45,7 +45,7 @@ async fn refused_unless(
 
 /// The event, as if a plan had returned it.
 fn as_apply(event: &Value) -> Value {
-    let id = jiff::Timestamp::now()
+    let id = clock::now()
         .strftime("%Y%m%dT%H%M%S%.3fZ-1a2b3c4d")
         .to_string();
     let nothing_shown =

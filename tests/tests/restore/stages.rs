@@ -1,7 +1,6 @@
 //! Restores in stages: the changes in EC2, and the steps between them.
 
-use jiff::Timestamp;
-use scenarios::events;
+use scenarios::{clock, events};
 
 use super::*;
 
@@ -88,7 +87,7 @@ async fn between_the_stages_list_plan_and_backup_tell_how_to_go_on() {
     assert!(refusals(&plan).contains(&"RestoreInProgress"), "{plan:#}");
     let listed = restore.invoke(json!({})).await.unwrap();
     let backup = Function::named("backup").account(&account).start().await;
-    let now = Timestamp::now().strftime("%Y-%m-%dT%H:00:00Z").to_string();
+    let now = clock::now().strftime("%Y-%m-%dT%H:00:00Z").to_string();
     let error = backup.invoke(events::scheduled(&now)).await.unwrap_err();
     assert_eq!(error.error_type, "BackupIncomplete");
     let under_way = format!("restore {} is making volume", text(&first["then"]["id"]));

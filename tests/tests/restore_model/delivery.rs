@@ -4,13 +4,11 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use proptest::prelude::TestCaseError;
 use proptest::{prop_assert, prop_assert_eq};
-use scenarios::FunctionError;
 use scenarios::observed::Call;
+use scenarios::{FunctionError, clock, wait};
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
 use super::moments::{Change, Making, Moment};
 use super::operations::Trouble;
@@ -112,9 +110,9 @@ impl World<'_> {
             self.function = function(self.account).await;
         }
         self.foreign
-            .extend(meanwhile.claimant.map(|volume| (volume, Timestamp::now())));
+            .extend(meanwhile.claimant.map(|volume| (volume, clock::now())));
         self.attached
-            .extend(meanwhile.attached.map(|volume| (volume, Timestamp::now())));
+            .extend(meanwhile.attached.map(|volume| (volume, clock::now())));
         self.record(
             (restore, sent, trouble, true),
             start,
@@ -263,13 +261,14 @@ impl World<'_> {
 
     /// Waits until all calls have ended, and returns them.
     async fn all_ended(&self) -> Vec<Call> {
-        loop {
+        wait::until_some("all calls have ended", async || {
             let calls = self.account.all_calls().await;
-            if calls.iter().all(|call| call.ended.is_some()) {
-                return calls;
-            }
-            sleep(Duration::from_millis(10)).await;
-        }
+            calls
+                .iter()
+                .all(|call| call.ended.is_some())
+                .then_some(calls)
+        })
+        .await
     }
 
     /// Invokes the function while the trouble is there.
@@ -325,9 +324,10 @@ impl World<'_> {
                 self.account.until_arrived(call.into()).await;
             }
             Trouble::Slow | Trouble::Fails(_) => {
-                while !is_waiting_for_volumes(&self.account.all_calls().await) {
-                    sleep(Duration::from_millis(10)).await;
-                }
+                wait::until("the function waits for its volumes", async || {
+                    is_waiting_for_volumes(&self.account.all_calls().await)
+                })
+                .await;
             }
             _ => std::future::pending().await,
         }
@@ -386,7 +386,7 @@ impl World<'_> {
                 meanwhile.making.failed = Some(failed.clone());
             }
         }
-        let settled = Timestamp::now().as_microsecond();
+        let settled = clock::now().as_microsecond();
         #[expect(clippy::cast_precision_loss, reason = "as the call log has it")]
         let settled = settled as f64 / 1e6;
         meanwhile.making.settled = Some(settled);

@@ -1,7 +1,7 @@
 //! Changes that others make: masters, kops, people and `verify`.
 
 use jiff::{SignedDuration, Timestamp};
-use scenarios::{RawVolume, tags};
+use scenarios::{RawVolume, clock, tags};
 
 use super::operations::Found;
 use super::world::{MEMBERS, World};
@@ -25,7 +25,7 @@ impl World<'_> {
         let Some(n) = self.restore(which) else { return };
         let now = self.now().await;
         let made = self.restores[n].made.clone();
-        let since = Timestamp::now() - SignedDuration::from_secs(if long_ago { 90 } else { 0 });
+        let since = clock::now() - SignedDuration::from_secs(if long_ago { 90 } else { 0 });
         for member in MEMBERS {
             let Some(volume) = made.get(member) else {
                 continue;
@@ -69,7 +69,7 @@ impl World<'_> {
         let volume = self
             .blank_volume(MEMBERS[usize::from(which) % MEMBERS.len()])
             .await;
-        self.foreign.insert(volume, Timestamp::now());
+        self.foreign.insert(volume, clock::now());
     }
 
     pub(super) async fn unclaim(&mut self) {

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::TestCaseError;
 use scenarios::tags::Tags;
-use scenarios::weather::SPEED;
-use scenarios::{Account, Function, Kops, RunningFunction};
+use scenarios::{Account, Function, Kops, RunningFunction, clock};
 use serde_json::{Value, json};
 
 use super::moments::Moment;
@@ -142,7 +141,7 @@ impl<'a> World<'a> {
     pub(super) fn is_up(&self, volume: &str) -> bool {
         let since = self.attached.get(volume);
         since.is_some_and(|since| {
-            Timestamp::now().duration_since(*since) >= SignedDuration::from_secs(60)
+            clock::now().duration_since(*since) >= SignedDuration::from_secs(60)
         })
     }
 
@@ -216,11 +215,7 @@ impl<'a> World<'a> {
 }
 
 pub(super) async fn function(account: &Account) -> RunningFunction {
-    Function::named("restore")
-        .account(account)
-        .faster(SPEED)
-        .start()
-        .await
+    Function::named("restore").account(account).start().await
 }
 
 /// The event of a plan, and the members that join empty.

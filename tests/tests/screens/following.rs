@@ -1,9 +1,9 @@
 //! Suggested commands work wherever the first one did: with a profile, through a stack, and with
 //! any name of a file.
 
-use jiff::{Timestamp, Unit};
-use scenarios::Function;
+use jiff::Unit;
 use scenarios::terminal::Deployed;
+use scenarios::{Function, clock};
 use serde_json::{Value, json};
 
 use super::*;
@@ -13,7 +13,7 @@ fn this_hour() -> String {
     let down = jiff::TimestampRound::new()
         .smallest(Unit::Hour)
         .mode(jiff::RoundMode::Floor);
-    Timestamp::now().round(down).unwrap().to_string()
+    clock::now().round(down).unwrap().to_string()
 }
 
 #[tokio::test]

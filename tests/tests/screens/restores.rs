@@ -1,7 +1,5 @@
 //! Restores, by nothing but the commands that the screens suggest.
 
-use std::time::Duration;
-
 use super::*;
 
 /// Makes it look as if the control-plane nodes had run with the volumes of the first stage for two
@@ -181,8 +179,7 @@ async fn a_long_wait_says_what_it_waits_for_and_ctrl_c_how_to_go_on() {
     let has_waited = async {
         account.until_made(3).await;
         let listed = account.calls("DescribeVolumes").await.len();
-        account.until_called("DescribeVolumes", listed + 4).await;
-        tokio::time::sleep(Duration::from_millis(100)).await;
+        account.until_called("DescribeVolumes", listed + 5).await;
     };
     let stopped = shell
         .interrupted("apply plan.json --verbose", has_waited)

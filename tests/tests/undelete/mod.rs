@@ -80,7 +80,7 @@ impl<'k> Team<'k> {
 
     /// Its namespace is not made.
     fn visiting(cluster: &'k Kubernetes, name: &str) -> Self {
-        let account = LocalAws::account();
+        let account = LocalAws::account_in_real_time();
         let shell = Terminal::of(&account)
             .env("PATH", &cluster.path)
             .env("KUBECONFIG", "kubeconfig");
@@ -338,7 +338,7 @@ impl<'k> Team<'k> {
 
     /// Waits until the controllers have done their part, and all is as before.
     async fn is_again(&self, before: &BTreeMap<String, Value>, custom: &str) {
-        for _ in 0..40 {
+        for _ in 0..600 {
             if self.state(custom).await == *before {
                 return;
             }

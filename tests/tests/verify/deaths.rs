@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::LocalAws;
+use scenarios::{LocalAws, wait};
 
 use super::*;
 
@@ -22,14 +22,13 @@ async fn dies_of(account: &Account, snapshot: &str) {
     account.forget_calls().await;
     let dying = verify(account).await;
     let (killed, ()) = tokio::join!(dying.invoke(events::scheduled(POINT)), async {
-        while !account
-            .calls("GetSnapshotBlock")
-            .await
-            .iter()
-            .any(|call| call.param("SnapshotId") == Some(snapshot))
-        {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+        wait::until("a block of the snapshot is requested", async || {
+            let calls = account.calls("GetSnapshotBlock").await;
+            calls
+                .iter()
+                .any(|call| call.param("SnapshotId") == Some(snapshot))
+        })
+        .await;
         dying.kill(account).await;
     });
     assert_eq!(killed.unwrap_err().error_type, "Runtime.ExitError");

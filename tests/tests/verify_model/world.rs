@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use scenarios::disk::Written;
-use scenarios::weather::SPEED;
 use scenarios::{Account, Disk, Function, Kops, RunningFunction, events};
 use serde_json::Value;
 
@@ -172,7 +171,6 @@ async fn start(account: &Account) -> RunningFunction {
     Function::named("verify")
         .env("VERIFY", "all")
         .account(account)
-        .faster(SPEED)
         .start()
         .await
 }

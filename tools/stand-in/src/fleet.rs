@@ -1,6 +1,7 @@
 //! The volumes and snapshots of many kops clusters.
 
 use jiff::{SignedDuration, Timestamp};
+use scenarios::clock;
 use scenarios::tags::{self, Tags};
 use tokio::time::Instant;
 
@@ -114,7 +115,7 @@ impl Fleet {
     ) -> &mut Snapshot {
         self.begun += 1;
         let (id, volume) = (format!("snap-0{:016x}", self.begun), volume.id.clone());
-        let start_time = Timestamp::now();
+        let start_time = clock::now();
         self.snapshots.push(Snapshot {
             id,
             volume,

@@ -37,10 +37,11 @@ pub use fleet::{Fleet, Snapshot, Volume};
 use limits::Limits;
 pub use limits::{BUCKET, REFILL, pending_time};
 use query::Query;
+use scenarios::clock;
 use scenarios::disk::LargeDisk;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 
 /// A call that arrived.
 #[derive(Clone, Debug)]
@@ -188,7 +189,7 @@ impl Drop for StandIn {
 }
 
 async fn answer(State(ec2): State<Arc<Ec2>>, method: Method, uri: Uri, body: Bytes) -> Response {
-    let at = Instant::now();
+    let at = clock::instant();
     let path: Vec<&str> = uri.path().split('/').skip(1).collect();
     let (arrival, answer) = match path[..] {
         [""] => ec2.perform(at, &Query::parse(&String::from_utf8_lossy(&body))),
@@ -213,8 +214,10 @@ async fn answer(State(ec2): State<Arc<Ec2>>, method: Method, uri: Uri, body: Byt
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .push(arrival);
-    sleep_until(at + ec2.latency).await;
-    answer
+    clock::sleep_until(at + ec2.latency).await;
+    // `backup` takes EC2's time from this header, which would otherwise have the machine's time.
+    let date = clock::now().strftime("%a, %d %b %Y %T GMT").to_string();
+    ([("Date", date)], answer).into_response()
 }
 
 impl Arrival {

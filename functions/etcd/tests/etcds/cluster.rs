@@ -117,7 +117,7 @@ impl Cluster {
 
     /// The files of a member at one instant, as a snapshot of its volume has them.
     pub(crate) fn copy(&self, member: usize) -> MemberCopy {
-        for _ in 0..300 {
+        for _ in 0..3000 {
             self.pause(member);
             let copy = MemberCopy::of(&self.data_dir(member));
             self.resume(member);
@@ -141,7 +141,7 @@ impl Drop for Cluster {
 }
 
 pub(crate) fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
-    for _ in 0..300 {
+    for _ in 0..3000 {
         if is_done() {
             return;
         }

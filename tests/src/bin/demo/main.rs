@@ -15,12 +15,11 @@ mod shown;
 
 use std::panic;
 use std::process::ExitCode;
-use std::time::Duration;
 
-use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit};
+use jiff::{RoundMode, SignedDuration, TimestampRound, Unit};
 use scenarios::control_plane::{ControlPlane, Group};
 use scenarios::executions::STEP;
-use scenarios::{Account, Function, Kops, LocalAws, events};
+use scenarios::{Account, Function, Kops, LocalAws, clock, events, wait};
 use serde_json::json;
 
 use crate::shown::{ShownFunction, show_mail};
@@ -28,7 +27,7 @@ use crate::shown::{ShownFunction, show_mail};
 const CLUSTER: &str = "k8s.example.com";
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
 
-#[tokio::main]
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
     // The harness reports errors by panicking. Viewers do not need the source location.
     panic::set_hook(Box::new(|why| {
@@ -43,11 +42,16 @@ async fn main() -> ExitCode {
 }
 
 async fn demo() {
-    let account = LocalAws::account();
+    // The demo's test asks for the simulated clock, which needs Linux.
+    let account = if std::env::args().any(|argument| argument == "--simulated-clock") {
+        LocalAws::account()
+    } else {
+        LocalAws::account_in_real_time()
+    };
     let this_hour = TimestampRound::new()
         .smallest(Unit::Hour)
         .mode(RoundMode::Floor);
-    let this_hour = Timestamp::now().round(this_hour).expect("a time");
+    let this_hour = clock::now().round(this_hour).expect("a time");
     let hours = [2, 1, 0].map(|ago| (this_hour - SignedDuration::from_hours(ago)).to_string());
     account.clock(&hours[0]).await;
     let cluster = Kops::cluster(CLUSTER)
@@ -159,20 +163,9 @@ fn has_a_volume(group: &Group) -> bool {
 
 /// Waits until this many Auto Scaling groups are ready.
 async fn until_groups(cluster: &ControlPlane<'_>, count: usize, is_ready: fn(&Group) -> bool) {
-    let ready = async || {
-        cluster
-            .groups()
-            .await
-            .groups
-            .into_values()
-            .filter(is_ready)
-            .count()
-    };
-    let wait = async {
-        while ready().await < count {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    let waited = tokio::time::timeout(Duration::from_mins(1), wait).await;
-    waited.expect("the simulated nodes stop and start within a minute");
+    wait::until("the nodes have stopped or started", || async {
+        let groups = cluster.groups().await.groups;
+        groups.into_values().filter(is_ready).count() >= count
+    })
+    .await;
 }

@@ -45,12 +45,12 @@ pub(crate) async fn step_until_terminated(
     execution: &mut Execution<'_>,
     function: &RunningFunction,
 ) {
-    while !written(account)
-        .await
-        .contains(&"TerminateInstances".to_owned())
-    {
-        assert_eq!(execution.step(function, SHORT_STEP).await, None);
-    }
+    let steps = async {
+        while account.calls("TerminateInstances").await.is_empty() {
+            assert_eq!(execution.step(function, SHORT_STEP).await, None);
+        }
+    };
+    wait::limited("a node is terminated", steps).await;
 }
 
 #[track_caller]

@@ -37,7 +37,7 @@ async fn a_plan_names_its_probe_and_a_later_one_deletes_it() {
 async fn a_pending_probe_is_waited_for_across_invocations_for_twenty_minutes() {
     let account = LocalAws::account();
     let (plane, _, _) = only_c_survives(&account).await;
-    let function = plane.recover_function().faster(4).start().await;
+    let function = plane.recover_function().start().await;
     account.snapshots_stay_pending().await;
     account.forget_calls().await;
 
@@ -61,7 +61,7 @@ async fn a_pending_probe_is_waited_for_across_invocations_for_twenty_minutes() {
 async fn a_probe_that_fails_between_two_invocations_ends_the_wait() {
     let account = LocalAws::account();
     let (plane, _, _) = only_c_survives(&account).await;
-    let function = plane.recover_function().faster(4).start().await;
+    let function = plane.recover_function().start().await;
     account.snapshots_stay_pending().await;
     let waiting = answer(&function, &json!({}), "waiting").await;
     later(&account, 5).await;
@@ -105,8 +105,9 @@ async fn the_plan_for_damaged_members_is_carried_out() {
     let account = LocalAws::account();
     let (plane, _) = damaged(&account).await;
     let function = plane.recover_function().start().await;
-    let until_planned =
-        async { while function.invoke(json!({})).await.unwrap()["outcome"] == "waiting" {} };
+    let until_planned = wait::limited("the plan has stopped waiting", async {
+        while function.invoke(json!({})).await.unwrap()["outcome"] == "waiting" {}
+    });
     with_second_probes_at_once(&account, until_planned).await;
     account.real_clock().await;
     let end = started(&account, &function, json!({}))

@@ -148,9 +148,12 @@ async fn a_call_that_keeps_failing_is_given_up_across_steps() {
         .always()
         .await;
     account.forget_calls().await;
-    while account.calls("CreateVolume").await.len() <= ALL.len() {
-        assert_eq!(execution.step(&function, SHORT_STEP).await, None);
-    }
+    wait::limited("CreateVolume is repeated", async {
+        while account.calls("CreateVolume").await.len() <= ALL.len() {
+            assert_eq!(execution.step(&function, SHORT_STEP).await, None);
+        }
+    })
+    .await;
     later(&account, 16).await;
     let end = execution.step(&function, SHORT_STEP * 5).await.unwrap();
     has_ended_as(&end, "stopped", true);

@@ -4,6 +4,7 @@
 use std::fs;
 
 use jiff::{SignedDuration, Timestamp};
+use scenarios::clock;
 use serde_json::{Value, json};
 
 use super::desk::{Desk, Order, exec_credential, plugin};
@@ -89,7 +90,7 @@ fn asks_for_object(visit: &Visit) -> bool {
 async fn a_plugin_runs_once_even_if_its_clock_is_behind() {
     for kind in [Kind::Token, Kind::Certificate] {
         let rotation = Rotation::of(kind).await;
-        rotation.prepare(1, Some(Timestamp::now() - SignedDuration::from_hours(1)));
+        rotation.prepare(1, Some(clock::now() - SignedDuration::from_hours(1)));
         let server = rotation.server_refusing(Vec::new()).await;
         let ran = rotation.desk.dry_run(&server, Rotation::user()).await;
         assert_eq!((ran.code, rotation.runs()), (0, 1), "{kind:?}: {ran:?}");
@@ -126,7 +127,7 @@ async fn a_plugin_runs_again_at_its_expiry() {
                 .then(|| come_back(429, LIFETIME.unsigned_abs().as_secs()))
         })
         .await;
-        rotation.prepare(1, Some(Timestamp::now() + LIFETIME));
+        rotation.prepare(1, Some(clock::now() + LIFETIME));
         let ran = rotation.desk.dry_run(&server, Rotation::user()).await;
         assert_eq!((ran.code, rotation.runs()), (0, 2), "{kind:?}: {ran:?}");
         let visits = server.take_visits();
@@ -188,9 +189,8 @@ async fn the_file_of_a_token_is_read_again_after_a_401() {
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
 async fn a_plugin_that_never_ends_is_given_up() {
-    let mut desk = Desk::new().await;
+    let desk = Desk::new().await;
     let server = Server::start(Some(desk.usual_certified()), |_, _| None).await;
-    desk.shell = desk.shell.faster(200);
     let ran = desk
         .dry_run(&server, plugin("exec tail -f /dev/null"))
         .await;

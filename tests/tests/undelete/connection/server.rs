@@ -3,7 +3,6 @@
 
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use axum::http::{Request, Response};
 use hyper::body::Incoming;
@@ -15,9 +14,11 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme};
+use scenarios::clock;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 
 /// A request, as far as a test cares.
@@ -114,7 +115,7 @@ impl Server {
     ) -> Response<String> {
         let header = |name: &str| Some(request.headers().get(name)?.to_str().unwrap().to_owned());
         let visit = Visit {
-            at: Instant::now(),
+            at: clock::instant(),
             path: request.uri().to_string(),
             sender: Sender {
                 authorization: header("authorization"),

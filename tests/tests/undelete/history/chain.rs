@@ -328,7 +328,7 @@ async fn what_lies_after_the_newest_point_is_read_with_a_fresh_one() {
 
 #[tokio::test]
 async fn a_fresh_point_whose_snapshots_fail_ends_the_command_with_their_reason() {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     three_members(&account).await;
     account.snapshots_stay_pending().await;
     let fail = async {

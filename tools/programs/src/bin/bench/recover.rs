@@ -86,7 +86,7 @@ pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, Str
 /// The seconds from the shutdown of a quorum of nodes, until a quorum of new ones has its volumes.
 /// The API still answers while a lifecycle hook holds the nodes, so that time does not count.
 async fn outage(binary: &str, commands: &str, hook_seconds: u32) -> Result<f64, String> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let plane = Kops::cluster("k8s.example.com")
         .create(&account)
         .await

@@ -51,7 +51,7 @@ async fn only_c_survives<'a>(account: &'a Account, binary: &str) -> (ControlPlan
 
 /// From the start of the command, until a quorum of new nodes has its volumes.
 async fn seconds_until_a_quorum(binary: &str, goes_back: bool) -> Result<f64, String> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = only_c_survives(&account, binary).await;
     let slow_nodes = json!({"shutdown_seconds": SHUTDOWN, "boot_seconds": BOOT});
     plane.change_groups("master-", slow_nodes).await;
@@ -90,7 +90,7 @@ pub(crate) async fn next_quorum(plane: &ControlPlane<'_>, start: Timestamp) -> f
 
 /// The large disk is of another etcd, so the recovery reads all of it, and goes back to the point.
 async fn peak_mib_with_a_large_survivor(binary: &str) -> Result<f64, String> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let (plane, shell) = only_c_survives(&account, binary).await;
     let blocks = LargeDisk::fixture("large-3.5").blocks.into_iter();
     let disk: Written = blocks

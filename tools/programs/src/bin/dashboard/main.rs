@@ -52,10 +52,10 @@ async fn run() -> Dashboard {
     };
     std::fs::create_dir_all(folder)?;
     let is_for_pictures = script == "pictures";
-    let url = scene::serve(LocalAws::account(), is_for_pictures).await?;
+    let url = scene::serve(LocalAws::account_in_real_time(), is_for_pictures).await?;
     browser::run(&format!("{script}.mjs"), &[&url, folder]).await?;
 
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let lost_quorum = LostQuorum::set(&account).await?;
     let ended = if is_for_pictures {
         lost_quorum.browse("pictures", folder).await

@@ -24,7 +24,7 @@ pub(crate) async fn prove(lab: &mut Lab, set: &ClonedSet) -> Prove {
 }
 
 async fn without(lab: &mut Lab, set: &ClonedSet, broken: &str) -> Prove {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let cluster = Kops::cluster(CLUSTER).etcd([ETCD]).create(&account).await;
     let damage = |member: &str, volume: &mut Written| {
         if member == broken

@@ -88,7 +88,7 @@ async fn prove() -> Prove {
 
 /// Starts a set as planned, and then all its members at once.
 async fn tried(lab: &mut Lab, set: &ClonedSet) -> Prove<Tried> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let planned = trial::as_planned(lab, &account, set).await?;
     account.forget_disks().await;
     let at_once = trial::at_once(lab, set).await?;

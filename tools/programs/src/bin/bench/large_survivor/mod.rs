@@ -148,7 +148,7 @@ async fn with_the_command(
     volumes: &Volumes,
     bits_a_second: Option<u32>,
 ) -> Result<Run, String> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let plane = after_the_loss(&account, binary, volumes).await;
     let link = match bits_a_second {
         Some(bits) => Some(Link::to(account.url(), bits, 1).await),
@@ -174,7 +174,7 @@ async fn with_the_command(
 
 /// The operator needs no time to read the plan.
 async fn with_the_function(binary: &str, volumes: &Volumes) -> Result<Run, String> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let plane = after_the_loss(&account, binary, volumes).await;
     let function = plane.recover_function().at(binary).start().await;
     let recovery = async {
@@ -194,7 +194,7 @@ async fn with_the_function(binary: &str, volumes: &Volumes) -> Result<Run, Strin
 
 /// Measures the plan, which is the invocation that reads all of the survivor.
 async fn one_invocation(binary: &str, volumes: &Volumes) -> Result<Vec<Target>, String> {
-    let account = LocalAws::account();
+    let account = LocalAws::account_in_real_time();
     let plane = after_the_loss(&account, binary, volumes).await;
     let function = plane.recover_function().at(binary).start().await;
     let mut planning = pin!(plan(&function));

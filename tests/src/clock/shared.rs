@@ -1,0 +1,121 @@
+//! A simulated clock as all processes see it: a folder with a file and a Unix socket. `preload.c`
+//! and `tools/local-aws/clock.py` are the other clients.
+//!
+//! - The file `state` holds one native 64-bit integer for each [`Field`]. Each has a single writer.
+//! - To set a timer, a client connects to the socket `timers` and sends the time, in nanoseconds
+//!   since 1970. It receives one byte when that time has come. Disconnecting cancels the timer.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::os::unix::net::UnixListener;
+use std::path::Path;
+
+use jiff::Timestamp;
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::UnixStream;
+
+const STATE: &str = "state";
+const TIMERS: &str = "timers";
+
+/// A timer for this time fires just before the clock next moves.
+pub(super) const NEXT_TURN: Timestamp = Timestamp::UNIX_EPOCH;
+
+/// The offsets in the file. The time is the sum of the first two fields.
+#[derive(Clone, Copy)]
+enum Field {
+    /// The start time plus all jumps, in nanoseconds. The driver writes it.
+    Base = 0,
+    /// The nanoseconds that calls have taken. The local AWS writes it.
+    Latency = 8,
+    /// How many conditions the scenario is waiting for.
+    Watches = 16,
+}
+
+pub(super) struct SharedClock {
+    folder: TempDir,
+    state: File,
+}
+
+impl SharedClock {
+    /// A new clock, and the socket at which its timers arrive.
+    pub(super) fn starting_at(start: Timestamp) -> (Self, UnixListener) {
+        let folder = TempDir::with_prefix("clock-").expect("a temporary folder");
+        let timers = UnixListener::bind(folder.path().join(TIMERS)).expect("a new socket");
+        let state = File::create_new(folder.path().join(STATE)).expect("a new file");
+        let clock = Self { folder, state };
+        clock.write(Field::Base, nanoseconds(start));
+        clock.write(Field::Latency, 0);
+        clock.write(Field::Watches, 0);
+        (clock, timers)
+    }
+
+    pub(super) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    pub(super) fn now(&self) -> Timestamp {
+        timestamp(self.read(Field::Base) + self.read(Field::Latency))
+    }
+
+    /// Does nothing if that time has passed.
+    pub(super) fn advance_to(&self, time: Timestamp) {
+        let ahead = nanoseconds(time) - nanoseconds(self.now());
+        self.add(Field::Base, ahead.max(0));
+    }
+
+    pub(super) async fn sleep_until(&self, time: Timestamp) {
+        let fired = async {
+            let mut timer = UnixStream::connect(self.folder().join(TIMERS)).await?;
+            timer.write_all(&nanoseconds(time).to_ne_bytes()).await?;
+            timer.read_u8().await
+        };
+        fired.await.expect("the driver runs as long as its clock");
+    }
+
+    pub(super) fn watch(&self) -> Watch<'_> {
+        self.add(Field::Watches, 1);
+        Watch(self)
+    }
+
+    fn add(&self, field: Field, amount: i64) {
+        self.write(field, self.read(field) + amount);
+    }
+
+    fn read(&self, field: Field) -> i64 {
+        let mut bytes = [0; 8];
+        self.state
+            .read_exact_at(&mut bytes, field as u64)
+            .expect("an open file can be read");
+        i64::from_ne_bytes(bytes)
+    }
+
+    fn write(&self, field: Field, value: i64) {
+        self.state
+            .write_all_at(&value.to_ne_bytes(), field as u64)
+            .expect("an open file can be written");
+    }
+}
+
+/// While this exists, the local AWS sets a timer before each response.
+pub(super) struct Watch<'a>(&'a SharedClock);
+
+impl Watch<'_> {
+    pub(super) async fn next_turn(&self) {
+        self.0.sleep_until(NEXT_TURN).await;
+    }
+}
+
+impl Drop for Watch<'_> {
+    fn drop(&mut self) {
+        self.0.add(Field::Watches, -1);
+    }
+}
+
+fn nanoseconds(time: Timestamp) -> i64 {
+    i64::try_from(time.as_nanosecond()).expect("a time before the year 2262")
+}
+
+pub(super) fn timestamp(nanoseconds: i64) -> Timestamp {
+    Timestamp::from_nanosecond(nanoseconds.into()).expect("any 64-bit value is in range")
+}

@@ -1,0 +1,44 @@
+"""The most frequent calls, without moto's routing and parsing, which take longer than the calls themselves."""
+
+import functools
+from typing import Any
+from urllib.parse import parse_qsl
+
+from moto.core.parse import PROTOCOL_PARSERS
+from moto.core.utils import get_service_model
+
+from ebs import LocalEBS
+from ec2 import LocalEC2
+
+LISTINGS = {
+    "DescribeInstances": LocalEC2.describe_instances,
+    "DescribeInstanceStatus": LocalEC2.describe_instance_status,
+    "DescribeLockedSnapshots": LocalEC2.describe_locked_snapshots,
+    "DescribeSnapshots": LocalEC2.describe_snapshots,
+    "DescribeVolumes": LocalEC2.describe_volumes,
+    "DescribeVolumeStatus": LocalEC2.describe_volume_status,
+}
+
+
+def listing(account: str, region: str, params: dict[str, str]) -> bytes:
+    handler = prepared(LocalEC2(), account, region, parsed(tuple(params.items())))
+    return LISTINGS[params["Action"]](handler).encode()
+
+
+def block(account: str, region: str, params: dict[str, str], query: str) -> tuple[bytes, dict[str, str]]:
+    token = dict(parse_qsl(query)).get("blockToken")
+    typed = params | {"BlockIndex": int(params["BlockIndex"]), "BlockToken": token}
+    return prepared(LocalEBS(), account, region, typed).get_snapshot_block()
+
+
+def prepared(handler: Any, account: str, region: str, params: Any) -> Any:
+    handler.current_account, handler.region, handler.params, handler.uri_match = account, region, params, {}
+    return handler
+
+
+@functools.lru_cache(maxsize=256)
+def parsed(params: tuple[tuple[str, str], ...]) -> Any:
+    values = dict(params)
+    operation = get_service_model("ec2").operation_model(values["Action"])
+    parser = PROTOCOL_PARSERS["ec2"](operation, map_type=LocalEC2.PROTOCOL_PARSER_MAP_TYPE)
+    return parser.parse({"values": values})
