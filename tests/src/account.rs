@@ -219,8 +219,7 @@ impl Account {
         .await
     }
 
-    /// Removes the account and everything in it. The local AWS keeps accounts in memory, and a long
-    /// test has thousands.
+    /// Removes the account and everything in it. That frees its memory, and ends its etcds.
     pub async fn close(&self) {
         self.control.delete("").await;
     }

@@ -34,6 +34,10 @@ fn simulated() -> Option<Arc<SharedClock>> {
     SIMULATED.with(|clock| clock.get().cloned())
 }
 
+pub(crate) fn is_simulated() -> bool {
+    simulated().is_some()
+}
+
 /// Gives this thread a simulated clock, which also waits for the process `local_aws`. Returns the
 /// folder through which other processes use the clock.
 pub(crate) fn simulate(local_aws: u32) -> PathBuf {
@@ -47,7 +51,7 @@ pub(crate) fn simulate(local_aws: u32) -> PathBuf {
 }
 
 /// When every simulated clock starts: ten minutes past the next full hour. So no scenario crosses
-/// into the next backup slot by chance, and one that reads the machine's clock fails every time.
+/// into the next backup slot by chance, and a mix-up with the machine's date shows at once.
 pub fn start() -> Timestamp {
     static START: LazyLock<Timestamp> = LazyLock::new(|| {
         let up = TimestampRound::new()

@@ -66,16 +66,18 @@ impl<'a> Kops<'a> {
     /// Starts simulated members, at most three. Their volumes are those of a real etcd, whose
     /// member `a` lags behind.
     pub async fn start(self) -> ControlPlane<'a> {
+        self.start_on(|member| Disk::of_member(member)).await
+    }
+
+    /// The same with these disks, by the name of the member.
+    pub async fn start_on(self, disk_of: fn(&str) -> Disk) -> ControlPlane<'a> {
         self.account
             .control
             .put("members", &json!({"region": REGION}))
             .await;
         for volume in self.volumes() {
             self.account
-                .put_disk_onto(
-                    &volume.id,
-                    &Disk::fixture(&format!("member-{}", volume.member)).bytes,
-                )
+                .put_disk_onto(&volume.id, &disk_of(&volume.member).bytes)
                 .await;
         }
         self.launch("3.5.16").await
@@ -327,14 +329,14 @@ impl ControlPlane<'_> {
         self.account.control.post("etcd/put", &put).await;
     }
 
-    /// Writes keys below the prefix through this member, until one is not acknowledged. It returns
-    /// when the first one is.
+    /// Writes keys below the prefix through this member in the background. It returns when the first
+    /// one is acknowledged.
     pub async fn keep_writing(&self, etcd: &str, member: &str, prefix: &str) {
         let writer = json!({"name": etcd, "member": member, "prefix": prefix});
         self.account.control.post("etcd/writer", &writer).await;
     }
 
-    /// Waits until those writes fail, and returns how many were acknowledged.
+    /// Stops those writes, and returns how many were acknowledged.
     pub async fn stop_writing(&self) -> u64 {
         let acknowledged = self.account.control.get("etcd/acknowledged").await;
         acknowledged.as_u64().expect("a number")

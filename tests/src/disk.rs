@@ -4,6 +4,7 @@ mod damage;
 mod upload;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::fs;
 use std::io::Read;
 use std::path::PathBuf;
@@ -59,6 +60,15 @@ impl Disk {
         Self {
             bytes: image(name),
             truth: truth(name),
+        }
+    }
+
+    /// Member `a`, `b` or `c` of one etcd cluster. Most scenarios use these volumes, so their ext4
+    /// journals are already replayed, which saves two thirds of the blocks that a reading fetches.
+    pub fn of_member(member: impl Display) -> Self {
+        Self {
+            bytes: image(&format!("replayed/member-{member}")),
+            truth: truth(&format!("member-{member}")),
         }
     }
 

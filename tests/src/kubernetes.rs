@@ -218,7 +218,8 @@ impl Kubernetes {
     /// Runs a line of a shell that must succeed, with `kubectl` and `etcdctl` for this control
     /// plane.
     pub fn run(&self, line: &str) {
-        let ran = self.shell(line).output().expect("a shell starts");
+        let ran = wait::blocking(&format!("`{line}` ends"), || self.shell(line).output())
+            .expect("a shell starts");
         assert!(
             ran.status.success(),
             "{line}: {}",

@@ -14,9 +14,11 @@ use tokio::time::Instant;
 use crate::clock;
 
 /// How many bytes a connection sends when it is its turn.
-const PIECE: usize = 8192;
-/// Data arrives in bursts this far apart, because a timer for every piece would slow the tests down.
-const BURSTS: Duration = Duration::from_millis(500);
+const PIECE: usize = 4096;
+/// A real timer is this late, which must not make the line slower.
+const SLACK: Duration = Duration::from_millis(20);
+/// On a simulated clock, data arrives in bursts this far apart, because its timers are expensive.
+const BURSTS: Duration = Duration::from_secs(1);
 
 /// A line. Dropping it cuts it.
 pub struct Link {
@@ -111,14 +113,18 @@ impl Line {
             }
             let passed = {
                 let mut free = self.free.lock().await;
-                *free = (*free).max(clock::instant())
+                *free = (*free).max(clock::instant() - SLACK)
                     + self.each * u32::try_from(length).expect("a piece");
                 *free
             };
-            let bursts = (passed - self.opened).div_duration_f64(BURSTS).floor();
-            clock::sleep_until(self.opened + BURSTS.mul_f64(bursts)).await;
-            // The other connections get their turn in this burst.
-            tokio::task::yield_now().await;
+            if clock::is_simulated() {
+                let bursts = (passed - self.opened).div_duration_f64(BURSTS).floor();
+                clock::sleep_until(self.opened + BURSTS.mul_f64(bursts)).await;
+                // The other connections get their turn in this burst.
+                tokio::task::yield_now().await;
+            } else {
+                clock::sleep_until(passed).await;
+            }
             if to.write_all(&piece[..length]).await.is_err() {
                 break;
             }

@@ -8,7 +8,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
-use crate::{Account, clock};
+use crate::{Account, clock, wait};
 
 thread_local! {
     /// Each test has its own thread. All its accounts are in the same process, so that they can
@@ -61,8 +61,10 @@ impl LocalAws {
     /// A new account on the machine's clock, for benchmarks and for real etcds or Kubernetes.
     pub fn account_in_real_time() -> Account {
         static SHARED: LazyLock<LocalAws> = LazyLock::new(LocalAws::start);
-        let is_simulated = LEASE.with(|lease| lease.get().is_some());
-        assert!(!is_simulated, "this scenario already has a simulated clock");
+        assert!(
+            !clock::is_simulated(),
+            "this scenario already has a simulated clock"
+        );
         SHARED.new_account()
     }
 
@@ -76,7 +78,11 @@ impl LocalAws {
     fn begin_scenario(&mut self, clock: &Path) {
         let mut said = String::new();
         writeln!(self.stdin, "{}", clock.display())
-            .and_then(|()| self.stdout.read_line(&mut said))
+            .and_then(|()| {
+                wait::blocking("the local AWS is reset", || {
+                    self.stdout.read_line(&mut said)
+                })
+            })
             .expect("the local AWS still runs");
         assert_eq!(said, "ready\n");
     }
@@ -103,7 +109,7 @@ impl LocalAws {
         let stdin = process.stdin.take().expect("standard input is piped");
         let mut stdout = BufReader::new(process.stdout.take().expect("standard output is piped"));
         let mut said = String::new();
-        let _ = stdout.read_line(&mut said);
+        let _ = wait::blocking("the local AWS has started", || stdout.read_line(&mut said));
         let Some(url) = said.trim().strip_prefix("listening on ").map(str::to_owned) else {
             panic!("the local AWS did not start, it said {said:?}. {HINT}");
         };

@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::local_aws::repository;
+use crate::wait;
 
 const HINT: &str = "It needs the tools that `make check-template` sets up";
 
@@ -118,8 +119,9 @@ impl Running {
 
     fn answer(&mut self, question: &Value) -> Value {
         let mut line = String::new();
-        let answered =
-            writeln!(self.stdin, "{question}").and_then(|()| self.stdout.read_line(&mut line));
+        let answered = wait::blocking("a tool that checks the stack answers", || {
+            writeln!(self.stdin, "{question}").and_then(|()| self.stdout.read_line(&mut line))
+        });
         answered.unwrap_or_else(|error| panic!("no answer to {question}: {error}"));
         serde_json::from_str(&line)
             .unwrap_or_else(|error| panic!("no answer to {question}: {error}. {HINT}"))

@@ -8,7 +8,7 @@ use kops_volumes::Volume;
 use kops_volumes::terraform::address;
 use serde_json::{Map, Value, json};
 
-use crate::{Account, REGION};
+use crate::{Account, REGION, wait};
 
 /// The summary line of `terraform plan` for these volumes. Terraform's state contains each of
 /// `imported` (address and id).
@@ -28,11 +28,10 @@ pub fn plan(account: &Account, wanted: &[Volume], imported: &[(&str, &str)]) -> 
 }
 
 fn run(folder: &Path, arguments: &[&str]) -> String {
-    let output = Command::new("terraform")
-        .args(arguments)
-        .current_dir(folder)
-        .output()
-        .expect("terraform is on the PATH");
+    let mut terraform = Command::new("terraform");
+    terraform.args(arguments).current_dir(folder);
+    let output =
+        wait::blocking("Terraform ends", || terraform.output()).expect("terraform is on the PATH");
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
         output.status.success(),

@@ -1,16 +1,37 @@
 //! Waits that end. Their limit only turns a hang into a failure, so no test may rely on it.
 
+use std::io::{self, Write};
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
+use std::{process, thread};
 
 use crate::clock;
 
 /// In real time, and far above what the longest wait needs on an overloaded machine.
-pub(crate) const LIMIT: Duration = Duration::from_mins(15);
+pub(crate) const LIMIT: Duration = Duration::from_mins(20);
 
 /// Awaits the work. `what` completes the sentence "gave up waiting until …".
 pub async fn limited<T>(what: &str, work: impl Future<Output = T>) -> T {
     let ended = tokio::time::timeout(LIMIT, work).await;
-    ended.unwrap_or_else(|_| panic!("gave up waiting until {what}, after {LIMIT:?}"))
+    ended.unwrap_or_else(|_| panic!("{}", gave_up(what)))
+}
+
+/// The same for a blocking call. That cannot be cancelled, so the limit ends the whole process.
+pub fn blocking<T>(what: &str, work: impl FnOnce() -> T) -> T {
+    let (_until_return, watchdog) = mpsc::channel::<()>();
+    let message = gave_up(what);
+    thread::spawn(move || {
+        if watchdog.recv_timeout(LIMIT) == Err(RecvTimeoutError::Timeout) {
+            // The test runner would capture `eprintln!`, and never show it.
+            let _ = writeln!(io::stderr(), "{message}");
+            process::exit(1);
+        }
+    });
+    work()
+}
+
+fn gave_up(what: &str) -> String {
+    format!("gave up waiting until {what}, after {LIMIT:?}")
 }
 
 /// Waits until the search finds something, and returns that.

@@ -15,7 +15,7 @@ pub(crate) async fn three(account: &Account) -> (Kops<'_>, BTreeMap<String, Stri
     let snapshots = cluster.past_point("main", POINT).await;
     for (member, snapshot) in &snapshots {
         account
-            .put_disk(snapshot, &Disk::fixture(&format!("member-{member}")).bytes)
+            .put_disk(snapshot, &Disk::of_member(member).bytes)
             .await;
     }
     (cluster, snapshots)

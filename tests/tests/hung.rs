@@ -66,9 +66,7 @@ async fn hangs(how: Hangs) {
         assert!(error.sentence().contains("time"), "{error}");
         assert!(error.error_type != "Runtime.ExitError", "{error}");
     });
-    for run in runs {
-        run.await;
-    }
+    futures::future::join_all(runs).await;
     let console = Function::named("console")
         .in_stack("console")
         .endpoint(endpoint.url(), account.id());

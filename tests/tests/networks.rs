@@ -92,9 +92,8 @@ async fn the_authority_of_a_companys_proxy_is_trusted_as_by_the_aws_cli() {
         .stdout(Stdio::piped())
         .stderr(Stdio::null());
     let mut proxy = proxy.kill_on_drop(true).spawn().unwrap();
-    let port = BufReader::new(proxy.stdout.take().unwrap())
-        .lines()
-        .next_line()
+    let mut output = BufReader::new(proxy.stdout.take().unwrap()).lines();
+    let port = wait::limited("the proxy listens", output.next_line())
         .await
         .unwrap()
         .unwrap();
@@ -155,7 +154,6 @@ async fn on_a_bastion_the_region_is_that_of_the_instance() {
 
 /// Lambda's model: the caller of a long invocation needs TCP's keep-alive. A NAT gateway waits for
 /// 350 s.
-#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn the_connection_of_an_invocation_is_kept_alive() {
     let (account, lambda) = (

@@ -10,7 +10,7 @@ use etcd_backup_etcd::{Blocks, Unreadable};
 use etcd_backup_kubernetes::json::parse;
 use scenarios::disk::{BLOCK, Written, file_of_objects, of_objects};
 use scenarios::terminal::Terminal;
-use scenarios::{Disk, Kops, LocalAws, database};
+use scenarios::{Disk, Kops, LocalAws, database, wait};
 use serde_json::{Map, Value, json};
 use tokio::process::Command;
 
@@ -424,9 +424,8 @@ async fn validated(shell: &Terminal) -> String {
         env!("CARGO_MANIFEST_DIR"),
         "/../tools/objects/validate.py"
     ));
-    let said = validate
-        .args([shell.file("all.yaml"), shell.file("all.json")])
-        .output()
+    validate.args([shell.file("all.yaml"), shell.file("all.json")]);
+    let said = wait::limited("the objects are validated", validate.output())
         .await
         .unwrap();
     assert!(

@@ -31,7 +31,7 @@ async fn each_first_refusal_prints_a_plan_that_can_be_applied() {
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
     let plane = cluster.start().await;
     for volume in plane.kops.volumes() {
-        let disk = Disk::fixture(&format!("member-{}", volume.member));
+        let disk = Disk::of_member(&volume.member);
         plane.overwrite(&volume.id, &of_etcd_3_9(disk.bytes)).await;
     }
     let shell = plane.terminal();

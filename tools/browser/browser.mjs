@@ -23,7 +23,7 @@ export async function launch() {
 /** Opens the dashboard at this width. */
 export async function open(browser, url, { theme, width, height = 900 }) {
   const page = await browser.newPage({ viewport: { width, height }, colorScheme: theme })
-  page.setDefaultTimeout(20_000)
+  page.setDefaultTimeout(600_000)
   page.on('pageerror', error => { throw error })
   await page.goto(`${url}?theme=${theme}`)
   await settled(page)

@@ -14,6 +14,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
 import time
 import zlib
 from base64 import b64encode
@@ -32,6 +33,8 @@ PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
 PORTS = itertools.count(20_000)
 # An address of the loopback network that no other local AWS uses.
 HOST = f"127.{1 + (os.getpid() >> 16)}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
+# How many seconds an etcd may take on a busy machine.
+PATIENCE = 600
 ALL: list["Etcds"] = []
 
 
@@ -43,12 +46,14 @@ class Etcds(Members):
         self.minor = int(run(program, "--version").split(".")[1])
         self.api = "v3" if self.minor >= 4 else "v3alpha"
         self.writer: Future[int] | None = None
+        self.stop_writing = threading.Event()
         self.folder = Path(tempfile.mkdtemp(prefix="local-aws-etcds-"))
         self.processes: dict[str, tuple[Running, subprocess.Popen[bytes]]] = {}
         self.ports: dict[tuple[str, str, str], tuple[int, int]] = {}
         ALL.append(self)
 
     def close(self) -> None:
+        self.stop_writing.set()
         self.run([])
         shutil.rmtree(self.folder, ignore_errors=True)
 
@@ -104,7 +109,7 @@ class Etcds(Members):
                     process.send_signal(signal.SIGCONT)
             return written(image.fileno())
 
-    def call(self, one: Running, path: str, body: dict[str, Any], seconds: float = 60) -> dict[str, Any]:
+    def call(self, one: Running, path: str, body: dict[str, Any], seconds: float = PATIENCE) -> dict[str, Any]:
         return self.request(one, "POST", f"/{self.api}/{path}", json.dumps(body), seconds)
 
     def request(self, one: Running, method: str, path: str, body: str | None, seconds: float) -> dict[str, Any]:
@@ -134,26 +139,28 @@ class Etcds(Members):
         self.is_new = False
 
     def keep_writing(self, name: str, member: str, prefix: str) -> None:
-        """Writes once, and goes on in the background until the member has lost its quorum."""
+        """Writes once, and goes on in the background until `acknowledged` is called."""
         [one] = [one for one in self.of(name) if one.member == member]
 
-        def write(nth: int) -> None:
-            # An election takes up to two seconds, and loses the write that waits for it.
-            self.call(one, "kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")}, seconds=4)
+        def write(nth: int, seconds: float) -> None:
+            self.call(one, "kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")}, seconds)
 
-        def write_until_it_fails() -> int:
+        def write_until_stopped() -> int:
             acknowledged = 1
-            with contextlib.suppress(ValueError):
-                while True:
-                    write(acknowledged)
+            while not self.stop_writing.is_set():
+                # An election loses the write that waits for it, which is then repeated.
+                with contextlib.suppress(ValueError):
+                    write(acknowledged, seconds=0.5)
                     acknowledged += 1
             return acknowledged
 
-        write(0)
-        self.writer = ThreadPoolExecutor(1).submit(write_until_it_fails)
+        write(0, PATIENCE)
+        self.stop_writing.clear()
+        self.writer = ThreadPoolExecutor(1).submit(write_until_stopped)
 
     def acknowledged(self) -> int:
-        return self.writer.result() if self.writer else 0
+        self.stop_writing.set()
+        return self.writer.result(PATIENCE) if self.writer else 0
 
     def remove(self, name: str, member: str) -> None:
         """Removes a member from etcd, which refuses that until the others have been connected for five seconds."""
@@ -192,7 +199,7 @@ class Etcds(Members):
 
         keys = {one.member: [count(one, prefix) for prefix in prefixes] for one in members}
         # A hash covers only what has reached the database, which etcd commits ten times a second.
-        for _ in range(50):
+        for _ in range(600):
             hashes = {one.member: self.hash(one, revision) for one in members}
             if len(set(hashes.values())) <= 1:
                 break
@@ -204,7 +211,7 @@ class Etcds(Members):
     def wait_for_version(self, one: Running) -> None:
         """A new cluster has the version 3.0 until its leader has asked all members, which it does every four seconds."""
         for _ in range(600):
-            if self.request(one, "GET", "/version", None, seconds=60)["etcdcluster"] == f"3.{self.minor}.0":
+            if self.request(one, "GET", "/version", None, seconds=PATIENCE)["etcdcluster"] == f"3.{self.minor}.0":
                 return
             time.sleep(0.1)
         raise ValueError(f"{one.name}/{one.member} does not reach its own version")

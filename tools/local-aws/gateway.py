@@ -117,12 +117,12 @@ def handle(request: Request) -> Answer | None:
     # A call whose answer is lost has still been carried out.
     call["performed"] = not (effect.get("error") or effect.get("dropped"))
     answer = perform(request, owner, service, call, effect)
-    clock.finish_call()
     if answer:
         answer.date = format_datetime(owner.now().replace(tzinfo=UTC), usegmt=True)
     call["status"] = answer and answer.status
     call["error"] = answer and error_code(answer)
     call["ended"] = clock.now()
+    clock.finish_call()
     return answer
 
 

@@ -3,7 +3,7 @@
     python server.py --port 0 [--until-stdin-closes]
 
 It prints `listening on http://127.0.0.1:PORT` once it can answer. A request's access key id is a 12-digit number, which
-selects the account. So tests that run at once can share a server.
+selects the account. So tests in real time can share a server.
 
 With `--until-stdin-closes`, each line of input begins a scenario: the server forgets all accounts, follows the simulated
 clock in the folder that the line names, and prints `ready`.
@@ -22,7 +22,10 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from socketserver import TCPServer, ThreadingMixIn
 
-from botocore.loaders import JSONFileLoader
+# Importing moto makes many objects and no garbage.
+gc.set_threshold(100_000)
+
+from botocore.loaders import JSONFileLoader  # noqa: E402
 
 # moto reads these when it is imported. Its default images would add 1,301 snapshots of other owners.
 os.environ["MOTO_EC2_LOAD_DEFAULT_AMIS"] = "false"
@@ -113,10 +116,13 @@ def exit_now(*_: object) -> None:
 
 
 def serve_scenarios() -> None:
-    for line in sys.stdin:
-        control.delete_all_accounts()
-        clock.follow(Path(line.rstrip("\n")))
-        print("ready", flush=True)
+    try:
+        for line in sys.stdin:
+            control.delete_all_accounts()
+            clock.follow(Path(line.rstrip("\n")))
+            print("ready", flush=True)
+    except Exception:
+        traceback.print_exc()
     exit_now()
 
 
@@ -133,7 +139,6 @@ def main() -> None:
 
     # Python would otherwise search all of moto's objects for garbage again and again.
     gc.freeze()
-    gc.set_threshold(100_000)
 
     server = Server(("127.0.0.1", options.port), Handler)
     print(f"listening on http://127.0.0.1:{server.server_address[1]}", flush=True)

@@ -115,7 +115,7 @@ class InBucket(LocalAws):
 
     def raw(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None) -> HTTPResponse:
         """Sends a request exactly as given, and not as boto3 would make it."""
-        connection = HTTPConnection(self.url.removeprefix("http://"), timeout=10)
+        connection = HTTPConnection(self.url.removeprefix("http://"), timeout=600)
         self.addCleanup(connection.close)
         connection.request(method, path, body, {"Authorization": self.credential()} | (headers or {}))
         return connection.getresponse()

@@ -7,6 +7,7 @@
 # their dbs as snapshot files. Needs root, loop mounts and Debian packages.
 fixtures: ## Makes real etcd volumes for the tests (needs root)
 	@tools/fixtures/make $(INSTALLED)/fixtures $(FIXTURES)
+	@tools/fixtures/replay-journals
 
 # restic's answers are in the repository too. This takes 5 minutes, and fetches Debian's restic.
 keep-rules: ## Asks restic what it keeps, for the tests of retention

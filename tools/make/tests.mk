@@ -4,18 +4,18 @@
 .PHONY: lint-tools slowest test-released test-terraform test-public-objects
 
 # A scenario mostly computes, and each one that runs needs a local AWS of its own.
-TEST_THREADS := 4
+TEST_THREADS := 6
 
 # The tests that take longest: a function that dies at each of its calls, a million objects, days of notifications, and
-# the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random sequences only
-# those that once broke a promise, and a few more.
+# the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random lives and
+# sequences only those that once broke a promise, and a few more.
 ELECTIONS := model::raft::tests::model
 LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
 
 # The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
 test long-scenarios long-checks: export PROPTEST_RNG_SEED = 1
 
-MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= cargo test --workspace --locked $(1) -- $(LONG:%=--skip %) $(TESTS)
+MOST_TESTS = $(LINTED) LIVES=3 MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= cargo test --workspace --locked $(1) -- $(LONG:%=--skip %) $(TESTS)
 
 scenarios: local-aws build-program ## The scenarios of make test; TESTS=backup::prune runs only these
 	@RUST_TEST_THREADS=$(TEST_THREADS) $(call MOST_TESTS,--test scenarios)

@@ -17,8 +17,8 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(32);
 
 /// The kernel can hold back data while all processes wait, for example for the 40 ms of a delayed
 /// ACK. With jumps of at most a second and this limit on the speed, that is shorter than the program's
-/// timeouts for calls to EC2, EBS and S3.
-const TOP_SPEED: u32 = 100;
+/// shortest request timeout, which is 3 s.
+const TOP_SPEED: u32 = 50;
 const LONGEST_JUMP: Duration = Duration::from_secs(1);
 
 /// Drives the clock until it is dropped.

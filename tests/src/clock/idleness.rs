@@ -8,6 +8,7 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 
+use rustix::process::{Resource, getrlimit, setrlimit};
 use tokio::runtime::{Handle, RuntimeFlavor, RuntimeMetrics};
 
 /// The thread of a scenario, all processes that descend from it, and its local AWS.
@@ -34,6 +35,10 @@ impl Participants {
             children(&folder).is_some() && Thread::open(&folder).is_some(),
             "the scenarios need a kernel with CONFIG_PROC_CHILDREN and CONFIG_SCHED_INFO"
         );
+        // Two files stay open for each thread, and the usual soft limit is only 1,024.
+        let mut open_files = getrlimit(Resource::Nofile);
+        open_files.current = open_files.maximum;
+        setrlimit(Resource::Nofile, open_files).expect("a soft limit can be raised");
         Self {
             runtime: runtime.metrics(),
             folder,
@@ -43,8 +48,12 @@ impl Participants {
     }
 
     pub(super) fn are_idle(&mut self) -> bool {
-        // This answers most checks, at a fraction of the cost of a search.
-        if !self.is_parked() || self.threads.iter().any(Thread::is_awake) {
+        if !self.is_parked() {
+            return false;
+        }
+        if let Some(awake) = self.threads.iter().position(Thread::is_awake) {
+            // It is the most likely one to be awake next time.
+            self.threads[..=awake].rotate_right(1);
             return false;
         }
         // A thread that is checked late may have woken one that was checked early, or started a new

@@ -125,7 +125,7 @@ impl Function {
         self
     }
 
-    /// Lets the function begin at this earlier time.
+    /// Lets the function begin at this time, instead of the scenario's.
     pub fn back_at(self, time: jiff::Timestamp) -> Self {
         let behind = clock::now().duration_since(time).as_secs();
         self.env("CLOCK_BEHIND", &behind.to_string())

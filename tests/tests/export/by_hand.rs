@@ -20,7 +20,7 @@ async fn the_best_member_becomes_a_backup_that_etcd_manager_would_have_made_and_
         .invoke(main(json!({})))
         .await
         .unwrap();
-    let truth = Disk::fixture("member-c").truth;
+    let truth = Disk::of_member("c").truth;
     let export = export(&account).await;
 
     let answer = export.invoke(main(json!({}))).await.unwrap();

@@ -203,7 +203,7 @@ async fn where_the_copy_shows_that_a_member_is_corrupt_the_next_one_is_exported(
     account
         .put_disk(
             &snapshots["c"],
-            &Disk::fixture("member-c").with_a_broken_leaf().bytes,
+            &Disk::of_member("c").with_a_broken_leaf().bytes,
         )
         .await;
     // Also a database that is too large for a local copy is checked, and exported.

@@ -47,7 +47,7 @@ async fn backed_up<'a>(account: &'a Account, console: &Console) -> Kops<'a> {
         .as_array()
         .unwrap()
     {
-        let disk = Disk::fixture(&format!("member-{}", member["member"].as_str().unwrap()));
+        let disk = Disk::of_member(member["member"].as_str().unwrap());
         account
             .put_disk(member["snapshot"].as_str().unwrap(), &disk.bytes)
             .await;

@@ -87,7 +87,7 @@ async fn unread_point(account: &Account, cluster: &Kops<'_>, slot: &str, disk: f
 }
 
 fn of_one_etcd(member: &str) -> Disk {
-    Disk::fixture(&format!("member-{member}"))
+    Disk::of_member(member)
 }
 
 /// Sends each suggested event, from this response on, and returns the first plan that is ready.

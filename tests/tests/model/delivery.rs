@@ -149,7 +149,7 @@ impl World<'_> {
         Ok(run)
     }
 
-    /// Delivers a person's event. Its slot is the real time.
+    /// Delivers a person's event. Its slot is the present time.
     pub(super) async fn by_hand(
         &mut self,
         keep: bool,

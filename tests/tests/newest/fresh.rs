@@ -1,7 +1,6 @@
 //! `--fresh` waits until its recovery point has the newest data, but not for ever.
 
-use scenarios::clock;
-use scenarios::kubernetes::until;
+use scenarios::{clock, wait};
 
 use super::*;
 
@@ -13,8 +12,7 @@ impl Scene<'_> {
             let mut snapshots = self.account.snapshots().await.into_iter();
             snapshots.find(|one| one.volume == volume && one.state == "pending")
         };
-        until("it has a snapshot", async || pending().await.is_some()).await;
-        let snapshot = pending().await.unwrap().id;
+        let snapshot = wait::until_some("it has a snapshot", pending).await.id;
         self.put(&snapshot, &of_history(disk)).await;
         let change = self.account.change_snapshots(&snapshot);
         change.state("completed").await;

@@ -75,7 +75,7 @@ pub(super) async fn damaged(account: &Account) -> (ControlPlane<'_>, Terminal) {
     let (plane, shell) = running(account, &["main"]).await;
     shell.answer("verify").await;
     for member in members {
-        let disk = Disk::fixture(&format!("member-{member}")).without_meta_pages();
+        let disk = Disk::of_member(member).without_meta_pages();
         plane
             .overwrite(plane.kops.volume("main", member), &disk.bytes)
             .await;

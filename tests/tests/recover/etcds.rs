@@ -132,7 +132,11 @@ async fn blank_volumes_that_kops_made_are_replaced() {
         )
         .await;
     plane.kops_update().await;
+    // A second backup in the same second would add no point.
+    let first = account.snapshots().await[0].start_time.as_second();
+    wait::until("the next second", async || clock::now().as_second() > first).await;
     shell.answer("backup").await;
+    assert_eq!(account.snapshots().await.len(), 2 * ALL.len());
     succeeds(&shell, "", "recovered").await;
     all_have(&plane, "main", 3, [30, 0, 0]).await;
     assert_eq!(has_ended_well(&account, &plane).await, 2);

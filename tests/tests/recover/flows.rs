@@ -185,7 +185,7 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
     let survivor = plane.live("main", "b").await.unwrap();
-    let newer = Disk::fixture("member-b").with_more_revisions(1000);
+    let newer = Disk::of_member("b").with_more_revisions(1000);
     plane.overwrite(&survivor, &newer.bytes).await;
     plane.lose("main", &["a", "c"]).await;
     plane

@@ -90,7 +90,6 @@ async fn a_command_that_is_killed_leaves_no_block_on_the_disk() {
     assert_eq!(folder.read_dir().unwrap().count(), 0);
 }
 
-#[cfg(target_os = "linux")]
 #[tokio::test]
 async fn an_invocation_that_ends_in_a_reading_leaves_no_block_and_no_call() {
     let account = LocalAws::account();
@@ -129,7 +128,7 @@ async fn a_reading_outlasts_two_minutes_without_a_line_each_time() {
 
 #[tokio::test]
 async fn a_steady_reading_may_take_more_than_a_quarter_of_an_hour() {
-    const LINE: u32 = 270_000;
+    const LINE: u32 = 100_000;
     let account = LocalAws::account();
     let (_plane, shell, _) = only_c_survives(&account).await;
     let link = Link::to(account.url(), LINE).await;

@@ -11,7 +11,7 @@ use super::*;
 #[ignore = "needs e2fsprogs"]
 async fn the_function_refuses_a_survivor_of_over_13_gib_before_it_reads_it() {
     for (segments, is_refused) in [(26, false), (27, true)] {
-        let account = LocalAws::account_in_real_time();
+        let account = LocalAws::account();
         let (plane, shell, survivor) = only_c_survives(&account).await;
         let script = format!(
             "member=volume/data/token/member && mkdir -p $member/wal $member/snap && for n in \

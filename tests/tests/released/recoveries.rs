@@ -4,19 +4,20 @@
 use std::collections::BTreeSet;
 
 use futures::{StreamExt, stream};
-use scenarios::Kops;
 use scenarios::control_plane::ControlPlane;
 use scenarios::terminal::Terminal;
+use scenarios::{Disk, Kops};
 
 use super::*;
 use crate::recover::{is_restored, let_the_hooks_end, live, replaced_in_the_end, succeeds};
 
+/// The recordings name these disks, whose ext4 journals are dirty, as those of real survivors are.
 pub(super) async fn start(account: &Account) -> ControlPlane<'_> {
     Kops::cluster(CLUSTER)
         .etcd(["main"])
         .create(account)
         .await
-        .start()
+        .start_on(|member| Disk::fixture(&format!("member-{member}")))
         .await
 }
 
@@ -59,6 +60,7 @@ async fn killed_in_each_phase(
 ) -> Vec<Value> {
     let mut states = Vec::new();
     while account.dying(shell, command, 1).await {
+        assert!(states.len() < 200, "`{command}` makes no progress");
         let recording = plane.recording().await;
         states.push(json!({"record": parts_of_the_record(&recording), "control_plane": recording}));
     }

@@ -205,7 +205,7 @@ async fn a_volume_that_is_listed_late_is_waited_for() {
 async fn near_the_deadline_it_stops_and_the_same_event_goes_on() {
     let (account, restore, apply) = planned_three().await;
     account.volumes_stay_creating().await;
-    // The run keeps a fifth of it for its last call and its report. A busy machine needs seconds.
+    // The run keeps a fifth of it for its last call and its report.
     let time = Duration::from_secs(20);
 
     let error = restore

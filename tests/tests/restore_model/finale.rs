@@ -19,7 +19,11 @@ impl World<'_> {
             self.ends(restore).await?;
         }
         // A later restore can block the undo of an earlier one, so we begin with the newest.
-        while self.undo_one().await? {}
+        let mut undos = 0;
+        while self.undo_one().await? {
+            undos += 1;
+            assert!(undos < 100, "the undos do not end");
+        }
         self.all_is_as_at_first().await
     }
 

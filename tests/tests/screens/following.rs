@@ -96,7 +96,7 @@ async fn through_a_stack() {
         .env("AWS_ENDPOINT_URL_LAMBDA", &stack(&account).await.url);
     for (member, snapshot) in cluster.past_point("main", &this_hour()).await {
         account
-            .put_disk(&snapshot, &Disk::fixture(&format!("member-{member}")).bytes)
+            .put_disk(&snapshot, &Disk::of_member(member).bytes)
             .await;
     }
     // An error has its advice as data too.

@@ -180,7 +180,7 @@ async fn the_point_is_not_fit() {
         .await;
     for (member, snapshot) in cluster.past_point("main", &slot(15)).await {
         account
-            .put_disk(&snapshot, &Disk::fixture(&format!("member-{member}")).bytes)
+            .put_disk(&snapshot, &Disk::of_member(member).bytes)
             .await;
     }
     for hour in 10..=15 {

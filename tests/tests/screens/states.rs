@@ -35,10 +35,7 @@ async fn from_nothing_to_a_verified_backup() {
     for snapshot in account.snapshots().await {
         let (member, _) = snapshot.tags["etcd-backup/member"].split_once('/').unwrap();
         account
-            .put_disk(
-                &snapshot.id,
-                &Disk::fixture(&format!("member-{member}")).bytes,
-            )
+            .put_disk(&snapshot.id, &Disk::of_member(member).bytes)
             .await;
     }
     assert_eq!(status(&mut person).await, 1);
@@ -191,7 +188,7 @@ async fn a_snapshot_is_damaged() {
     let cluster = cluster_in(&account, &["main"]).await;
     let mut person = Transcript::of(&account).await;
     for (member, snapshot) in cluster.past_point("main", POINT).await {
-        let disk = Disk::fixture(&format!("member-{member}"));
+        let disk = Disk::of_member(&member);
         account
             .put_disk(
                 &snapshot,

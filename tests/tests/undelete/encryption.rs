@@ -100,7 +100,7 @@ async fn each_provider_is_read_with_its_key_and_named_without() {
 
 #[tokio::test]
 async fn a_wrong_call_changes_nothing_and_shows_no_key() {
-    let account = LocalAws::account_in_real_time();
+    let account = LocalAws::account();
     let shell = Terminal::of(&account);
     std::fs::write(shell.file("keys"), CONFIGURATION).unwrap();
     std::fs::write(

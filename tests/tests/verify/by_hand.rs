@@ -22,7 +22,7 @@ async fn the_members_of_a_point_are_read_compared_and_marked() {
     );
     for found in result["members"].as_array().unwrap() {
         let member = found["member"].as_str().unwrap();
-        let revision = &Disk::fixture(&format!("member-{member}")).truth["revision"];
+        let revision = &Disk::of_member(member).truth["revision"];
         assert_eq!(
             (&found["verdict"], &found["revision"]),
             (&json!("ok"), revision)

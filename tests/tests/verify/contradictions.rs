@@ -20,7 +20,7 @@ async fn of_members_that_differ_those_that_agree_are_restored_and_the_other_join
     account
         .put_disk(
             &snapshots["b"],
-            &Disk::fixture("member-b").with_more_revisions(5000).bytes,
+            &Disk::of_member("b").with_more_revisions(5000).bytes,
         )
         .await;
 

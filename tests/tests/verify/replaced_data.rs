@@ -37,7 +37,7 @@ async fn another_etcd_on_the_same_volumes_is_told_once_with_the_way_back() {
         |one| Disk::of_set("3.5-close-0", one),
     )
     .await;
-    let new = |one: &str| Disk::fixture(&format!("member-{one}"));
+    let new = |one: &str| Disk::of_member(one);
     let first = put(&account, &cluster.past_point("main", &emptied).await, new).await;
     let second = put(&account, &cluster.past_point("main", &later).await, new).await;
     let verify = verify(&account).await;

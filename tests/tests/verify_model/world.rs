@@ -21,7 +21,7 @@ const TIME: Duration = Duration::from_mins(15);
 /// For each member, a sound volume, and the same with broken databases.
 static DISKS: LazyLock<BTreeMap<String, [Written; 2]>> = LazyLock::new(|| {
     let disks = MEMBERS.map(|member| {
-        let disk = Disk::fixture(&format!("member-{member}"));
+        let disk = Disk::of_member(member);
         (
             member.to_owned(),
             [disk.bytes.clone(), disk.without_meta_pages().bytes],

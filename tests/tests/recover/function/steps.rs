@@ -49,7 +49,7 @@ async fn die_at_each_change(account: &Account, plane: &ControlPlane<'_>, event: 
     until_answered(&plan["apply"]).await;
     let mut execution = account.next_execution().await;
     let mut all_deaths = 0;
-    loop {
+    for _ in 0..100 {
         let (response, deaths) = until_answered(&execution.event).await;
         all_deaths += deaths;
         if let Some(end) = execution.take(response).await {
@@ -57,6 +57,7 @@ async fn die_at_each_change(account: &Account, plane: &ControlPlane<'_>, event: 
             return end;
         }
     }
+    panic!("the execution does not end");
 }
 
 #[tokio::test]

@@ -4,7 +4,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use scenarios::disk::Written;
-use scenarios::{Function, Kops};
+use scenarios::{Function, Kops, wait};
 
 use super::answers::{as_dry_run, assert_not_reached, stored_modes, suggestions, undeletes};
 use super::settings::{assert_as_before_the_accident, with_mode};
@@ -328,11 +328,11 @@ async fn what_lies_after_the_newest_point_is_read_with_a_fresh_one() {
 
 #[tokio::test]
 async fn a_fresh_point_whose_snapshots_fail_ends_the_command_with_their_reason() {
-    let account = LocalAws::account_in_real_time();
+    let account = LocalAws::account();
     three_members(&account).await;
     account.snapshots_stay_pending().await;
     let fail = async {
-        until("each member has a snapshot", async || {
+        wait::until("each member has a snapshot", async || {
             account.snapshots().await.len() == MEMBERS.len()
         })
         .await;

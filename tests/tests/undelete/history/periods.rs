@@ -242,7 +242,9 @@ async fn a_long_day_fits_a_screen_whose_last_command_shows_the_next_part() {
         files.display()
     );
     let mut commands = BTreeSet::new();
+    let mut followed = BTreeSet::new();
     while !command.ends_with("--verbose") {
+        assert!(followed.insert(command.clone()), "a cycle: {followed:?}");
         let screen = team.shell.line(&command).await;
         let rows = screen
             .out
@@ -254,7 +256,6 @@ async fn a_long_day_fits_a_screen_whose_last_command_shows_the_next_part() {
             "{screen:?}"
         );
         commands.extend(suggestions(&screen).into_iter().map(str::to_owned));
-        assert_ne!(screen.next_command(), command);
         command = screen.next_command().to_owned();
     }
     commands.retain(|command| command.starts_with("etcd-backup undelete"));

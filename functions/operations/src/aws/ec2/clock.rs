@@ -59,10 +59,8 @@ mod tests {
     #[test]
     fn the_clock_goes_on_from_what_ec2_said() {
         let clock = Ec2Clock::default();
-        assert!(
-            Timestamp::now().duration_since(clock.now()).abs() < SignedDuration::from_secs(2),
-            "nothing was said yet"
-        );
+        let in_turn = [Timestamp::now(), clock.now(), Timestamp::now()];
+        assert!(in_turn.is_sorted(), "nothing was said yet");
         clock.hear("Tue, 15 Nov 1994 08:12:31 GMT");
         let said: Timestamp = "1994-11-15T08:12:31Z".parse().unwrap();
         assert!((0..60).contains(&clock.now().duration_since(said).as_secs()));

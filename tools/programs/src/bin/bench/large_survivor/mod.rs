@@ -151,7 +151,7 @@ async fn with_the_command(
     let account = LocalAws::account_in_real_time();
     let plane = after_the_loss(&account, binary, volumes).await;
     let link = match bits_a_second {
-        Some(bits) => Some(Link::to(account.url(), bits, 1).await),
+        Some(bits) => Some(Link::to(account.url(), bits).await),
         None => None,
     };
     let endpoint = link.as_ref().map_or(account.url(), Link::url);
