@@ -1,5 +1,5 @@
 //! The processes of the local AWS. A scenario has one to itself, so that they can share a
-//! [clock](crate::clock). The next scenario reuses it, because a start takes seconds.
+//! [`clock`]. The next scenario reuses it, because a start takes seconds.
 
 use std::cell::OnceCell;
 use std::io::{BufRead, BufReader, Write};

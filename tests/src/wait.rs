@@ -7,7 +7,7 @@ use std::{process, thread};
 
 use crate::clock;
 
-/// In real time, and far above what the longest wait needs on an overloaded machine.
+/// Far above what the longest wait needs on an overloaded machine.
 pub(crate) const LIMIT: Duration = Duration::from_mins(20);
 
 /// Awaits the work. `what` completes the sentence "gave up waiting until …".
@@ -39,7 +39,13 @@ pub async fn until_some<T, F>(what: &str, search: impl Fn() -> F) -> T
 where
     F: Future<Output = Option<T>>,
 {
-    limited(what, clock::watch(search)).await
+    // A simulated clock reaches the limit in a fraction of the time.
+    let end = clock::instant() + LIMIT;
+    let watching = clock::watch(|| {
+        assert!(clock::instant() < end, "{}", gave_up(what));
+        search()
+    });
+    limited(what, watching).await
 }
 
 /// Waits until the condition holds.

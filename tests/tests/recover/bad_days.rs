@@ -77,6 +77,7 @@ async fn expired_credentials_stop_it_at_once_and_the_same_command_goes_on() {
     let (plane, shell) = running(&account, &["main"]).await;
     account
         .fail_next("TerminateInstances")
+        .without_text("DryRun")
         .saying("RequestExpired", "Request has expired.", 400)
         .always()
         .await;

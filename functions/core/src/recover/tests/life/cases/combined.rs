@@ -72,7 +72,10 @@ fn the_newest_point_is_corrupt_after_a_restore() {
     life.wait_days(2).unwrap();
     life.suffer(Accident::DatabaseDamaged, ALL);
     life.hours_pass(2);
+    let began = life.world.now;
     life.ends_well();
+    // Advice to verify the corrupt point again would repeat for hours, until a backup is overdue.
+    assert!(life.world.now.duration_since(began).as_hours() < 2);
 }
 
 #[test]
