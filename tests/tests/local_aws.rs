@@ -237,6 +237,7 @@ async fn a_call_fails_where_and_as_often_as_it_is_told_to() {
     assert_eq!(statuses, [Some(200), Some(503), Some(503), None, Some(200)]);
     assert_eq!(calls[1].error.as_deref(), Some("RequestLimitExceeded"));
     assert_eq!(calls[0].param("VolumeId"), Some(other.as_str()));
-    assert!(calls[4].ended.unwrap() - calls[4].started >= 0.05);
+    let took = calls[4].ended.unwrap() - calls[4].started;
+    assert!((0.049..0.06).contains(&took), "{took}");
     assert_eq!(account.writes().await.len(), 5);
 }

@@ -34,18 +34,8 @@ async function judge({principal, policies, organization}, {action, resource, con
   return {allowed: answer.overallResult === 'Allowed', unknown: answer.result.ignoredContextKeys}
 }
 
-// A simulation takes milliseconds, and a recorded run repeats most of its calls.
-function judgeAll(question) {
-  const verdicts = new Map()
-  return Promise.all(question.requests.map(request => {
-    const key = JSON.stringify(request)
-    if (!verdicts.has(key)) verdicts.set(key, judge(question, request))
-    return verdicts.get(key)
-  }))
-}
-
 for await (const line of createInterface({input: process.stdin})) {
   const question = JSON.parse(line)
-  const answer = await judgeAll(question).catch(error => String(error))
+  const answer = await Promise.all(question.requests.map(request => judge(question, request))).catch(error => String(error))
   process.stdout.write(JSON.stringify(answer) + '\n')
 }

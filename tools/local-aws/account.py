@@ -77,6 +77,7 @@ class Account:
         # How far the account's clock is behind the server's clock, unless it is stopped.
         self.behind = timedelta()
         self.calls: list[dict[str, Any]] = []
+        self.last_done = 0.0
         self.faults: list[Fault] = []
         # The session tokens of killed processes. Calls that they had already sent are lost.
         self.killed: set[str] = set()

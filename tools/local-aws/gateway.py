@@ -177,7 +177,8 @@ def perform(
         finally:
             owner.late_seconds, owner.odd_pages = 0.0, None
         if not error_code(answer):
-            call["done"] = clock.now()
+            # Tests sort calls by this time, and a simulated clock may not have moved since the last one.
+            call["done"] = owner.last_done = max(clock.now(), owner.last_done + 1e-6)
         if call["action"] == "PutEvents" and answer.status == 200:
             keep_events(owner, call["params"], answer)
         if call["action"] == "CreateVolume" and answer.status == 200:

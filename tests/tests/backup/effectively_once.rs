@@ -208,6 +208,9 @@ async fn with_one_call_in_flight_throttling_still_ends() {
         .with("RequestLimitExceeded", 503)
         .times(3)
         .await;
+    // Calls can only overlap if they take time.
+    let every_call = account.on_next("*").always();
+    every_call.answered_after(Duration::from_millis(100)).await;
     let backup = backup_with(&account, "CONCURRENCY", "1").await;
 
     assert_eq!(
