@@ -386,7 +386,8 @@ impl World<'_> {
                 meanwhile.making.failed = Some(failed.clone());
             }
         }
-        let settled = clock::now().as_microsecond();
+        // Between the last call and the next one, which comes a millisecond later.
+        let settled = clock::now().as_microsecond() + 500;
         #[expect(clippy::cast_precision_loss, reason = "as the call log has it")]
         let settled = settled as f64 / 1e6;
         meanwhile.making.settled = Some(settled);
