@@ -252,7 +252,14 @@ async fn an_earlier_version_does_no_harm_at_any_milestone_with_damaged_members()
         let account = LocalAws::account();
         let (plane, shell) = damaged(&account).await;
         with_second_probes_at_once(&account, killed_at(&account, &shell, "", mark)).await;
-        does_not_go_on(&account, &plane, mark).await;
+        // Later versions know damaged members, and may go on.
+        let version = released(&plane).run("--version").await.out;
+        if [" 0.4.", " 0.5.", " 0.6."]
+            .iter()
+            .any(|old| version.contains(old))
+        {
+            does_not_go_on(&account, &plane, mark).await;
+        }
         prunes_and_undoes_without_harm(&account, &plane, mark).await;
     });
     join_all(recoveries).await;
