@@ -5,7 +5,7 @@
 //! timeout, and a wait of minutes ends at once. Each call to the local AWS takes a millisecond.
 //!
 //! A simulated clock belongs to the thread of its scenario. Real etcds and Kubernetes cannot follow
-//! it, so their scenarios and the benchmarks have none. There, these functions use real time.
+//! it. In their scenarios and in the benchmarks, these functions use real time.
 
 mod driver;
 mod idleness;
