@@ -15,7 +15,7 @@ endef
 # backup runs against an EC2 with 40 ms latency and limits on calls. verify and export read a volume of 20 GiB, 20 ms a
 # block. `recover` compares the two programs itself, and so does `many` for one namespace. `history` needs
 # version 0.5 or later.
-bench: check-build-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=program measures that one too
+bench: check-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=program measures that one too
 	@cargo build --package etcd-backup --release --locked
 	$(call measure,backup)
 	$(call measure,fleet,$(FLEET))
@@ -30,7 +30,7 @@ bench: check-build-tools local-aws stack-tools build-bench ## Time and memory; B
 	@$(TARGET)/debug/bench many $(TARGET)/release/etcd-backup $(BESIDE)
 	$(call measure,export)
 
-bench-undelete: check-build-tools build-bench $(KUBERNETES)/kube-apiserver ## undelete beside kubectl apply, on a real API server
+bench-undelete: check-tools build-bench $(KUBERNETES)/kube-apiserver ## undelete beside kubectl apply, on a real API server
 	@cargo build --package etcd-backup --release --locked
 	@$(WITH_KUBERNETES) $(TARGET)/debug/bench undelete $(abspath $(TARGET))/release/etcd-backup
 
@@ -42,7 +42,7 @@ compare-objects: check-build-tools ## objects get beside etcd's own tools (needs
 
 # It restores in stages and all at once, takes 20 minutes, and needs root, loop mounts and Debian packages.
 # PROVE="sets=2" tries fewer sets of each kind.
-prove: check-build-tools local-aws build-prove ## Restores of real etcds (needs root)
+prove: check-tools local-aws build-prove ## Restores of real etcds (needs root)
 	@tools/prove/make $(INSTALLED)/fixtures $(TARGET)/debug/prove $(PROVE)
 
 # It writes 42 GB of log, in 14 minutes of processor time. It needs root, loop mounts, tracefs, curl, 20 GiB of disk, and

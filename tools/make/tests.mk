@@ -8,7 +8,7 @@ TEST_THREADS := 6
 
 # The tests that take longest: a function that dies at each of its calls, a million objects, days of notifications, and
 # the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random lives and
-# sequences only those that once broke a promise, and a few more.
+# sequences only a few.
 ELECTIONS := model::raft::tests::model
 LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
 
@@ -77,10 +77,10 @@ test-kubernetes: check-tools local-aws build-program $(KUBERNETES)/kube-apiserve
 test-console: dashboard ## A recovery of real etcds, and a restore with its undo, in the dashboard, in a browser
 	@ETCD=$(ETCD) $(TARGET)/debug/dashboard clicks $(TARGET)/console
 
-dashboard: check-build-tools local-aws browser build-dashboard $(ETCD)
+dashboard: check-tools local-aws browser build-dashboard $(ETCD)
 
 # These three need something that the repository cannot install.
-test-released: check-tools local-aws build-program ## RELEASED_PROGRAM=path does no harm to this version's unfinished recoveries
+test-released: check-tools local-aws build-program ## RELEASED_PROGRAM=path does no harm to what this version stores
 	@test -x "$(RELEASED_PROGRAM)" || { echo "Set RELEASED_PROGRAM to the program of a released version"; exit 1; }
 	$(LINTED) RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) cargo test --workspace --locked --test scenarios -- --ignored an_earlier_version_does_no_harm
 
