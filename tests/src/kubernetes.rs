@@ -16,7 +16,6 @@ use axum::http::{Method, Request, Response};
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
 use crate::disk::{Written, written};
 use crate::wait;
@@ -232,20 +231,7 @@ impl Kubernetes {
         *request.uri_mut() = format!("{}{}", self.plain, request.uri())
             .parse()
             .expect("an address");
-        // Connections are not reused, because a connection would be bound to one test's tokio
-        // runtime.
-        let http = Client::builder(TokioExecutor::new())
-            .pool_max_idle_per_host(0)
-            .build_http();
-        let (head, body) = http
-            .request(request.map(Body::from))
-            .await
-            .ok()?
-            .into_parts();
-        Some(Response::from_parts(
-            head,
-            to_bytes(Body::new(body), usize::MAX).await.ok()?,
-        ))
+        exchange(request).await
     }
 
     /// The answer to a call that must succeed, or `null` if there is no such object. A patch is a
@@ -280,16 +266,25 @@ impl Kubernetes {
         serde_json::from_slice(answer.body()).expect("JSON")
     }
 
-    /// Writes a snapshot file. etcd commits to its database every 100 ms.
+    /// etcd commits its database in batches, and before it hashes it (`store.Hash`).
+    async fn until_committed(&self) {
+        let request = Request::post(format!("{}/v3/maintenance/hash", self.etcd)).body("{}".into());
+        let answer = exchange(request.expect("a request"))
+            .await
+            .expect("etcd answers");
+        assert!(answer.status().is_success(), "{answer:?}");
+    }
+
+    /// Writes a snapshot file.
     pub async fn save(&self, to: &Path) {
-        sleep(Duration::from_millis(250)).await;
+        self.until_committed().await;
         self.run(&format!("etcdctl snapshot save '{}'", to.display()));
     }
 
     /// Copies etcd's data directory, as a power failure would leave it. The copy is removed when
     /// the control plane ends.
     pub async fn data_directory(&self) -> PathBuf {
-        sleep(Duration::from_millis(250)).await;
+        self.until_committed().await;
         let _turn = self.copying.lock().unwrap_or_else(PoisonError::into_inner);
         let copies = self.folder.join("copies");
         fs::create_dir_all(&copies).expect("a folder can be made");
@@ -332,12 +327,33 @@ impl Kubernetes {
     pub async fn until_compacted(&self, revision: i64) {
         let read = format!("etcdctl get any-key --rev={revision}");
         until("the revision is compacted", async || {
-            let ran = self.shell(&read).output().expect("a shell starts");
+            let ran = wait::blocking("etcdctl ends", || self.shell(&read).output())
+                .expect("a shell starts");
             // `ErrGRPCCompacted` in etcd's `api/v3rpc/rpctypes/error.go`.
             String::from_utf8_lossy(&ran.stderr).contains("has been compacted")
         })
         .await;
     }
+}
+
+async fn exchange(request: Request<Bytes>) -> Option<Response<Bytes>> {
+    // Connections are not reused, because a connection would be bound to one test's tokio runtime.
+    let http = Client::builder(TokioExecutor::new())
+        .pool_max_idle_per_host(0)
+        .build_http();
+    let what = format!("{} answers", request.uri());
+    wait::limited(&what, async {
+        let (head, body) = http
+            .request(request.map(Body::from))
+            .await
+            .ok()?
+            .into_parts();
+        Some(Response::from_parts(
+            head,
+            to_bytes(Body::new(body), usize::MAX).await.ok()?,
+        ))
+    })
+    .await
 }
 
 /// A port that stays free until a program listens on it. Linux gives those from 32768 on to
@@ -359,7 +375,7 @@ fn free_port() -> u16 {
 pub async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
     let polling = async {
         while !is_so().await {
-            sleep(Duration::from_millis(250)).await;
+            tokio::time::sleep(Duration::from_millis(250)).await;
         }
     };
     wait::limited(what, polling).await;

@@ -13,7 +13,7 @@ use axum::{Json, Router};
 use scenarios::disk::of_objects;
 use scenarios::link::Link;
 use scenarios::terminal::Terminal;
-use scenarios::{Disk, Kops, LocalAws, REGION, wait};
+use scenarios::{Disk, Kops, LocalAws, REGION, clock, wait};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::net::TcpListener;
@@ -67,6 +67,7 @@ async fn a_block_that_stalls_is_asked_for_again_and_then_given_up() {
         "ok"
     );
     link.stall(usize::MAX);
+    let began = clock::now();
     let ran = shell
         .run(&format!("objects list --snapshot {snapshot}"))
         .await;
@@ -74,6 +75,7 @@ async fn a_block_that_stalls_is_asked_for_again_and_then_given_up() {
         ran.code == 1 && ran.err.contains("GetSnapshotBlock"),
         "{ran:?}"
     );
+    assert!(clock::now().duration_since(began).as_mins() < 10);
 }
 
 /// The AWS CLI reads both settings (botocore, `configprovider.py`).

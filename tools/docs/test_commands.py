@@ -149,7 +149,7 @@ def calls(snippet: str) -> list[list[str]]:
     for folder in ("calls", "dist"):
         Path(folder).mkdir(exist_ok=True)
     script = SHELL + re.sub(r"<[A-Za-z][\w ]*>", "placeholder", snippet)
-    ended = subprocess.run(["bash", "-c", script], capture_output=True, text=True)
+    ended = subprocess.run(["bash", "-c", script], capture_output=True, text=True, timeout=600)
     assert ended.stderr == "", ended.stderr
     return [call.read_text().split("\0")[:-1] for call in Path("calls").iterdir()]
 

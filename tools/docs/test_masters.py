@@ -64,7 +64,7 @@ class Masters(unittest.TestCase):
     def calls(self, commands: str) -> list[str]:
         """What these commands call in the end."""
         environment = os.environ | {"TEST": str(os.getpid())}
-        ended = subprocess.run(["bash", "-c", SHELL + commands], env=environment, capture_output=True, text=True, check=False)
+        ended = subprocess.run(["bash", "-c", SHELL + commands], env=environment, capture_output=True, text=True, timeout=600, check=False)
         self.assertEqual(ended.stderr, "")
         return ended.stdout.splitlines()
 

@@ -34,6 +34,7 @@ class OnASimulatedClock(LocalAws):
     def next_timer(self, seconds: int) -> socket.socket:
         """Waits until the server sets a timer, which must be for this duration."""
         timer = self.enterContext(self.timers.accept()[0])
+        timer.settimeout(600)
         self.assertEqual(struct.unpack("q", timer.recv(8)), (self.clock.nanoseconds() + seconds * SECOND,))
         return timer
 

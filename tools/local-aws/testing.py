@@ -65,7 +65,7 @@ class LocalAws(unittest.TestCase):
     def control(self, method: str, path: str, body: Any = None) -> Any:
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(f"{self.url}/_local/{self.account}/{path}", data, method=method)
-        with urllib.request.urlopen(request) as answer:
+        with urllib.request.urlopen(request, timeout=600) as answer:
             return json.load(answer)
 
     def fault(self, action: str, effect: dict[str, Any], **rule: Any) -> None:

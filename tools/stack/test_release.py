@@ -167,7 +167,7 @@ class LocalAws:
 
     def run(self, commands: str) -> str:
         command = ["bash", "-euc", commands]
-        done = subprocess.run(command, cwd=self.folder, env=self.environment, capture_output=True, text=True)
+        done = subprocess.run(command, cwd=self.folder, env=self.environment, capture_output=True, text=True, timeout=600)
         if done.returncode != 0:
             raise AssertionError(f"{commands}\n{done.stdout}\n{done.stderr}")
         return done.stdout

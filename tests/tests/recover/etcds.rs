@@ -86,6 +86,12 @@ pub(super) async fn all_have(plane: &ControlPlane<'_>, etcd: &str, members: usiz
     }
 }
 
+/// A second backup in the same second would add no point.
+async fn until_a_new_slot(account: &Account) {
+    let first = account.snapshots().await[0].start_time.as_second();
+    wait::until("the next second", async || clock::now().as_second() > first).await;
+}
+
 async fn all_volumes_are_lost(members: usize, etcd: &[&str]) {
     let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, members, etcd).await;
@@ -132,9 +138,7 @@ async fn blank_volumes_that_kops_made_are_replaced() {
         )
         .await;
     plane.kops_update().await;
-    // A second backup in the same second would add no point.
-    let first = account.snapshots().await[0].start_time.as_second();
-    wait::until("the next second", async || clock::now().as_second() > first).await;
+    until_a_new_slot(&account).await;
     shell.answer("backup").await;
     assert_eq!(account.snapshots().await.len(), 2 * ALL.len());
     succeeds(&shell, "", "recovered").await;
@@ -168,6 +172,7 @@ async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_neve
     let account = LocalAws::account_in_real_time();
     let (plane, shell) = real(&account, 3, &["main"]).await;
     // A point in which each log is longer than the one before: a, b, c.
+    until_a_new_slot(&account).await;
     let slot = Timestamp::now().strftime("%FT%TZ").to_string();
     for (member, snapshot) in plane.kops.past_point("main", &slot).await {
         plane
@@ -183,6 +188,7 @@ async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_neve
         assert_eq!(plane.live("main", "a").await, None);
         plane.silence(&["main/a"]).await;
         wait::until_some("member a has a volume", || plane.live("main", "a")).await;
+        until_attached(&account, &plane).await;
         later(&account, 21).await;
     });
     assert!(

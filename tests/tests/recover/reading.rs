@@ -143,7 +143,9 @@ async fn a_reading_whose_blocks_always_stall_is_given_up() {
     let account = LocalAws::account();
     let (_plane, shell, _) = only_c_survives(&account).await;
     let link = Link::to(account.url(), FAST_LINE).await;
+    let began = clock::now();
     link.stall(usize::MAX);
     let ran = dry_run_over(&link, shell).await;
+    assert!(clock::now().duration_since(began).as_mins() < 15);
     assert!(ran.code == 1 && ran.words().contains(GET_BLOCK), "{ran:?}");
 }

@@ -91,6 +91,14 @@ impl Trial {
 
     /// Lets a leader log entries that the next leader replaces.
     fn cut_off_leader(&mut self) {
+        // On a busy machine, a leader may step down before the first request reaches it.
+        cluster::wait_until("a leader without followers logs an entry", || {
+            self.write_without_followers()
+        });
+    }
+
+    /// Returns whether the leader has logged the write.
+    fn write_without_followers(&mut self) -> bool {
         let leader = self.cluster.leader();
         let followers = [(leader + 1) % MEMBERS, (leader + 2) % MEMBERS];
         // A follower that is only paused would find the entries in its socket later.
@@ -117,7 +125,7 @@ impl Trial {
         self.round();
         self.copy(leader);
         let copy = self.copies.last().expect("just made");
-        assert!(copy.has_logged(NEVER_COMMITTED));
+        copy.has_logged(NEVER_COMMITTED)
     }
 }
 

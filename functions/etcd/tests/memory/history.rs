@@ -4,7 +4,7 @@ use std::fs;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -71,7 +71,7 @@ fn a_replay_keeps_no_values_and_reads_each_database_once() {
     write_database(&folder.join("later"), 2);
     fs::write(folder.join(SEGMENT), log()).expect("there is room");
     fs::write(folder.join("spool"), []).expect("there is room");
-    let measured = Command::new(std::env::current_exe().expect("this test"))
+    let measured = crate::this_test_again()
         .args(["--exact", "history::measured", "--ignored", "--nocapture"])
         .env(FOLDER, &folder)
         .status();

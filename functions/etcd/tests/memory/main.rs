@@ -49,7 +49,7 @@ fn expect(what: &str, volume: &Volume, expected: [(Verdict, &str); 2]) {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{what}.img"));
     volume.write_to(&file);
     for (is_deep, (verdict, reason)) in [false, true].into_iter().zip(expected) {
-        let mut measuring = Command::new(std::env::current_exe().expect("this test"));
+        let mut measuring = this_test_again();
         measuring.args(["--exact", "measured", "--ignored", "--nocapture"]);
         measuring.env(VOLUME, &file).env(DEEP, is_deep.to_string());
         measuring
@@ -61,6 +61,14 @@ fn expect(what: &str, volume: &Volume, expected: [(Verdict, &str); 2]) {
         );
     }
     std::fs::remove_file(file).expect("no longer needed");
+}
+
+/// A new process of this program. `timeout` ends it, and says so, if a reader never returns.
+fn this_test_again() -> Command {
+    let mut command = Command::new("timeout");
+    command.args(["--verbose", "20m"]);
+    command.arg(std::env::current_exe().expect("this test"));
+    command
 }
 
 /// The most memory that this process has ever held, in bytes.

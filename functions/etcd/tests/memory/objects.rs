@@ -6,7 +6,7 @@ use std::io::Read;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::process::Command;
+
 use std::sync::Arc;
 
 use etcd_backup_etcd::files::{self, DataError};
@@ -56,7 +56,7 @@ fn write_many(path: &Path) {
 fn a_namespace_among_a_million_versions_takes_little_memory() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("many-objects.db");
     write_many(&file);
-    let mut measuring = Command::new(std::env::current_exe().expect("this test"));
+    let mut measuring = crate::this_test_again();
     measuring
         .args(["--exact", "objects::measured", "--ignored", "--nocapture"])
         .env("MANY_OBJECTS", &file);
@@ -122,7 +122,7 @@ fn measured() {
 
 #[test]
 fn changed_objects_end_in_an_answer_or_an_error_within_little_memory() {
-    let mut measuring = Command::new(std::env::current_exe().expect("this test"));
+    let mut measuring = crate::this_test_again();
     assert!(
         measuring
             .args(["--exact", "objects::changed", "--ignored"])

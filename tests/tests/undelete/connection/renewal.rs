@@ -191,8 +191,10 @@ async fn the_file_of_a_token_is_read_again_after_a_401() {
 async fn a_plugin_that_never_ends_is_given_up() {
     let desk = Desk::new().await;
     let server = Server::start(Some(desk.usual_certified()), |_, _| None).await;
+    let began = scenarios::clock::now();
     let ran = desk
         .dry_run(&server, plugin("exec tail -f /dev/null"))
         .await;
+    assert_eq!(scenarios::clock::now().duration_since(began).as_mins(), 5);
     assert!(ran.words().contains("has not ended within"), "{ran:?}");
 }

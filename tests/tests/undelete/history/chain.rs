@@ -143,8 +143,7 @@ async fn nothing_comes_back_from_a_member_that_is_behind_the_point_before() {
     let stopped = team.cluster.volume().await;
     team.patch("configmaps/page", with_mode("page", "new"))
         .await;
-    // On a busy machine, the database may lack that write for a while.
-    until_all_is_compacted(team.cluster).await;
+
     let running = team.cluster.volume().await;
     let backup = team.sh("etcd-backup backup");
     with_disks(account, &kops, [&stopped, &running, &running], backup).await;
