@@ -53,6 +53,8 @@ pub(crate) fn hint(files: &dyn Files, path: &str, depth: Depth) {
 pub(crate) struct SoundSnap {
     pub(crate) file: Box<dyn File>,
     pub(crate) position: WalPosition,
+    /// See [`snap::Metadata::members`].
+    pub(crate) members: Vec<u64>,
 }
 
 /// A member's WAL, and the other files beside its database.
@@ -159,8 +161,12 @@ impl<'f> WalAndSnaps<'f> {
     ) -> Result<Option<SoundSnap>, DataError> {
         let path = format!("{}/{name}", self.snap);
         let read = self.files.open(&path).and_then(|file| {
-            let position = snap::read(file.as_ref())?;
-            Ok(SoundSnap { file, position })
+            let snap::Metadata { position, members } = snap::read(file.as_ref())?;
+            Ok(SoundSnap {
+                file,
+                position,
+                members,
+            })
         });
         match read {
             Ok(snap) => Ok(Some(snap)),
@@ -192,7 +198,8 @@ impl<'f> WalAndSnaps<'f> {
                 continue;
             };
             let start = snap.position;
-            let replay = self.replay(start)?;
+            let mut replay = self.replay(start)?;
+            replay.members_at_start = snap.members;
             if replay.has_start && start.index <= replay.state.commit {
                 return Ok(replay);
             }

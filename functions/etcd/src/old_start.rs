@@ -17,7 +17,9 @@ pub(crate) fn read(
     problems: &mut Problems,
 ) -> Result<WalReplay, DataError> {
     let snap = log.newest_snap(problems)?;
-    let start = snap.map(|snap| snap.position).unwrap_or_default();
+    let (start, members) = snap
+        .map(|snap| (snap.position, snap.members))
+        .unwrap_or_default();
     let mut replay = match decode(log, start, version) {
         Err(DataError::Broken(damage)) => {
             let replay = decode(&log.without_segments_before(start), start, version)?;
@@ -28,6 +30,7 @@ pub(crate) fn read(
         }
         read => read?,
     };
+    replay.members_at_start = members;
 
     // Otherwise raft's `loadState` panics: "out of range".
     if replay.state.commit < start.index {

@@ -28,8 +28,17 @@ const CRC: u64 = 1;
 const DATA: u64 = 2;
 /// The field of `raftpb.Snapshot` that has the metadata, and the fields of those.
 const METADATA: u64 = 2;
+const CONF_STATE: u64 = 1;
 const INDEX: u64 = 2;
 const TERM: u64 = 3;
+
+/// The metadata of a `.snap` file.
+#[derive(Debug, Default)]
+pub(crate) struct Metadata {
+    pub(crate) position: WalPosition,
+    /// The ids of raft's voters and learners. Empty if they cannot be read.
+    pub(crate) members: Vec<u64>,
+}
 
 /// The names of a directory's `.snap` files, newest first, in the order of etcd's `snapNames`.
 pub(crate) fn names(entries: &[DirectoryEntry]) -> Vec<&str> {
@@ -86,8 +95,8 @@ fn is_db_name(name: &str) -> bool {
     index.is_some_and(|index| name == db_name(index))
 }
 
-/// Reads a `.snap` file like etcd's `Read`, and returns its position in the log.
-pub(crate) fn read(file: &dyn File) -> Result<WalPosition, DataError> {
+/// Reads a `.snap` file like etcd's `Read`.
+pub(crate) fn read(file: &dyn File) -> Result<Metadata, DataError> {
     if file.size() > LARGEST {
         return Err(DataError::Unsupported(format!(
             "{} bytes, more than this tool reads",
@@ -110,12 +119,13 @@ pub(crate) fn read(file: &dyn File) -> Result<WalPosition, DataError> {
     if crc != u64::from(checksum(file, &data)?) {
         return Err(broken("its checksum is wrong"));
     }
-    position(file, &data)
+    metadata(file, &data)
 }
 
-/// The index and term from the metadata of a `raftpb.Snapshot`.
-fn position(file: &dyn File, message: &Range<u64>) -> Result<WalPosition, DataError> {
+/// The metadata of a `raftpb.Snapshot`.
+fn metadata(file: &dyn File, message: &Range<u64>) -> Result<Metadata, DataError> {
     let mut position = WalPosition::default();
+    let mut members = Vec::new();
     for field in fields(file, message)? {
         let (METADATA, metadata) = field else {
             continue;
@@ -125,6 +135,7 @@ fn position(file: &dyn File, message: &Range<u64>) -> Result<WalPosition, DataEr
         };
         for field in fields(file, &metadata)? {
             match field {
+                (CONF_STATE, Part::Bytes(conf_state)) => members = members_in(file, &conf_state)?,
                 (INDEX, Part::Number(number)) => position.index = number,
                 (TERM, Part::Number(number)) => position.term = number,
                 (INDEX | TERM, _) => return Err(broken("no raft snapshot")),
@@ -132,7 +143,24 @@ fn position(file: &dyn File, message: &Range<u64>) -> Result<WalPosition, DataEr
             }
         }
     }
-    Ok(position)
+    Ok(Metadata { position, members })
+}
+
+/// The ids in a `raftpb.ConfState`. The verdict does not depend on them.
+fn members_in(file: &dyn File, conf_state: &Range<u64>) -> Result<Vec<u64>, DataError> {
+    const VOTERS: u64 = 1;
+    const LEARNERS: u64 = 2;
+    let fields = match fields(file, conf_state) {
+        Err(unreadable @ DataError::Unreadable(_)) => return Err(unreadable),
+        read => read.unwrap_or_default(),
+    };
+    let mut ids = Vec::new();
+    for field in fields {
+        if let (VOTERS | LEARNERS, Part::Number(id)) = field {
+            ids.push(id);
+        }
+    }
+    Ok(ids)
 }
 
 /// The value of a field in a file. For bytes, it is their range in the file.
@@ -216,6 +244,11 @@ pub(crate) mod testing {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read(file: &dyn File) -> Result<WalPosition, DataError> {
+        Ok(super::read(file)?.position)
+    }
+
     use crate::files::InMemory;
 
     #[test]

@@ -151,8 +151,8 @@ impl ExaminedDirectory {
             // Without a readable WAL it is the term of the last entry in the database (since 3.5).
             None => store.and_then(|store| store.term),
         };
-        let voters = match (store, identity) {
-            (Some(store), Some(identity)) => voters(store, identity.member),
+        let voters = match (store, replay, identity) {
+            (Some(store), Some(replay), Some(identity)) => voters(store, replay, identity.member),
             _ => None,
         };
         let found = Findings {
@@ -194,7 +194,10 @@ impl ExaminedDirectory {
 /// cluster's list in it. `members` is rebuilt by that command, but can contain members that were
 /// removed (etcd-io/etcd#20967). So `confState` counts if it contains this member. Since 3.7, etcd
 /// rebuilds it from `members` when it starts.
-pub(super) fn voters(store: &DatabaseFacts, member: u64) -> Option<Vec<u64>> {
+///
+/// The restore of etcd 3.4.16 leaves the old cluster's members in `members`, and there is no
+/// `confState`. Only raft's own files show that they have no vote.
+pub(super) fn voters(store: &DatabaseFacts, replay: &WalReplay, member: u64) -> Option<Vec<u64>> {
     if is_before_3_7(store)
         && let Some(Ok(raft)) = &store.conf_state
         && raft.voters().contains(&member)
@@ -206,6 +209,7 @@ pub(super) fn voters(store: &DatabaseFacts, member: u64) -> Option<Vec<u64>> {
         .iter()
         .filter(|listed| !listed.is_learner)
         .map(|listed| listed.id)
+        .filter(|id| !is_before_3_7(store) || replay.may_have_member(*id))
         .collect();
     if voters.contains(&member) {
         Some(voters)

@@ -91,6 +91,18 @@ pub(super) fn request(entry: &[u8]) -> Result<&[u8], Malformed> {
     Ok(request)
 }
 
+/// The member that an entry adds, changes or removes, if it is a `raftpb.ConfChange`.
+pub(super) fn changed_member(entry: &[u8]) -> Option<u64> {
+    const CONF_CHANGE: u64 = 1;
+    const NODE_ID: u64 = 3;
+    // etcd writes the type first, so other entries are not decoded again.
+    if fields(entry).next()? != Ok((1, Value::Number(CONF_CHANGE))) {
+        return None;
+    }
+    let [member] = numbers(contents(entry).ok()?, [NODE_ID]).ok()?;
+    Some(member)
+}
+
 /// What is in an entry of any kind.
 pub(super) fn contents(entry: &[u8]) -> Result<&[u8], Malformed> {
     let mut contents: &[u8] = &[];

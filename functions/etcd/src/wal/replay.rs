@@ -1,5 +1,7 @@
 //! Reads a WAL from a snapshot on, as etcd's `ReadAll` (`wal.go`) does when it starts.
 
+use std::collections::BTreeSet;
+
 use super::decoder::{self, Decoder};
 use super::head;
 use super::names::{self, Segment};
@@ -32,6 +34,10 @@ pub(crate) struct WalReplay {
     pub(crate) is_open: bool,
     /// Whether a segment has padding, or zeros in the place of a record. Only etcd 3 writes these.
     pub(crate) has_filler: bool,
+    /// raft's members in the `.snap` file of the start. Empty without one.
+    pub(crate) members_at_start: Vec<u64>,
+    /// The members that entries after the start add, change or remove.
+    changed_members: BTreeSet<u64>,
     /// The bytes of the metadata record. All metadata records must be the same.
     metadata: Option<Vec<u8>>,
     /// The snapshots that the log records: the newest committed one, and those that are not
@@ -51,6 +57,8 @@ const MOST_HINTED: usize = 16;
 /// The most snapshots that are remembered because the log records them before their commit. There
 /// is hardly ever one.
 const MOST_PENDING: usize = 64;
+/// The most changed members that are remembered.
+const MOST_CHANGED: usize = 1024;
 
 /// The segments to read: those that etcd would open to start from a snapshot, or all of them.
 fn chosen(segments: &[Segment], start: WalPosition, depth: Depth) -> Result<&[Segment], DataError> {
@@ -183,6 +191,13 @@ impl WalReplay {
         newest(&self.snapshots, self.state.commit)
     }
 
+    /// Whether raft can have a member with this id, as far as its files show.
+    pub(crate) fn may_have_member(&self, id: u64) -> bool {
+        self.members_at_start.is_empty()
+            || self.members_at_start.contains(&id)
+            || self.changed_members.contains(&id)
+    }
+
     fn segment(&mut self, decoder: &mut Decoder<'_>) -> Result<(), DataError> {
         decoder.each(|record| self.take(record))
     }
@@ -203,6 +218,10 @@ impl WalReplay {
             }
             ENTRY => {
                 let entry = record::entry(record.data).map_err(malformed)?;
+                if entry.index > self.start.index && self.changed_members.len() < MOST_CHANGED {
+                    self.changed_members
+                        .extend(record::changed_member(record.data));
+                }
                 self.entry(entry, || record::is_v2_request(record.data));
             }
             STATE => {

@@ -27,19 +27,23 @@ fn the_voters_are_of_a_list_that_names_the_member() {
         peer_urls: Vec::new(),
         is_learner,
     };
+    let log = crate::wal::WalReplay::default();
     let store = |is_learner| DatabaseFacts {
         conf_state: Some(Ok(serde_json::from_str(r#"{"voters":[7,8]}"#).expect("one"))),
         members: vec![member(10, false), member(11, false), member(12, is_learner)],
         ..DatabaseFacts::default()
     };
     assert_eq!(
-        directory::voters(&store(false), 10),
+        directory::voters(&store(false), &log, 10),
         Some(vec![10, 11, 12]),
         "what etcdutl restored keeps old voters"
     );
-    assert_eq!(directory::voters(&store(true), 10), Some(vec![10, 11]));
     assert_eq!(
-        directory::voters(&store(true), 12),
+        directory::voters(&store(true), &log, 10),
+        Some(vec![10, 11])
+    );
+    assert_eq!(
+        directory::voters(&store(true), &log, 12),
         None,
         "it has no vote itself"
     );
@@ -47,9 +51,9 @@ fn the_voters_are_of_a_list_that_names_the_member() {
         version: EtcdVersion::known(version).ok(),
         ..store(false)
     };
-    assert_eq!(directory::voters(&of("3.6"), 7), Some(vec![7, 8]));
+    assert_eq!(directory::voters(&of("3.6"), &log, 7), Some(vec![7, 8]));
     assert_eq!(
-        directory::voters(&of("3.7"), 7),
+        directory::voters(&of("3.7"), &log, 7),
         None,
         "since 3.7 raft's list is made of etcd's own"
     );
