@@ -220,9 +220,9 @@ Resources:
       AlarmDescription: !Sub >-
         Members of an etcd cluster have their volumes, but do not work. Either so many volumes are attached to no node
         that etcd has no quorum: then check that the control-plane nodes run. Or the function verify has found a full
-        volume, a full database (NOSPACE), or a member that cannot start. Do not restore yet, because the volumes have
-        newer data than any backup. To see the cause and the remedy, open the dashboard at ${Dashboard} or run
-        "etcd-backup status --verbose".
+        volume, a full database (NOSPACE), a member that cannot start, missing voters, or that etcd has stopped writing.
+        Do not restore yet, because the volumes may have newer data than any backup. To see the cause and the remedy,
+        open the dashboard at ${Dashboard} or run "etcd-backup status --verbose".
       Namespace: EtcdVolumeBackup
       MetricName: MembersNotWorking
       Statistic: Maximum
@@ -489,8 +489,9 @@ Resources:
       AlarmName: !Sub ${Prefix}-data-replaced
       AlarmDescription: !Sub >-
         The data of an etcd cluster have been replaced or set back, and not by a restore of this tool: etcd has another
-        cluster id than before, or a lower revision. If you recreated the cluster, or told etcd-manager to restore a
-        backup, you need to do nothing. Otherwise data are lost, and new recovery points contain only what is left. The
+        cluster id than before, or a lower revision or log position. If you told etcd-manager to restore a backup, or
+        recreated the cluster, the dashboard shows how to confirm that.
+        Otherwise data are lost, and new recovery points contain only what is left. The
         table "Last errors and warnings" on the dashboard names the etcd cluster, and shows the event that plans a
         restore of the last good recovery point. That recovery point is kept for 30 days, whatever the retention policy
         says. Pause whatever runs kops, and check etcd-manager's backup store before any control-plane node restarts.

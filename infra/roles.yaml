@@ -116,15 +116,15 @@ Resources:
                 Condition:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
                   StringLike: {aws:ResourceTag/KubernetesCluster: !Ref Clusters}
-              # For accept_deletion. ForAllValues is also true for a request without tags.
-              - Sid: MarkDeletedClusters
+              # For accept_deletion and accept_data. ForAllValues is also true for a request without tags.
+              - Sid: RecordAcceptances
                 Effect: Allow
                 Action: ec2:CreateTags
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:TagKeys: "false"}
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
-                  ForAllValues:StringEquals: {aws:TagKeys: [etcd-backup/deletion-accepted]}
+                  ForAllValues:StringEquals: {aws:TagKeys: [etcd-backup/data-accepted, etcd-backup/deletion-accepted]}
               # A pin also works if it is set during a run. StringEqualsIfExists is also true if the tag is missing.
               - Sid: DeleteMarkedSnapshotsThatAreNotPinned
                 Effect: Allow

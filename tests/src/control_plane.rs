@@ -348,6 +348,19 @@ impl ControlPlane<'_> {
         self.account.control.post("etcd/removed", &which).await;
     }
 
+    /// Adds a voter that never starts to a real etcd.
+    pub async fn add_voter(&self, etcd: &str) {
+        self.account.control.post("etcd/voter", &json!(etcd)).await;
+    }
+
+    /// Replaces a real etcd by a new one with the same keys, as etcd-manager's restore does.
+    pub async fn restore_a_backup(&self, etcd: &str) {
+        self.account
+            .control
+            .post("etcd/restored", &json!(etcd))
+            .await;
+    }
+
     /// Damages the database on a real member's volume. Its etcd runs on, but cannot start again.
     pub async fn damage(&self, etcd: &str, member: &str) {
         let which = json!({"name": etcd, "member": member});

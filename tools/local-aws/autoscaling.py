@@ -223,6 +223,8 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("POST", "etcd/writer"): lambda owner, asked: owner.groups.members.keep_writing(**asked),
     ("GET", "etcd/acknowledged"): lambda owner, _: owner.groups.members.acknowledged(),
     ("POST", "etcd/removed"): lambda owner, asked: owner.groups.members.remove(**asked),
+    ("POST", "etcd/voter"): lambda owner, name: owner.groups.members.add_voter(name),
+    ("POST", "etcd/restored"): lambda owner, name: owner.groups.members.restore(name),
     ("POST", "etcd/damaged"): lambda owner, asked: owner.groups.members.damage(**asked),
     ("POST", "etcd/leader"): lambda owner, name: owner.groups.members.leader(name),
     ("POST", "etcd/state"): lambda owner, asked: owner.groups.members.state(**asked),

@@ -42,6 +42,7 @@ class Etcds(Members):
     def __init__(self, program: str, flags: list[str]):
         super().__init__()
         self.program, self.flags, self.is_new = program, flags, True
+        self.etcdctl = str(Path(program).with_name("etcdctl"))
         # It prints "etcd Version: 3.3.10".
         self.minor = int(run(program, "--version").split(".")[1])
         self.api = "v3" if self.minor >= 4 else "v3alpha"
@@ -71,14 +72,16 @@ class Etcds(Members):
         ports = self.ports.setdefault((*one.key, member), (next(PORTS), next(PORTS)))
         return f"http://{HOST}:{ports[which]}"
 
+    def peers(self, one: Running) -> str:
+        return ",".join(f"{name}={self.url(one, name, 1)}" for name in one.volume.member_of[2].split(","))
+
     def start(self, one: Running) -> subprocess.Popen[bytes]:
         client, peer = (self.url(one, one.member, which) for which in (0, 1))
-        members = ",".join(f"{name}={self.url(one, name, 1)}" for name in one.volume.member_of[2].split(","))
         command = [
             self.program, "--name", one.member, "--data-dir", str(self.mounted(one.volume) / DATA),
             "--listen-client-urls", client, "--advertise-client-urls", client,
             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-            "--initial-cluster", members, "--initial-cluster-token", one.name, *self.flags,
+            "--initial-cluster", self.peers(one), "--initial-cluster-token", one.name, *self.flags,
         ]  # fmt: skip
         with (self.folder / f"{one.volume.id}.log").open("ab") as log:
             return subprocess.Popen(command, stdout=log, stderr=log, env={})
@@ -174,6 +177,31 @@ class Etcds(Members):
             time.sleep(0.1)
         raise ValueError(f"{name} does not remove {member}")
 
+    def add_voter(self, name: str) -> None:
+        """Adds a voter that never starts."""
+        one = self.of(name)[0]
+        self.call(one, "cluster/member/add", {"peerURLs": [self.url(one, "stranger", 1)]})
+        # etcd commits its database before it hashes it.
+        self.call(one, "maintenance/hash", {})
+
+    def restore(self, name: str) -> None:
+        """Makes a new etcd cluster from a backup on the same volumes, as etcd-manager's `restore-backup` does."""
+        members, backup = self.of(name), str(self.folder / "backup.db")
+        run(self.etcdctl, "--endpoints", self.url(members[0], members[0].member, 0), "snapshot", "save", backup)
+        for one in members:
+            _, process = self.processes[one.volume.id]
+            process.kill()
+            process.wait()
+        for one in members:
+            data = self.mounted(one.volume) / DATA
+            shutil.rmtree(data)
+            run(
+                self.etcdctl, "snapshot", "restore", backup, "--name", one.member, "--data-dir", str(data),
+                "--initial-advertise-peer-urls", self.url(one, one.member, 1),
+                "--initial-cluster", self.peers(one), "--initial-cluster-token", "restored",
+            )  # fmt: skip
+            self.processes[one.volume.id] = one, self.start(one)
+
     def damage(self, name: str, member: str) -> None:
         """Destroys both meta pages of a database. Its etcd keeps the sound file open, so it runs on, but cannot start again."""
         [one] = [one for one in self.of(name) if one.member == member]
@@ -221,8 +249,7 @@ class Etcds(Members):
         if self.minor < 3:
             everything = self.call(one, "kv/range", {"key": text("\0"), "range_end": text("\0"), "revision": revision})
             return zlib.crc32(json.dumps(everything["kvs"]).encode())
-        etcdctl = str(Path(self.program).with_name("etcdctl"))
-        said = run(etcdctl, "--endpoints", self.url(one, one.member, 0), "-w", "json", "endpoint", "hashkv", f"--rev={revision}")
+        said = run(self.etcdctl, "--endpoints", self.url(one, one.member, 0), "-w", "json", "endpoint", "hashkv", f"--rev={revision}")
         return json.loads(said)[0]["HashKV"]["hash"]
 
 
@@ -236,7 +263,7 @@ def text(value: str) -> str:
 
 
 def run(*command: str) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, env={"PATH": PATH, "ETCDCTL_API": "3"}, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, env={"PATH": PATH, "ETCDCTL_API": "3"}, check=False)
     if done.returncode:
         raise ValueError(f"{command}: {done.stderr}")
     return done.stdout

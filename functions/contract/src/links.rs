@@ -53,6 +53,10 @@ pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/reference/recover.md#permiss
 pub const RESTORE_A_BACKUP: Link = Link("docs/reference/export.md#restore-a-backup");
 /// `docs/restore.md`
 pub const RESTORE: Link = Link("docs/restore.md");
+/// `docs/repairs.md#voters-are-missing`
+pub const VOTERS_ARE_MISSING: Link = Link("docs/repairs.md#voters-are-missing");
+/// `docs/repairs.md#volumes-are-detached`
+pub const VOLUMES_ARE_DETACHED: Link = Link("docs/repairs.md#volumes-are-detached");
 /// `docs/repairs.md#a-zone-is-lost`
 pub const A_ZONE_IS_LOST: Link = Link("docs/repairs.md#a-zone-is-lost");
 /// `docs/repairs.md#etcds-database-is-full`

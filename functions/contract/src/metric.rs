@@ -16,6 +16,7 @@ explained! {
         /// The number of members in whose last snapshot `verify` found a full volume, a full
         /// database, damage, or files from which etcd-manager cannot start. If the members whose
         /// volumes are attached to a node are too few for a quorum, the other members count too.
+        /// All members count if voters are missing, or if `main` has stopped writing.
         MembersNotWorking = "MembersNotWorking" => "backup",
         /// The age in seconds of the newest complete recovery point that is not known to be
         /// corrupt. If an etcd cluster has no such point, the metric is the age of that cluster's

@@ -28,6 +28,9 @@ pub struct EtcdClusterStatus {
     pub etcd_cluster: String,
     /// The most urgent thing to do.
     pub need: Need,
+    /// What explains `need`, if that concerns the etcd cluster as a whole.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finding: Option<FindingKind>,
     /// How many members the etcd cluster should have.
     pub members: usize,
     /// How many members have a volume that may contain their data.
@@ -62,12 +65,27 @@ pub struct MemberTrouble {
 }
 
 names! {
+    /// What the snapshots show, or cannot show yet, about a whole etcd cluster.
+    pub enum FindingKind {
+        /// Too few of etcd's voters have a volume with data to form a majority.
+        MissingVoters = "missing-voters",
+        /// No member of `main` has written for at least an hour, although the volumes are attached.
+        NoProgress = "no-progress",
+        /// New, attached volumes count as blank only because `verify` has not read them.
+        UnreadVolumes = "unread-volumes",
+    }
+}
+
+names! {
     /// What is wrong with a member that has its volume.
     pub enum TroubleKind {
         /// EC2 finds its volume or its node impaired.
         Impaired = "impaired",
         /// No node has its volume, and an Auto Scaling group of its zone is empty or gone.
         Stopped = "stopped",
+        /// No node has attached its volume, although its Auto Scaling group has a node, or was not
+        /// read.
+        Detached = "detached",
         /// Its volume is full.
         Full = "full",
         /// etcd has raised its alarm NOSPACE, and accepts no writes.
@@ -91,6 +109,9 @@ names! {
         /// Members have their volumes, but their control-plane nodes do not run. Start the nodes,
         /// and restore nothing.
         Start = "start",
+        /// Members have their volumes, but no node has attached them. The nodes may still be
+        /// booting. Restore nothing.
+        Attach = "attach",
         /// Enough members have their volumes, but too few of them work for a quorum.
         Outage = "outage",
         /// Some members are lost, but the remaining ones are a quorum. Replace the lost members,
@@ -143,6 +164,7 @@ impl Need {
             Self::FinishRestore => "Restore not finished",
             Self::Restore => "Volumes lost",
             Self::Start => "Nodes stopped",
+            Self::Attach => "Volumes detached",
             Self::Outage => "No quorum",
             Self::Rejoin => "Member lost",
             Self::Enlarge => "Volume full",

@@ -7,6 +7,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::advice::Text;
 
+/// What an operator must know first if volumes count as blank without having been read.
+pub const UNREAD_VOLUMES: &str = "The attached volumes are new and have not been read. If the \
+                                  cluster works and has its objects, take a backup instead of \
+                                  recovering.";
+
 explained! {
     /// What a warning is about.
     pub enum WarningType {
@@ -118,6 +123,18 @@ explained! {
     /// members did. This means that the member's etcd is not running.
     MemberStalled = "MemberStalled" =>
         "Run `etcd-backup status --verbose`, which says how to repair or replace the member",
+    /// etcd has so many voters without a volume that its members cannot elect a leader. The usual
+    /// cause is a membership change that stopped halfway.
+    VotersMissing = "VotersMissing" =>
+        "[Finish the change, or restore an earlier point](../repairs.md#voters-are-missing)",
+    /// No member of `main` has written for at least an hour, although the volumes are attached.
+    NoProgress = "NoProgress" => "[Read etcd's log](../repairs.md#etcd-has-stopped-writing)",
+    /// New, attached volumes count as blank only because `verify` has not read them. A working etcd
+    /// may be running on them.
+    VolumesUnread = "VolumesUnread" =>
+        "If the cluster works and has its objects, take a backup instead of recovering",
+    /// The requested time is in the future, so it selects the newest recovery point.
+    TimeInFuture = "TimeInFuture" => "Give the time in UTC, or with its offset",
     /// `recover --undo` cannot bring everything back, or has a side effect. For example, once you
     /// begin a new recovery, you can no longer undo the previous recovery.
     UndoLimited = "UndoLimited" =>
@@ -227,6 +244,15 @@ pub struct Warning {
     /// The explanation, written for people. It can be understood without the other fields.
     #[serde(flatten)]
     pub message: Text,
+}
+
+/// How a plan begins if it may overwrite a working cluster.
+#[must_use]
+pub fn caution(warnings: &[Warning]) -> Option<&'static str> {
+    let mut kinds = warnings.iter().map(|warning| warning.kind);
+    kinds
+        .any(|kind| kind == WarningType::VolumesUnread)
+        .then_some(UNREAD_VOLUMES)
 }
 
 /// The warnings that a person must read: a message that several members share stands once.

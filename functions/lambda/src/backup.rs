@@ -70,6 +70,7 @@ impl Function for Backup {
             Response::Backup(backup) => Docs::from_env().in_json_of(|| fit(backup, MOST_RESPONSE)),
             Response::Migration(migration) => response(migration),
             Response::Deletion(deletion) => response(deletion),
+            Response::Data(data) => response(data),
         };
         Ok(summarized(json, summary::backup::of(&result)))
     }
@@ -94,6 +95,7 @@ fn failure_after(result: Result<Response, OperationError>, ignored: &Warning) ->
         Response::Backup(result) => Done::Backup(result),
         Response::Migration(result) => Done::Migration(result),
         Response::Deletion(result) => Done::Other(serde_json::json!(result)),
+        Response::Data(result) => Done::Other(serde_json::json!(result)),
     };
     OperationError::failed(FailureKind::InvalidConfiguration, message).after(done)
 }

@@ -26,6 +26,15 @@ pub(super) struct PointFields<'a> {
     pub(super) cluster: &'a mut Option<String>,
     pub(super) etcd_cluster: &'a mut Option<String>,
     pub(super) recovery_point: &'a mut Option<String>,
+    pub(super) purpose: Purpose,
+}
+
+/// What a recovery point is chosen for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    Read,
+    /// All its members must form a working etcd, unless the exact time is given.
+    StartEtcd,
 }
 
 /// These fields of an event.
@@ -35,6 +44,7 @@ macro_rules! named {
             cluster: &mut $event.cluster,
             etcd_cluster: &mut $event.etcd_cluster,
             recovery_point: &mut $event.recovery_point,
+            purpose: $crate::choose::Purpose::Read,
         }
     };
 }
@@ -63,7 +73,7 @@ impl Session {
             .get_or_insert(defaults::ETCD_CLUSTER.into());
         if let Some(at) = at {
             let point = self
-                .point_up_to(cluster, etcd_cluster, flag::AT, at)
+                .point_up_to(cluster, etcd_cluster, flag::AT, at, named.purpose)
                 .await?;
             *named.recovery_point = Some(point);
         }
@@ -98,6 +108,7 @@ impl Session {
         etcd_cluster: &str,
         flag: FieldName,
         typed: &str,
+        purpose: Purpose,
     ) -> Result<String, OperationError> {
         let list = Event {
             mode: Some(Mode::List),
@@ -126,7 +137,11 @@ impl Session {
             self.spinner
                 .note(&format!("Is the time zone right? {typed} is {meant}."));
         }
-        let Some(point) = newest_at(points, time) else {
+        let fitting = points.iter().filter(|point| {
+            let is_unfit = point.set.set.as_ref().is_some_and(|set| set.contradicts);
+            purpose == Purpose::Read || !is_unfit || point.recovery_point == time
+        });
+        let Some(point) = newest_at(fitting, time) else {
             let mut why = text![
                 "{etcd_cluster} of {cluster} has no usable recovery point up to ",
                 moment_text(time, now),
@@ -140,6 +155,15 @@ impl Session {
             let why = text![why, ". To see the recovery points, ", Remedy::send(list)];
             return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, why).into());
         };
+        if let Some(skipped) = newest_at(points, time)
+            && skipped.recovery_point != point.recovery_point
+        {
+            self.spinner.note(&format!(
+                "Skipping {}, whose members would not form a working etcd. To see why, give that \
+                 exact time.",
+                skipped.recovery_point
+            ));
+        }
         if point.taken.is_none() {
             self.spinner.note(
                 "The deployed stack is too old to report when snapshots began, so the chosen \

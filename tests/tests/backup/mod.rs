@@ -7,6 +7,7 @@ mod discovery;
 mod effectively_once;
 mod failures;
 mod metrics_and_events;
+pub(crate) mod new_data;
 mod policies;
 mod prune;
 mod schedule;

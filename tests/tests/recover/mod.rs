@@ -14,11 +14,12 @@ mod others;
 mod outages;
 mod reading;
 mod real_damage;
+mod real_health;
 mod real_shrinking;
 mod real_sizes;
 mod real_survivors;
 mod refusals;
-mod survivors;
+pub(crate) mod survivors;
 mod undo;
 
 use jiff::{SignedDuration, Timestamp};

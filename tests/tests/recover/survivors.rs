@@ -219,7 +219,7 @@ const MILESTONES: [&str; 8] = [
 ];
 
 /// The program of version 0.4 or later that `RELEASED_PROGRAM` names.
-fn released_program() -> PathBuf {
+pub(crate) fn released_program() -> PathBuf {
     let program = std::env::var_os("RELEASED_PROGRAM").expect("it names the program");
     program.into()
 }

@@ -171,6 +171,7 @@ async fn the_data_were_replaced() {
     }
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
+    person.decline("--accept-data");
     assert!(
         person
             .shell

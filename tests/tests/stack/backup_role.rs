@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use scenarios::stack::Request;
 use scenarios::tags::{self, Tags};
 use scenarios::{Account, Function, Kops, LocalAws, Stack, events};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::asked::{SNAPSHOT, VOLUME, and, asked, of_snapshot, of_volume, on, with};
 use super::{CLUSTER, KEY, OTHER, is_exactly};
+use crate::backup::new_data;
 
 /// The tags of everything in an account.
 async fn all_tags(account: &Account) -> BTreeMap<String, Tags> {
@@ -50,10 +51,24 @@ async fn of_a_deletion() -> Vec<Request> {
     let mut cluster = kops.create(&account).await;
     cluster.past_point("main", "2026-11-20T02:00:00Z").await;
     cluster.lose("main", "a").await;
-    let tags = all_tags(&account).await;
+    of_an_acceptance(
+        &account,
+        json!({"cluster": CLUSTER, "accept_deletion": true}),
+    )
+    .await
+}
+
+/// What `accept_data` asks.
+async fn of_new_data() -> Vec<Request> {
+    let account = LocalAws::account();
+    new_data::replace_the_data(&account).await;
+    of_an_acceptance(&account, new_data::sample_event()).await
+}
+
+async fn of_an_acceptance(account: &Account, event: Value) -> Vec<Request> {
+    let tags = all_tags(account).await;
     account.forget_calls().await;
-    let backup = Function::named("backup").account(&account).start().await;
-    let event = json!({"cluster": CLUSTER, "accept_deletion": true});
+    let backup = Function::named("backup").account(account).start().await;
     assert_eq!(backup.invoke(event).await.unwrap()["outcome"], "accepted");
     let calls = account.all_calls().await;
     calls
@@ -101,6 +116,7 @@ async fn every_call_of_a_run_is_allowed_and_no_other_action_is() {
         .collect();
     questions.extend(of_a_migration().await);
     questions.extend(of_a_deletion().await);
+    questions.extend(of_new_data().await);
     assert!(
         questions
             .iter()
@@ -212,7 +228,7 @@ fn it_is_limited_to_volumes_of_the_clusters_and_to_marked_snapshots_without_a_pi
 }
 
 #[test]
-fn the_only_tag_that_it_may_add_to_our_snapshots_is_that_of_an_accepted_deletion() {
+fn it_may_add_only_the_tags_of_acceptances_to_our_snapshots() {
     let accepted = tags::of([("etcd-backup/deletion-accepted", "2026-11-23T02:00:00Z")]);
     let unpinned = tags::of([("etcd-backup/keep", "false")]);
     let ours = of_snapshot(CLUSTER);

@@ -279,6 +279,15 @@ fn each_attack_is_refused_and_would_not_be_without_its_statement() {
     );
 }
 
+#[test]
+fn no_untrusted_role_can_accept_replaced_data() {
+    let tag = tags::of([("etcd-backup/data-accepted", "2026-11-23T02:00:00Z")]);
+    let request = [on(SNAPSHOT, "ec2:CreateTags", &of_snapshot(CLUSTER), &tag)];
+    let role = Role::named("masters", everything());
+    assert_eq!(role.allows(&request), [true]);
+    assert_eq!(role.under(policy()).allows(&request), [false]);
+}
+
 /// `is_exactly` shows that the functions can make their calls all the same.
 #[test]
 fn operators_are_not_bound_and_the_plan_function_is_like_anybody_else() {

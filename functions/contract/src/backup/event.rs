@@ -24,6 +24,9 @@ event! {
         /// Takes no backup, and instead confirms that you [deleted the cluster on
         /// purpose](#a-deleted-cluster). It needs `cluster`, and deletes nothing.
         accept_deletion: bool = Switch(false),
+        /// Takes no backup, and instead confirms that [etcd's data was replaced on
+        /// purpose](#replaced-data). It needs `cluster`, and deletes nothing.
+        accept_data: bool = Switch(false),
         /// Takes no backup, and instead [migrates the recovery points that version 0.1
         /// took](../upgrade.md#from-01). You need this only once.
         migrate: bool = Switch(false),

@@ -31,7 +31,7 @@ names! {
         Planned = "planned",
         /// Recovery points of version 0.1 were taken over.
         Migrated = "migrated",
-        /// The cluster now counts as deleted on purpose.
+        /// The deletion of the cluster, or the replacement of its data, now counts as intended.
         Accepted = "accepted",
         /// At least one expected member has no snapshot. The invocation fails, and its message contains this result.
         Incomplete = "incomplete",
@@ -49,6 +49,8 @@ pub enum Response {
     Migration(MigrationResponse),
     /// The response to an event with `accept_deletion`.
     Deletion(DeletionResponse),
+    /// The response to an event with `accept_data`.
+    Data(DataResponse),
 }
 
 /// The response to a backup.
@@ -130,6 +132,42 @@ impl DeletionResponse {
             );
         }
         format!("Marked {names} of {cluster} as deleted.{later} No snapshot was deleted.")
+    }
+}
+
+/// The response to an event with `accept_data`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct DataResponse {
+    /// `accepted`, or `planned` for a dry run.
+    pub outcome: Outcome,
+    /// The kops cluster.
+    pub cluster: String,
+    /// The accepted replacement of each etcd cluster, by its name.
+    pub replacements: BTreeMap<String, AcceptedReplacement>,
+}
+
+/// When an etcd cluster's data was replaced.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct AcceptedReplacement {
+    /// The last verified recovery point with the old data.
+    pub last_before: Timestamp,
+    /// The first verified recovery point with the new data.
+    pub recovery_point: Timestamp,
+}
+
+impl DataResponse {
+    /// What has happened, or would, for people.
+    #[must_use]
+    pub fn in_words(&self) -> String {
+        let (names, cluster) = (join(self.replacements.keys()), &self.cluster);
+        if self.outcome == Outcome::Planned {
+            return format!(
+                "This would accept the new data in {names} of {cluster}. Nothing was changed."
+            );
+        }
+        format!("Accepted the new data in {names} of {cluster}. No snapshot was deleted.")
     }
 }
 

@@ -175,7 +175,8 @@ pub struct EtcdClusterReport {
     pub unproven: Option<Vec<String>>,
     /// The volumes that the recovery has made.
     pub new_volumes: Vec<String>,
-    /// The volumes that the members had before.
+    /// The volumes that the recovery retires: those that the members had before, and those left
+    /// over from removed members.
     pub old_volumes: Vec<String>,
 }
 

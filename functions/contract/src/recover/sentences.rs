@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::response::{Change, EtcdClusterReport, GroupReport, Nodes, Outcome, Response, Way};
 use crate::advice::{Text, switch};
-use crate::warning::WarningType;
+use crate::warning::{WarningType, caution};
 use crate::words::{age_text, count, moment_text};
 use crate::{field, text};
 
@@ -15,6 +15,13 @@ impl Response {
     /// What a plan does, in a sentence or two.
     #[must_use]
     pub fn headline_of_proposal(&self, now: Timestamp) -> Text {
+        match caution(&self.warnings) {
+            Some(caution) => text!["{caution} Otherwise: ", self.purpose(now)],
+            None => self.purpose(now),
+        }
+    }
+
+    fn purpose(&self, now: Timestamp) -> Text {
         let cluster = &self.cluster;
         if let Some(began) = self.began {
             let what = match self.way {

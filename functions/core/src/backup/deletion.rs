@@ -9,10 +9,10 @@ use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{Cluster, EtcdCluster, SnapshotId};
-use crate::model::ec2::scope::{ClusterSet, Scope};
+use super::acceptance::{Acceptance, Subject};
+use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::tags;
 use crate::model::inventory::account::Inventory;
 use crate::model::inventory::listing::Listing;
 use crate::model::inventory::state::EtcdClusterState;
@@ -21,35 +21,17 @@ use crate::model::members::data::is_blank;
 use crate::model::point::deletion::has_only_new_blank_volumes;
 use crate::model::point::recovery_point::RecoveryPoint;
 
-/// What was deleted on purpose.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Deleted {
-    pub(super) cluster: Cluster,
-    /// `None` if it is the whole cluster.
-    pub(super) only: Option<EtcdCluster>,
-}
-
-/// What to write. Writing it twice does no harm.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Acceptance {
-    /// The tag.
-    pub tags: Tags,
-    /// The snapshots of each last point. One of each is enough, so a snapshot without room for
-    /// another tag is no obstacle.
-    pub points: Vec<Vec<SnapshotId>>,
-    /// The response of a dry run.
-    pub response: DeletionResponse,
-}
-
-/// Finds the last points, unless something of the deleted cluster is still in use.
-pub fn plan(listing: Listing, deleted: &Deleted, now: Timestamp) -> Result<Acceptance, Refusal> {
+/// Finds the last points, unless something of the deleted cluster is still in use. The response is
+/// that of a dry run.
+pub fn plan(
+    listing: Listing,
+    deleted: &Subject,
+    now: Timestamp,
+) -> Result<(Acceptance, DeletionResponse), Refusal> {
+    let named = deleted.scope();
     let whole_cluster = Scope {
-        clusters: ClusterSet::Named([deleted.cluster.clone()].into()),
         etcd_cluster: None,
-    };
-    let named = Scope {
-        etcd_cluster: deleted.only.clone(),
-        ..whole_cluster.clone()
+        ..named.clone()
     };
     let inventory = Inventory::of(
         Signs::of(&listing.volumes),
@@ -97,15 +79,10 @@ pub fn plan(listing: Listing, deleted: &Deleted, now: Timestamp) -> Result<Accep
         let message = text!["{named} has no recovery points in this account and region"];
         return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(alike));
     }
-    let tags = Tags::from([(
-        tags::DELETION_ACCEPTED.to_owned(),
-        Slot::at(now).to_string(),
-    )]);
-    Ok(Acceptance {
-        tags,
-        points,
+    Ok((
+        Acceptance::new(tags::DELETION_ACCEPTED, points, now),
         response,
-    })
+    ))
 }
 
 /// The last point before all volumes went at once. `None` if they never did.

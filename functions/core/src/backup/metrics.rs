@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::backup::{Action, PointReport};
 use etcd_backup_contract::metric::Metric;
 use etcd_backup_contract::point::PointState;
+use etcd_backup_contract::status::FindingKind;
 use jiff::{SignedDuration, Timestamp};
 
 use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
@@ -145,6 +146,14 @@ pub(super) fn members_not_working(state: &EtcdClusterState<'_>) -> usize {
         if !matches!(trouble.symptom, None | Some(Symptom::Stalled { .. })) {
             not_working.insert(&trouble.member);
         }
+    }
+    let survivors = state.judged.survivors();
+    if matches!(
+        state.judged.finding_kind(),
+        Some(FindingKind::MissingVoters | FindingKind::NoProgress)
+    ) && !state.is_being_restored()
+    {
+        not_working.extend(&survivors);
     }
     // `backup` does not see the Auto Scaling groups. A rolling update detaches one volume at a
     // time, and a restore stops the nodes on purpose.

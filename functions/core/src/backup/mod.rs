@@ -13,8 +13,10 @@ mod warnings;
 // Gives today's tags to the snapshots that version 0.1 took.
 pub mod migration;
 
-// Marks a cluster as deleted on purpose.
+// These mark a cluster as deleted, or its data as replaced, on purpose.
+pub mod acceptance;
 pub mod deletion;
+pub mod new_data;
 
 // Says when the next calls may start, within EC2's rate limits.
 mod token_bucket;

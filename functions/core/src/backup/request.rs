@@ -8,7 +8,7 @@ use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use super::deletion::Deleted;
+use super::acceptance::Subject;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::new_snapshot::{BackupRun, Trigger};
@@ -126,20 +126,13 @@ impl Request {
     }
 
     /// Accepts an event with `accept_deletion`, which must name its cluster.
-    pub fn accept_deletion(event: &Event, clusters: &ClusterSet) -> Result<Deleted, Text> {
-        let scope = scope_without_a_backup(event, field!(backup.accept_deletion), clusters)?;
-        let Some(cluster) = &event.cluster else {
-            let why = text![
-                "name the deleted cluster, which ",
-                field!(backup.accept_deletion),
-                " needs"
-            ];
-            return Err(about(field!(backup.cluster), why));
-        };
-        Ok(Deleted {
-            cluster: clusters.named(cluster)?,
-            only: scope.etcd_cluster,
-        })
+    pub fn accept_deletion(event: &Event, clusters: &ClusterSet) -> Result<Subject, Text> {
+        subject(event, field!(backup.accept_deletion), clusters)
+    }
+
+    /// Accepts an event with `accept_data`, which must name its cluster.
+    pub fn accept_data(event: &Event, clusters: &ClusterSet) -> Result<Subject, Text> {
+        subject(event, field!(backup.accept_data), clusters)
     }
 
     /// Accepts an event that was sent by hand.
@@ -170,6 +163,21 @@ impl Request {
     }
 }
 
+/// What an event confirms with this field.
+fn subject(event: &Event, field: FieldName, clusters: &ClusterSet) -> Result<Subject, Text> {
+    let scope = scope_without_a_backup(event, field, clusters)?;
+    let Some(cluster) = &event.cluster else {
+        return Err(about(
+            field!(backup.cluster),
+            text!["is required with ", field],
+        ));
+    };
+    Ok(Subject {
+        cluster: clusters.named(cluster)?,
+        only: scope.etcd_cluster,
+    })
+}
+
 /// The scope of an event that has the field `instead`, and so takes no backup.
 fn scope_without_a_backup(
     event: &Event,
@@ -182,6 +190,7 @@ fn scope_without_a_backup(
         (field!(backup.only_prune), event.only_prune),
         (field!(backup.accept_members), event.accept_members),
         (field!(backup.accept_deletion), event.accept_deletion),
+        (field!(backup.accept_data), event.accept_data),
         (field!(backup.migrate), event.migrate),
     ];
     for (field, value) in switches {

@@ -1,6 +1,7 @@
 //! The words of a plan's warnings.
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
 
@@ -151,6 +152,11 @@ pub(super) fn replaced_volume(
             message.push(text![
                 ". If you have just replaced this member, do not replace it again. To see whether \
                  it has joined, wait until the new recovery point is complete, and ",
+                verify_newest(&state.etcd_cluster)
+            ]);
+        } else if state.judged.finding_kind() == Some(FindingKind::UnreadVolumes) {
+            message.push(text![
+                ". To see whether it does, wait until the new recovery point is complete, and ",
                 verify_newest(&state.etcd_cluster)
             ]);
         } else {

@@ -87,8 +87,8 @@ impl Badge {
                  quorum."
             }
             Self::Contradicts => {
-                "Each member's snapshot can be read, but the snapshots contradict each other: \
-                 together they would not form a working etcd cluster."
+                "Each member's snapshot can be read, but the snapshots contradict each other or \
+                 voters are missing, so they would not form a working etcd cluster."
             }
             Self::Flawed => {
                 "Every member has a snapshot, but the point has a flaw and does not count as a \

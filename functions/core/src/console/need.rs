@@ -1,19 +1,21 @@
 //! Says what an etcd cluster needs.
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::status::FindingKind;
 use maud::{Markup, html};
 
 use super::badge::Badge;
 use super::recovery::recorded;
 use super::view::Viewer;
 use super::words::{list, prose};
+use crate::model::members::back_up_instead;
 use crate::status::{Health, Need};
 
 /// Two or three words, with a shape.
 pub(crate) fn in_words(need: Need) -> Markup {
     let (shape, tone) = match need {
         Need::FinishRestore => (Badge::Pending, "bad"),
-        Need::Restore | Need::Start | Need::Outage => (Badge::Corrupt, "bad"),
+        Need::Restore | Need::Start | Need::Attach | Need::Outage => (Badge::Corrupt, "bad"),
         Need::Rejoin | Need::Enlarge | Need::Compact | Need::Impaired | Need::Repair => {
             (Badge::Partial, "bad")
         }
@@ -58,6 +60,9 @@ pub(crate) fn advice(viewer: &Viewer, health: &Health) -> Markup {
             }
         }
         Need::Restore | Need::Rejoin => html! {
+            @if health.finding == Some(FindingKind::UnreadVolumes) {
+                (prose(back_up_instead(&health.etcd_cluster))) ". Otherwise etcd is lost. "
+            }
             @if let Some(lost) = &health.lost {
                 "No volume, or a blank one: " (list(&lost.members)) ". So " (viewer.advice(&lost.advice(Some(&health.etcd_cluster.cluster))))
             }
@@ -66,6 +71,7 @@ pub(crate) fn advice(viewer: &Viewer, health: &Health) -> Markup {
             }
         },
         Need::Start
+        | Need::Attach
         | Need::Outage
         | Need::Enlarge
         | Need::Compact

@@ -62,6 +62,7 @@ pub(crate) fn our_snapshot(slot: &str, member: &str, state: SnapshotState) -> Ou
         request: "another".to_owned(),
         accepts_members: false,
         by_hand: false,
+        data_accepted: false,
         deletion_accepted: None,
     }
 }

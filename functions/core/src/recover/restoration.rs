@@ -115,8 +115,11 @@ impl Restoration<'_> {
         sources.expected = sources.roster(self.volumes).members;
         sources.align_member_lists();
 
-        let left_out = continued.left_out.clone();
-        let (mut checked, emptied) = self.check_members(&sources, stages, left_out, now)?;
+        let unknown = membership::unknown_members(self.volumes, self.id, &sources);
+        let to_empty = &continued.left_out | &unknown;
+        let (mut checked, mut emptied) = self.check_members(&sources, stages, to_empty, now)?;
+        // An undo finds left-over volumes by their own marks.
+        emptied.retain(|plan| continued.left_out.contains(&plan.member_ref.member));
         // The record names old volumes only beside a new one, and an undo needs them all.
         if let Some(first) = checked.members.first_mut() {
             first

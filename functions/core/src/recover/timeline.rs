@@ -50,7 +50,11 @@ impl<'a> Timeline<'a> {
     pub(super) fn points(&self) -> impl Iterator<Item = &'a RecoveryPoint> {
         self.points.all.iter().filter(|point| {
             let is_undone = point.snapshots.iter().any(|one| self.is_undone(one));
-            self.has_time(point.slot.time()) && !is_undone
+            // The slot of a point can be earlier than the restore that made its volumes.
+            let is_in = |period: &Abandoned| {
+                period.after < point.slot.time() && point.started() <= period.until
+            };
+            !self.abandoned.iter().any(is_in) && !is_undone
         })
     }
 
@@ -85,6 +89,7 @@ pub(super) fn command_to_go_back<'n>(
             point.counts()
                 && point.unstartable().is_empty()
                 && point.set().contradiction().is_none()
+                && point.set().no_majority().is_none()
         })?;
         let time = newest.slot.time();
         wanted.push((points, time));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::point::PointState;
-use etcd_backup_contract::status::Need;
+use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::distinct;
 use jiff::{SignedDuration, Timestamp};
@@ -24,10 +24,11 @@ use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::too_many_tags;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::lost::Lost;
-use crate::model::members::{Members, Quorum, Trouble};
+use crate::model::members::{Members, Quorum, Signs, Trouble};
 use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal;
+use crate::model::point::replaced_data::volumes;
 use crate::model::point::symptom::last_read;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::ended::{Ended, ended};
@@ -47,6 +48,8 @@ pub struct Health {
     pub etcd_cluster: EtcdClusterId,
     /// The most urgent thing to do.
     pub need: Need,
+    /// What explains that, if no single member does.
+    pub finding: Option<FindingKind>,
     /// The newest complete point that counts.
     pub newest: Option<Slot>,
     /// The newest point that `verify` found sound, and that can be restored.
@@ -111,6 +114,7 @@ pub struct MemberHealth {
 /// Finds the health of a listing's etcd clusters.
 pub(super) struct Examiner<'a> {
     listing: &'a Listing,
+    signs: Signs<'a>,
     scope: &'a Scope,
     period: Period,
     /// The tags that every snapshot must have room for, as far as they are known.
@@ -133,6 +137,7 @@ impl<'a> Examiner<'a> {
         let in_scope = |etcd_cluster: &EtcdClusterId| scope.contains(etcd_cluster);
         Self {
             listing,
+            signs: listing.signs(),
             scope,
             period,
             required_tags: Tags::new(),
@@ -141,6 +146,12 @@ impl<'a> Examiner<'a> {
             migrations: former::advice_by_etcd_cluster(&listing.snapshots.doubtful, in_scope),
             awaiting_restore: OnceCell::new(),
         }
+    }
+
+    /// For a listing that has not asked for the Auto Scaling groups.
+    pub(super) fn without_groups(mut self) -> Self {
+        self.signs.groups = None;
+        self
     }
 
     pub(super) fn with_required_tags(mut self, required_tags: &Tags) -> Self {
@@ -157,13 +168,8 @@ impl<'a> Examiner<'a> {
     where
         'a: 's,
     {
-        Inventory::of(
-            self.listing.signs(),
-            self.listing.snapshots.clone(),
-            scope,
-            self.now,
-        )
-        .into_states(Slot::at(self.now))
+        Inventory::of(self.signs, self.listing.snapshots.clone(), scope, self.now)
+            .into_states(Slot::at(self.now))
     }
 
     pub(super) fn health(&self, state: &EtcdClusterState<'_>) -> Health {
@@ -229,6 +235,10 @@ impl<'a> Examiner<'a> {
         Health {
             etcd_cluster: state.etcd_cluster.clone(),
             need,
+            finding: state
+                .judged
+                .finding_kind()
+                .filter(|_| matches!(need, Need::Restore | Need::Outage)),
             newest: state.newest_complete(),
             verified: state.newest_verified(),
             explanation,
@@ -264,7 +274,7 @@ impl<'a> Examiner<'a> {
     /// What to do about the troubles. All etcd clusters of a cluster share its nodes, so nobody
     /// must start these under the restore of another.
     fn against(&self, members: &Members<'_>, need: Need) -> Vec<Text> {
-        if need == Need::Start
+        if matches!(need, Need::Start | Need::Attach)
             && let Some(other) = self
                 .awaiting_restore()
                 .iter()
@@ -327,25 +337,32 @@ fn read_first(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
 
 /// See [`Health::read_first`]. `recover` reads such a point itself.
 fn point_to_read_first(state: &EtcdClusterState<'_>, need: Need) -> Option<Slot> {
+    let newest = state.points.first()?;
+    // `verify` reads a partial point only by its time.
+    let waits_for_verify = newest.state() == PointState::Partial && newest.is_unread();
+    if need == Need::Restore && state.judged.finding_kind() == Some(FindingKind::UnreadVolumes) {
+        let in_point = volumes(newest);
+        let mut present = state.judged.roster.volumes.iter();
+        let has_them = present.all(|(_, volume)| in_point.contains(&volume.id));
+        return (waits_for_verify && has_them).then_some(newest.slot);
+    }
     if !matches!(
         need,
-        Need::Start | Need::Outage | Need::Rejoin | Need::Repair
+        Need::Start | Need::Attach | Need::Outage | Need::Rejoin | Need::Repair
     ) {
         return None;
     }
     if let Some(point) = removal::to_read(&state.points) {
         return Some(point.slot);
     }
-    // Only a newer verdict ends a symptom, and `verify` reads a partial point only by its time.
+    // Only a newer verdict ends a symptom.
     let rests_on_verdicts = need == Need::Outage
         && state.judged.quorum() == Quorum::Down
         && state
             .judged
             .troubles()
             .all(|trouble| trouble.symptom.is_some());
-    let newest = state.points.first()?;
-    (rests_on_verdicts && newest.state() == PointState::Partial && newest.is_unread())
-        .then_some(newest.slot)
+    (rests_on_verdicts && waits_for_verify).then_some(newest.slot)
 }
 
 fn newest_point<'s>(state: &'s EtcdClusterState<'_>) -> Option<&'s RecoveryPoint> {

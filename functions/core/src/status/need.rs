@@ -7,6 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::slot::Period;
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::set::Set;
 
 /// The newest point may be this many periods old.
 const RECENT_PERIODS: i32 = 3;
@@ -68,14 +70,17 @@ fn overdue(state: &EtcdClusterState<'_>, period: Period, now: Timestamp) -> Opti
     if now.duration_since(newest.time()) > recent {
         return Some(Need::Backup);
     }
-    // `verify` would read such a point again, and find it corrupt again.
-    let has_newer_point = state
-        .points
-        .iter()
-        .any(|point| point.slot > newest && point.state() == PointState::Complete);
+    // `verify` would read such a point again, and find the same fault.
+    let is_known_to_be_unfit = |point: &RecoveryPoint| {
+        if point.slot == newest {
+            matches!(point.set(), Set::Contradicts(_) | Set::NoMajority(_))
+        } else {
+            point.slot > newest && point.state() == PointState::Complete
+        }
+    };
     match state.newest_verified() {
         Some(verified) if newest.since(verified) <= recent + READ_WITHIN => None,
-        _ if has_newer_point => Some(Need::Backup),
+        _ if state.points.iter().any(is_known_to_be_unfit) => Some(Need::Backup),
         _ => Some(Need::Verify),
     }
 }

@@ -2,14 +2,14 @@
 
 use etcd_backup_contract::advice::{Remedy, Step, Text, join};
 use etcd_backup_contract::restore::Mode;
-use etcd_backup_contract::status::Need;
+use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::{backup, printable, text};
 
 use super::health::Health;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::members::lost::Lost;
-use crate::model::members::read_a_new_point;
+use crate::model::members::{back_up_instead, read_a_new_point};
 use crate::model::point::advice::{accept_members, verify_newest};
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
@@ -33,6 +33,7 @@ pub(super) fn next_steps(health: &Health, of_cluster: &[&Health]) -> Vec<Step> {
         Need::Restore => vec![restore(health)],
         Need::Rejoin => replace_lost_members(health),
         Need::Start
+        | Need::Attach
         | Need::Outage
         | Need::Enlarge
         | Need::Compact
@@ -58,8 +59,8 @@ pub(super) fn next_steps(health: &Health, of_cluster: &[&Health]) -> Vec<Step> {
         },
         Need::Migrate => explained("Migrate the recovery points of version 0.1"),
         Need::Compare => explained(
-            "If etcd's data were not replaced on purpose, restore the last recovery point before \
-             the change",
+            "If the replacement was intended, accept the new data. Otherwise restore the last recovery point \
+             before the change",
         ),
         Need::Recount => {
             explained("Find out why its snapshots do not count, before you restore one")
@@ -78,6 +79,10 @@ fn wait_for(other: &Health) -> Step {
     let etcd_cluster = &other.etcd_cluster;
     if other.need == Need::Start {
         Step::new(format!("Do nothing until the nodes of {etcd_cluster} run"))
+    } else if other.need == Need::Attach {
+        Step::new(format!(
+            "Do nothing until the volumes of {etcd_cluster} are attached"
+        ))
     } else if other.need == Need::Outage {
         Step::new(format!(
             "Do nothing until {etcd_cluster} has a quorum again"
@@ -113,11 +118,19 @@ fn restore(health: &Health) -> Step {
     if health.members.iter().any(|member| member.volume.is_some()) {
         plan.replace = Some(true);
     }
-    let step = Step::new(text![
+    let mut what = text![
         "Do not run `kops update cluster`: it would make blank volumes. To see what a recovery \
          would do, and to confirm it, ",
         commands::recover(&health.etcd_cluster.cluster),
-    ]);
+    ];
+    if health.finding == Some(FindingKind::UnreadVolumes) {
+        what = text![
+            back_up_instead(&health.etcd_cluster),
+            ". Otherwise etcd is lost. ",
+            what
+        ];
+    }
+    let step = Step::new(what);
     let by_hand = text!["To restore it by hand instead, ", Remedy::send(plan)];
     let on_purpose = health
         .accept_deletion

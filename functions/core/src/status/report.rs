@@ -25,7 +25,7 @@ pub fn of_list(
     period: Period,
     now: Timestamp,
 ) -> Vec<EtcdClusterStatus> {
-    let examiner = Examiner::new(listing, scope, period, now);
+    let examiner = Examiner::new(listing, scope, period, now).without_groups();
     let states = examiner.states();
     statuses(states.iter().map(|state| examiner.health(state)).collect())
 }
@@ -68,6 +68,7 @@ fn status(health: &Health, of_cluster: &[&Health]) -> EtcdClusterStatus {
         cluster: health.etcd_cluster.cluster.to_string(),
         etcd_cluster: health.etcd_cluster.name.to_string(),
         need: health.need,
+        finding: health.finding,
         deletion_accepted: health.is_deletion_accepted,
         members: health.member_count,
         volumes: with_volume.len(),

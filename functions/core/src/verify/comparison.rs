@@ -10,7 +10,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::plan::Examination;
 use crate::model::ec2::ids::Member;
-use crate::model::point::advice::ways_out;
+use crate::model::point::advice::{voters_missing, ways_out};
 use crate::model::raft::Rank;
 use crate::model::raft::set::Set;
 
@@ -43,14 +43,18 @@ pub(super) fn compare(
         .filter(|member| member.findings.verdict.is_restorable())
         .collect();
     let spread = spread(&restorable);
+    let etcd_cluster = &examination.member_ref.etcd_cluster;
     let Some(contradiction) = set.contradiction() else {
+        let warning = set
+            .no_majority()
+            .map(|numbers| voters_missing(etcd_cluster, numbers));
         return PointComparison {
             spread,
             best_member: best(&restorable).cloned(),
-            warnings: Vec::new(),
+            warnings: Vec::from_iter(warning),
         };
     };
-    let etcd_cluster = &examination.member_ref.etcd_cluster;
+
     // Nobody has allowed here that live volumes are retired.
     let replace = false;
     let ways = ways_out(etcd_cluster, examination.slot, contradiction, replace);

@@ -72,7 +72,9 @@ impl KnownPoints {
             }
         }
         let mut new = Vec::new();
-        for replacement in replacements(points) {
+        for mut replacement in replacements(points) {
+            // Nobody can have accepted what was unknown until now, so such a tag may be forged.
+            replacement.is_accepted = false;
             let was_known = known_before.iter().any(|known| {
                 known.before == replacement.before || known.after == replacement.after
             });

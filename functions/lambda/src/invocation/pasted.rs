@@ -12,7 +12,7 @@ use super::event::read;
 /// The first field of the event with which the console's tab "Test" is filled.
 const SAMPLE_FIELD: &str = "key1";
 /// Fields that responses have, and events do not.
-const OF_A_RESPONSE: [&str; 5] = ["summary", "outcome", "apply", "then", "undo"];
+const OF_A_RESPONSE: [&str; 4] = ["summary", "outcome", "apply", "then"];
 /// The events of a response that go on with a restore. Nobody means `undo` by mistake.
 const NEXT_EVENTS: [&str; 2] = ["apply", "then"];
 
@@ -61,9 +61,10 @@ impl ByHand {
 }
 
 fn is_a_response(fields: &Map<String, Value>) -> bool {
+    // In an event of `recover`, `undo` is a switch, which may have been given a wrong type.
+    let has_undo_event = fields.get("undo").is_some_and(Value::is_object);
     let mut values = OF_A_RESPONSE.iter().filter_map(|key| fields.get(*key));
-    // In an event of `recover`, `undo` is a switch.
-    values.any(|value| !value.is_boolean())
+    has_undo_event || values.any(|value| !value.is_boolean())
 }
 
 fn about_a_response<E: DeserializeOwned + Display>(response: &Map<String, Value>) -> String {

@@ -10,6 +10,7 @@ pub(crate) fn of(response: &Response) -> Summary {
         Response::Backup(result) => backed_up(result),
         Response::Migration(result) => migrated(result),
         Response::Deletion(result) => Summary::new(result.in_words()),
+        Response::Data(result) => Summary::new(result.in_words()),
     }
 }
 

@@ -21,6 +21,20 @@ fn nothing_to_do(result: &NothingResult) -> Summary {
     Summary::new(format!("There is nothing to do: {reason}."))
 }
 
+/// Adds the warnings that may make an operator choose another point, or none.
+fn with_doubts_about_the_point(mut summary: Summary, warnings: &[Warning]) -> Summary {
+    use WarningType::{DataReplaced, NoProgress, TimeInFuture, VotersMissing};
+    for warning in warnings {
+        if matches!(
+            warning.kind,
+            DataReplaced | NoProgress | TimeInFuture | VotersMissing
+        ) {
+            summary = summary.and(&format!("Warning: {}.", warning.message.as_str()));
+        }
+    }
+    summary
+}
+
 /// The summary with the way to the earlier data, if one of these warnings says that etcd's data
 /// were replaced. The newest point is then sound, but may be that of an empty etcd.
 fn with_way_to_replaced_data<'a>(

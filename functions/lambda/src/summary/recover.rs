@@ -2,9 +2,11 @@
 
 use etcd_backup_contract::recover::{Outcome, Response};
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::warning::caution;
 use jiff::Timestamp;
 
 use super::events::suggested_recoveries;
+use super::with_doubts_about_the_point;
 
 pub(crate) fn of(response: &Response, now: Timestamp) -> Summary {
     let cluster = &response.cluster;
@@ -42,10 +44,16 @@ pub(crate) fn of(response: &Response, now: Timestamp) -> Summary {
 
 /// It has all that the terminal shows before it asks, because `apply` asks nothing.
 fn planned(response: &Response, now: Timestamp) -> Summary {
-    let mut summary = Summary::new("Ready:")
+    let lead = if caution(&response.warnings).is_some() {
+        "Check first:"
+    } else {
+        "Ready:"
+    };
+    let mut summary = Summary::new(lead)
         .and(&response.headline_of_proposal(now))
         .and(&new_data(response, now))
         .and(&response.consequences(now));
+    summary = with_doubts_about_the_point(summary, &response.warnings);
     if let Some(groups) = response.groups_found_at_zero() {
         summary = summary.and(&format!("{groups}."));
     }

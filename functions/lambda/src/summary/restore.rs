@@ -3,10 +3,10 @@
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Acceptance, Event, Mode, Outcome, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
-use etcd_backup_contract::warning::WarningType;
+use etcd_backup_contract::warning::{WarningType, caution};
 
 use super::events::{list_event, plan_event, suggested_verify};
-use super::{status, with_way_to_replaced_data};
+use super::{status, with_doubts_about_the_point, with_way_to_replaced_data};
 
 /// `asked` is the event that has led to the response.
 pub(crate) fn of(response: &Response, asked: &Event) -> Summary {
@@ -68,11 +68,16 @@ fn planned(result: &RestoreResult, asked: &Event) -> Summary {
         .with_plan(list_event(&result.cluster, &result.etcd_cluster));
     }
 
-    let mut summary = Summary::new(if result.refusals.is_empty() {
+    let verdict = if result.refusals.is_empty() {
         format!("Ready: {etcd} can be restored to {source}, which loses all later writes.")
     } else {
         format!("Refused: {etcd} cannot be restored to {source} yet.")
+    };
+    let mut summary = Summary::new(match caution(&result.warnings) {
+        Some(caution) => format!("{caution} {verdict}"),
+        None => verdict,
     });
+
     if let Some(summary) = with_way_to_replaced_data(&summary, &result.warnings) {
         return summary.and(if result.apply.is_some() {
             "If you do want this point, stop the control-plane nodes before you send `apply`."
@@ -80,6 +85,7 @@ fn planned(result: &RestoreResult, asked: &Event) -> Summary {
             "If you do want this point, follow `refusals`."
         });
     }
+    summary = with_doubts_about_the_point(summary, &result.warnings);
     if warns_of(result, WarningType::WritesLost) {
         summary = summary.and(
             "A surviving member probably has newer data, from which `recover` can let \

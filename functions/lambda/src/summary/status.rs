@@ -2,9 +2,10 @@
 
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{ListResult, ListedPoint, Mode};
-use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
+use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::verify;
+use etcd_backup_contract::warning::UNREAD_VOLUMES;
 use etcd_backup_contract::words::count;
 use etcd_backup_core::model::raft::verdict::is_outdated;
 
@@ -111,12 +112,16 @@ fn of_states(most_urgent: &EtcdClusterStatus, others: &[EtcdClusterStatus]) -> S
             format!("recovery points up to {newest}, and verified ones up to {verified}")
         }
     };
-    let mut summary = Summary::new(format!(
+    let mut state = format!(
         "{}: {} of {} has {points}.",
         most_urgent.need.in_words(),
         most_urgent.etcd_cluster,
         most_urgent.cluster
-    ));
+    );
+    if most_urgent.finding == Some(FindingKind::UnreadVolumes) {
+        state = format!("{UNREAD_VOLUMES} Otherwise: {state}");
+    }
+    let mut summary = Summary::new(state);
     let steps = most_urgent.next_steps.iter().map(|step| &step.what);
     if most_urgent.need == Need::Restore
         && let [only] = suggested_recoveries(steps)[..]

@@ -32,7 +32,7 @@ fn of_point(point: &VerifyResult) -> Summary {
     let worst = point.worst_verdict();
     let verdict = match worst {
         Verdict::Corrupt => "Corrupt: a member cannot start from its snapshot.",
-        _ if point.members_contradict() => "Not sound: the members contradict each other.",
+        _ if point.members_contradict() => "Not sound: the members would not form a working etcd.",
         Verdict::Unsupported => "Unreadable: nobody knows whether etcd can start.",
         Verdict::Degraded => "Degraded: the data can be restored, but there is damage.",
         Verdict::Ok => "Sound: etcd can start from what was read.",

@@ -1,6 +1,6 @@
 //! Snapshots the etcd volumes of kops clusters, and prunes old recovery points.
 
-mod deletion;
+mod acceptance;
 mod execute;
 mod fit;
 mod log;

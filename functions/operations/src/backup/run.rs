@@ -5,13 +5,13 @@ use etcd_backup_contract::backup::{Event, Response};
 use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::notification::DetailType;
 use etcd_backup_contract::text;
-use etcd_backup_core::backup::deletion::Deleted;
+use etcd_backup_core::backup::acceptance::Subject;
 use etcd_backup_core::backup::{self, Report, Request};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Listing;
 use tokio::time::{Instant, timeout_at};
 
-use super::deletion;
+use super::acceptance::accept;
 use super::execute::{self, ec2_backoff, gives_up_early, pause};
 use super::migrate::migrate;
 use super::{fit, log, metrics};
@@ -47,7 +47,14 @@ pub enum Asked {
     /// To mark a cluster as deleted on purpose.
     Deletion {
         /// What has been deleted.
-        deleted: Deleted,
+        deleted: Subject,
+        /// Whether it only says what it would do.
+        dry_run: bool,
+    },
+    /// To mark etcd's data as replaced on purpose.
+    Data {
+        /// Whose data has been replaced.
+        replaced: Subject,
         /// Whether it only says what it would do.
         dry_run: bool,
     },
@@ -84,6 +91,12 @@ impl Operation for Backup {
                 dry_run: event.dry_run == Some(true),
             });
         }
+        if event.accept_data == Some(true) {
+            return Ok(Asked::Data {
+                replaced: Request::accept_data(&event, clusters)?,
+                dry_run: event.dry_run == Some(true),
+            });
+        }
         Request::accept(&event, run.id, clusters).map(Asked::Backup)
     }
 
@@ -102,13 +115,19 @@ impl Operation for Backup {
                 let listing = observe(&self.ec2, run)
                     .await
                     .map_err(OperationError::outside)?;
-                let acceptance = backup::deletion::plan(listing, &deleted, self.ec2.now())?;
-                if dry_run {
-                    return Ok(Response::Deletion(acceptance.response));
-                }
-                return deletion::accept(&self.ec2, acceptance, run)
+                let (acceptance, mut response) =
+                    backup::deletion::plan(listing, &deleted, self.ec2.now())?;
+                response.outcome = accept(&self.ec2, &acceptance, dry_run, run).await?;
+                return Ok(Response::Deletion(response));
+            }
+            Asked::Data { replaced, dry_run } => {
+                let listing = observe(&self.ec2, run)
                     .await
-                    .map(Response::Deletion);
+                    .map_err(OperationError::outside)?;
+                let (acceptance, mut response) =
+                    backup::new_data::plan(listing, &replaced, self.ec2.now())?;
+                response.outcome = accept(&self.ec2, &acceptance, dry_run, run).await?;
+                return Ok(Response::Data(response));
             }
         };
         let mut report = self.report(&request, run).await;

@@ -6,8 +6,8 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_contract::advice::{Part, Remedy, Request, Text, switch};
 use etcd_backup_contract::backup::{
-    Action, BackupResult, DeletionResponse, Event, MigrationResponse, Outcome, PointReport,
-    Response,
+    Action, BackupResult, DataResponse, DeletionResponse, Event, MigrationResponse, Outcome,
+    PointReport, Response,
 };
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -64,6 +64,9 @@ pub(crate) struct Backup {
     /// Confirms that you deleted the cluster on purpose, and takes no backup. It needs --cluster
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     accept_deletion: Option<bool>,
+    /// Confirms that etcd's data was replaced on purpose, and takes no backup. It needs --cluster
+    #[arg(long, help_heading = RARE, hide_short_help = true)]
+    accept_data: Option<bool>,
 
     /// Migrates the recovery points that version 0.1 took, and takes no backup
     #[arg(long, help_heading = RARE, hide_short_help = true)]
@@ -96,6 +99,7 @@ impl Command for Backup {
             only_prune,
             accept_members,
             accept_deletion,
+            accept_data,
             migrate,
             exit_code,
             ..
@@ -109,6 +113,7 @@ impl Command for Backup {
             only_prune,
             accept_members,
             accept_deletion,
+            accept_data,
             migrate,
             dry_run,
         };
@@ -132,6 +137,7 @@ impl Command for Backup {
         let (screen, is_trouble) = match &response {
             Response::Migration(result) => (migrated(result, for_real), false),
             Response::Deletion(result) => (deletion_accepted(result, for_real), false),
+            Response::Data(result) => (data_accepted(result, for_real), false),
             Response::Backup(result) => {
                 // A script must not go on after a mistyped name.
                 if event.cluster.is_some()
@@ -403,12 +409,7 @@ fn migrated(result: &MigrationResponse, for_real: Line) -> Screen {
     });
     screen.table(None, ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE"], rows);
     screen.warn(&result.warnings);
-    if is_dry {
-        screen.command("To do it", for_real);
-    } else {
-        screen.command("To see how things stand", status_after(&for_real));
-    }
-    screen
+    with_next_command(screen, result.outcome, for_real)
 }
 
 fn deletion_accepted(result: &DeletionResponse, for_real: Line) -> Screen {
@@ -418,7 +419,25 @@ fn deletion_accepted(result: &DeletionResponse, for_real: Line) -> Screen {
         .iter()
         .map(|(name, point)| [name.clone(), point.to_string(), age(*point, time::now())]);
     screen.table(None, ["ETCD", "LAST POINT", "AGE"], rows);
-    if result.outcome == Outcome::Planned {
+    with_next_command(screen, result.outcome, for_real)
+}
+
+fn data_accepted(result: &DataResponse, for_real: Line) -> Screen {
+    let mut screen = Screen::new(Tone::Good, result.in_words());
+    let rows = result.replacements.iter().map(|(name, replacement)| {
+        [
+            name.clone(),
+            replacement.last_before.to_string(),
+            replacement.recovery_point.to_string(),
+        ]
+    });
+    screen.table(None, ["ETCD", "OLD DATA UNTIL", "NEW DATA SINCE"], rows);
+    with_next_command(screen, result.outcome, for_real)
+}
+
+/// Ends the screen of a command that only changes tags.
+fn with_next_command(mut screen: Screen, outcome: Outcome, for_real: Line) -> Screen {
+    if outcome == Outcome::Planned {
         screen.command("To do it", for_real);
     } else {
         screen.command("To see how things stand", status_after(&for_real));

@@ -276,7 +276,7 @@ fn notes(point: &ListedPoint) -> String {
         notes.push("FLAWED".to_owned());
     }
     if point.set.set.as_ref().is_some_and(|set| set.contradicts) {
-        notes.push("members disagree".to_owned());
+        notes.push("would not start".to_owned());
     }
     if !missing.is_empty() {
         notes.push(format!("lacks {}", missing.join(", ")));

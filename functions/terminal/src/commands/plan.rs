@@ -13,7 +13,7 @@ use etcd_backup_operations::restore::Restore;
 use super::restored::related::after_plan;
 use super::restored::risks::Risks;
 use super::restored::screens::{IfRefused, shown};
-use crate::choose::named;
+use crate::choose::{Purpose, named};
 use crate::command::Command;
 use crate::flags::{FromFile, When, Which, any_text, by_member, pair, text, trimmed};
 use crate::line::Line;
@@ -161,7 +161,11 @@ impl Command for Plan {
         session.related.asked = Line::of(event.clone()).saving(save.as_deref());
         let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();
         if !names_snapshots || at.is_some() {
-            session.choose(named!(event), at.as_deref()).await?;
+            let mut named = named!(event);
+            if event.cut_over != Some(false) && event.members.is_none() {
+                named.purpose = Purpose::StartEtcd;
+            }
+            session.choose(named, at.as_deref()).await?;
         }
         session.related = after_plan(Line::of(event.clone()), save.as_deref());
 

@@ -6,7 +6,7 @@ use clap::Args;
 use etcd_backup_contract::advice::{Text, fields};
 use etcd_backup_contract::console::Event;
 use etcd_backup_contract::fields::flag;
-use etcd_backup_contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
+use etcd_backup_contract::status::{self, EtcdClusterStatus, FindingKind, Need, TroubleKind};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::status::{add_stores, stores_unknown};
@@ -294,6 +294,15 @@ fn what_is_wrong(
         etcd_cluster,
         ..
     } = state;
+    if let Some(finding) = state.finding {
+        return Some(match finding {
+            FindingKind::MissingVoters => text!["{cluster} is missing voters of {etcd_cluster}."],
+            FindingKind::NoProgress => text!["{cluster} has stopped writing to etcd."],
+            FindingKind::UnreadVolumes => {
+                text!["{cluster} has new etcd volumes that may be blank."]
+            }
+        });
+    }
     let zones = impaired_zones(state);
     Some(match state.need {
         Need::FinishRestore => text!["{cluster} has a restore that is not finished."],
@@ -310,6 +319,7 @@ fn what_is_wrong(
             text!["No control-plane node of {cluster} runs."]
         }
         Need::Start => text!["Not all control-plane nodes of {cluster} run."],
+        Need::Attach => text!["{cluster} has etcd volumes that no node has attached."],
         Need::Outage | Need::Repair
             if count_of(state, TroubleKind::Unstartable) == state.troubles.len() =>
         {

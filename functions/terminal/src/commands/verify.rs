@@ -159,7 +159,7 @@ fn headline(point: &VerifyResult) -> Screen {
         _ if point.members_contradict() => Screen::new(
             Tone::Bad,
             text![
-                "Not sound: the members of {from} contradict each other at ",
+                "Not sound: the members of {from} would not form a working etcd at ",
                 at
             ],
         ),

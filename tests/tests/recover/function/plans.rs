@@ -147,6 +147,7 @@ async fn a_wrong_event_names_its_field_and_makes_no_call() {
             json!({"follow": "arn:aws:states:eu-central-1:123456789012:execution:other:x"}),
         ),
         ("undo", json!({"follow": "x", "undo": true})),
+        ("undo", json!({"cluster": CLUSTER, "undo": "true"})),
         ("dry_run", edited("dry_run", json!(true))),
         ("id", edited("id", Value::Null)),
         ("known", edited("known", json!(known[4..]))),

@@ -65,6 +65,9 @@ pub const KEEP: &str = "etcd-backup/keep";
 pub const VERIFIED: &str = "etcd-backup/verified";
 /// On the last recovery point of a cluster: when somebody said that it was deleted on purpose.
 pub const DELETION_ACCEPTED: &str = "etcd-backup/deletion-accepted";
+/// On the first recovery point after etcd's data was replaced: when somebody said that this was
+/// intended.
+pub const DATA_ACCEPTED: &str = "etcd-backup/data-accepted";
 /// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::stored). Its
 /// id follows.
 pub const RECOVERY_PREFIX: &str = "etcd-backup/recovery/";

@@ -38,7 +38,7 @@ impl Listing {
         Signs {
             volumes: &self.volumes,
             status_checks: Some(&self.status_checks),
-            groups: &self.groups,
+            groups: self.groups_unknown.is_none().then_some(&self.groups),
         }
     }
 

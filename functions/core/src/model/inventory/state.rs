@@ -264,15 +264,16 @@ impl<'a> EtcdClusterState<'a> {
         Some(point.slot)
     }
 
-    /// The warning that it has other data than it had lately. A restore ends that at once, and not
-    /// only with the next point.
+    /// The warning that it has other data than it had lately, until that is accepted. A restore
+    /// ends it at once, and not only with the next point.
     pub(crate) fn replaced_data_warning(&self) -> Option<Warning> {
         let points = self.own_points();
         let newest = points.first()?;
         if self.judged.roster.is_restored_since(newest) {
             return None;
         }
-        Some(replaced_data::recent(points, newest)?.warning(&self.etcd_cluster))
+        let replacement = replaced_data::recent(points, newest)?;
+        (!replacement.is_accepted).then(|| replacement.warning(&self.etcd_cluster))
     }
 
     /// The warning about its left-over volumes. After a loss, nobody should delete any volume.

@@ -63,7 +63,7 @@ pub(super) fn has_data(
 
 /// The cluster ids that `verify` has found on this volume. Their points need not count, because
 /// another member may be lost or damaged.
-fn etcds_on(volume: &VolumeId, points: &[RecoveryPoint]) -> BTreeSet<Option<u64>> {
+pub(super) fn etcds_on(volume: &VolumeId, points: &[RecoveryPoint]) -> BTreeSet<Option<u64>> {
     points
         .iter()
         .flat_map(|point| &point.snapshots)

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::status::{Need, TroubleKind};
 
 use super::data::{has_data, with_data};
+use super::evidence::{Standstill, UnfinishedChange, standstill, unfinished_change};
+use super::finding::Finding;
 use super::lost::{Lost, Remains};
 use super::roster::Roster;
 use super::trouble::{Signs, Trouble};
@@ -12,8 +14,9 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal::removed_volumes;
-use crate::model::point::symptom::{Symptom, symptom};
+use crate::model::point::symptom::{Symptom, last_read, symptom};
 use crate::model::raft::quorum;
+use crate::model::raft::set::NoMajority;
 
 /// How a member stands, with the evidence. One that is left over is no member any more, and is only
 /// in the [`Roster`].
@@ -39,9 +42,10 @@ impl Standing {
         }
         match trouble.kind() {
             TroubleKind::Full | TroubleKind::DatabaseFull => Self::Working(Some(trouble)),
-            TroubleKind::Stopped | TroubleKind::Impaired | TroubleKind::Stalled => {
-                Self::Stopped(trouble)
-            }
+            TroubleKind::Stopped
+            | TroubleKind::Detached
+            | TroubleKind::Impaired
+            | TroubleKind::Stalled => Self::Stopped(trouble),
             TroubleKind::Damaged | TroubleKind::Unstartable => Self::CannotStart(trouble),
         }
     }
@@ -75,6 +79,10 @@ pub(crate) struct Members<'a> {
     /// The volumes that have their members' data, sound or not.
     pub with_data: Vec<VolumeId>,
     standings: BTreeMap<Member, Standing>,
+    unfinished_change: Option<UnfinishedChange>,
+    standstill: Option<Standstill>,
+    /// How many lost members have an attached volume that `verify` has never read.
+    unread: usize,
     /// The volumes of all etcd clusters.
     pub(super) volumes: &'a [Volume],
 }
@@ -100,6 +108,7 @@ impl<'a> Members<'a> {
             .unwrap_or_default();
         let mut standings = BTreeMap::new();
         let mut all_with_data = Vec::new();
+        let mut unread = 0;
         for member in names {
             let (with_data, without): (Vec<&Volume>, Vec<&Volume>) = roster
                 .volumes
@@ -107,6 +116,13 @@ impl<'a> Members<'a> {
                 .filter(|(owner, _)| owner == member)
                 .map(|(_, volume)| *volume)
                 .partition(|volume| has_data(member, volume, &before, points));
+            if with_data.is_empty()
+                && without
+                    .iter()
+                    .any(|volume| is_unread(volume, member, points))
+            {
+                unread += 1;
+            }
             // Of several volumes, the member runs on the attached one.
             let standing = match with_data.iter().max_by_key(|volume| volume.is_attached()) {
                 Some(volume) => {
@@ -117,12 +133,51 @@ impl<'a> Members<'a> {
             standings.insert(member.clone(), standing);
             all_with_data.extend(with_data.iter().map(|volume| volume.id.clone()));
         }
-        Self {
+        let mut members = Self {
             etcd_cluster: etcd_cluster.clone(),
             roster,
             with_data: all_with_data,
             standings,
+            unfinished_change: None,
+            standstill: None,
+            unread,
             volumes: signs.volumes,
+        };
+        // A growing cluster does not need its new members yet.
+        let is_new = |member: &Member, volume: &Volume| {
+            !before.is_empty()
+                && !before.contains_key(member)
+                && last_read(points, member, &volume.id).is_none()
+        };
+        members.note_detached_volumes(signs, is_new);
+        members.unfinished_change = unfinished_change(&members, points);
+        // A full volume or database explains why nothing is written, and has its own remedy.
+        if members
+            .of_kinds(&[TroubleKind::Full, TroubleKind::DatabaseFull])
+            .is_empty()
+        {
+            members.standstill = standstill(&members, points);
+        }
+        members
+    }
+
+    /// A volume waits for its node in every rolling update. That is a problem only if the attached
+    /// ones are too few for a quorum.
+    fn note_detached_volumes(
+        &mut self,
+        signs: Signs<'_>,
+        is_new: impl Fn(&Member, &Volume) -> bool,
+    ) {
+        if self.has_quorum_on(Volume::is_attached) {
+            return;
+        }
+        for (member, volume) in &self.roster.volumes {
+            if let Some(standing @ Standing::Working(None)) = self.standings.get_mut(member)
+                && !is_new(member, volume)
+                && signs.waits_for_node(&self.etcd_cluster.cluster, volume)
+            {
+                *standing = Standing::Stopped(Trouble::detached(member, volume));
+            }
         }
     }
 
@@ -148,7 +203,7 @@ impl<'a> Members<'a> {
         self.that(|standing| matches!(standing, Standing::Working(_)))
     }
 
-    fn without_data(&self) -> BTreeSet<Member> {
+    pub(super) fn without_data(&self) -> BTreeSet<Member> {
         self.that(|standing| matches!(standing, Standing::Lost(_)))
     }
 
@@ -179,15 +234,47 @@ impl<'a> Members<'a> {
     }
 
     pub(crate) fn quorum(&self) -> Quorum {
+        match self.quorum_by_standings() {
+            Quorum::Works if self.standstill.is_some() => Quorum::Down,
+            quorum => quorum,
+        }
+    }
+
+    fn quorum_by_standings(&self) -> Quorum {
         let lost = self.without_data().len();
         if !self.can_do_without(lost) {
-            Quorum::Lost
-        } else if !self.can_do_without(lost + self.damaged().len()) {
-            Quorum::Damaged
-        } else if !self.can_do_without(lost + self.out_of_order().len()) {
-            Quorum::Down
-        } else {
-            Quorum::Works
+            return Quorum::Lost;
+        }
+        let listed = self.standings.len();
+        let voters = self
+            .unfinished_change
+            .as_ref()
+            .map_or(listed, |change| change.voters);
+        // With fewer voters than the tags list, only members without a vote are damaged.
+        if voters >= listed && !self.can_do_without(lost + self.damaged().len()) {
+            return Quorum::Damaged;
+        }
+        if voters > 0 && self.working().len() < quorum(voters) {
+            return Quorum::Down;
+        }
+        Quorum::Works
+    }
+
+    /// What explains a missing quorum better than the members' own troubles do.
+    pub(super) fn finding(&self) -> Option<Finding<'_>> {
+        match self.quorum_by_standings() {
+            Quorum::Lost => {
+                let certainly_lost = self.without_data().len().saturating_sub(self.unread);
+                self.can_do_without(certainly_lost)
+                    .then_some(Finding::UnreadVolumes)
+            }
+            Quorum::Damaged => None,
+            Quorum::Down => {
+                let change = self.unfinished_change.as_ref()?;
+                let no_majority = NoMajority::of(change.voters, self.survivors().len())?;
+                Some(Finding::MissingVoters(change, no_majority))
+            }
+            Quorum::Works => self.standstill.map(Finding::NoProgress),
         }
     }
 
@@ -198,16 +285,20 @@ impl<'a> Members<'a> {
 
     /// The most urgent thing to do about them.
     pub(crate) fn need(&self) -> Option<Need> {
-        use TroubleKind::{Damaged, DatabaseFull, Full, Impaired, Stalled, Stopped, Unstartable};
+        use TroubleKind::{
+            Damaged, DatabaseFull, Detached, Full, Impaired, Stalled, Stopped, Unstartable,
+        };
 
         let has = |kinds: &[TroubleKind]| !self.of_kinds(kinds).is_empty();
         match self.quorum() {
             Quorum::Lost => Some(Need::Restore),
             _ if has(&[Stopped]) => Some(Need::Start),
+            Quorum::Down if has(&[Detached]) => Some(Need::Attach),
             Quorum::Damaged | Quorum::Down => Some(Need::Outage),
             Quorum::Works if !self.without_data().is_empty() => Some(Need::Rejoin),
             Quorum::Works if has(&[Full]) => Some(Need::Enlarge),
             Quorum::Works if has(&[DatabaseFull]) => Some(Need::Compact),
+            Quorum::Works if has(&[Detached]) => Some(Need::Attach),
             Quorum::Works if has(&[Impaired]) => Some(Need::Impaired),
             Quorum::Works if has(&[Damaged, Stalled, Unstartable]) => Some(Need::Repair),
             Quorum::Works => None,
@@ -264,6 +355,11 @@ impl<'a> Members<'a> {
             .filter(|(_, volume)| !volume.is_attached());
         detached.map(|(member, _)| member).collect()
     }
+}
+
+/// Whether an etcd could be running on this volume, although it counts as blank.
+fn is_unread(volume: &Volume, member: &Member, points: &[RecoveryPoint]) -> bool {
+    volume.state == VolumeState::InUse && last_read(points, member, &volume.id).is_none()
 }
 
 /// Those of a lost member's volumes that have failed, or on which it should have joined by now.

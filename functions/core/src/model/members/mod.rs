@@ -3,6 +3,7 @@
 
 // The evidence.
 pub(crate) mod data;
+mod evidence;
 mod roster;
 mod trouble;
 
@@ -10,10 +11,12 @@ mod trouble;
 mod judgement;
 
 // The remedies.
+mod finding;
 pub mod lost;
 mod outage;
 mod steps;
 
+pub(crate) use finding::back_up_instead;
 pub(crate) use judgement::{Members, Quorum};
 pub(crate) use outage::way_without;
 pub(crate) use roster::Roster;

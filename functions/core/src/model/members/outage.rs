@@ -21,6 +21,9 @@ use crate::model::ec2::volume::Volume;
 
 impl Members<'_> {
     pub(super) fn in_an_outage(&self) -> Vec<Text> {
+        if let Some(finding) = self.finding() {
+            return self.steps_for(&finding);
+        }
         let troubles = self.out_of_order();
         if troubles.iter().copied().all(is_unstartable) {
             return to_repair_files(&self.etcd_cluster, &troubles);

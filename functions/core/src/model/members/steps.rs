@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, join};
+use etcd_backup_contract::advice::{Shell, Text, Tool, join};
 use etcd_backup_contract::status::{Need, TroubleKind};
-use etcd_backup_contract::{backup, links, text};
+use etcd_backup_contract::{links, text};
 
 use super::judgement::Members;
 use super::lost::{Remains, join_empty};
@@ -14,7 +14,7 @@ use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
-use crate::model::point::advice::verify_newest;
+use crate::model::point::advice::back_up_and_verify;
 use crate::model::point::symptom::Symptom;
 
 /// etcd-manager does not sync these files, so they reach the disk late (`writeState`).
@@ -25,11 +25,14 @@ impl Members<'_> {
     /// What to do about the troubles that are the reason of this need. The first step says what was
     /// seen.
     pub(crate) fn steps(&self, need: Need) -> Vec<Text> {
-        use TroubleKind::{Damaged, DatabaseFull, Full, Impaired, Stalled, Stopped, Unstartable};
+        use TroubleKind::{
+            Damaged, DatabaseFull, Detached, Full, Impaired, Stalled, Stopped, Unstartable,
+        };
 
         let etcd_cluster = &self.etcd_cluster;
         match need {
             Need::Start => to_start(etcd_cluster, &self.of_kinds(&[Stopped])),
+            Need::Attach => to_attach(&self.of_kinds(&[Detached])),
             Need::Outage => self.in_an_outage(),
             Need::Enlarge => to_enlarge(etcd_cluster, &self.of_kinds(&[Full])),
             Need::Compact => to_compact(etcd_cluster, &self.of_kinds(&[DatabaseFull])),
@@ -77,11 +80,23 @@ fn to_start(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
     let has_no_group = |trouble: &&Trouble| trouble.cause == Cause::Stopped(Vec::new());
     if troubles.iter().any(has_no_group) {
         sentences.push(text![
-            "If an Auto Scaling group of the control plane is gone, let kops make it again: ",
+            "If an Auto Scaling group of the control plane is gone, check that the cluster spec \
+             still lists its member, and let kops make it again: ",
             commands::kops("update", &etcd_cluster.cluster, &["--yes"])
         ]);
     }
     vec![Text::join(sentences, ". ")]
+}
+
+fn to_attach(troubles: &[&Trouble]) -> Vec<Text> {
+    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    vec![text![
+        "No node has attached the volume of {members}. The nodes may still be booting. Do not \
+         restore: the volumes have etcd's newest data. If they are still detached in ten minutes, \
+         check that the control-plane nodes run, and read their logs (",
+        links::VOLUMES_ARE_DETACHED,
+        ")"
+    ]]
 }
 
 /// kops gives each group of the control plane one node. Auto Scaling refuses a desired capacity
@@ -331,15 +346,9 @@ pub(super) fn look_at_etcd() -> Text {
 /// Only a newer snapshot can show that a symptom has ended. One from the first minute of a member
 /// can have its files empty.
 pub(crate) fn read_a_new_point(etcd_cluster: &EtcdClusterId) -> Text {
-    let take = backup::Event {
-        cluster: Some(etcd_cluster.cluster.to_string()),
-        ..backup::Event::default()
-    };
     text![
         "Only a newer recovery point shows that the member works again. When the member has run \
          for two minutes, ",
-        Remedy::send(take),
-        ". To verify that point when it is complete, ",
-        verify_newest(etcd_cluster),
+        back_up_and_verify(etcd_cluster),
     ]
 }

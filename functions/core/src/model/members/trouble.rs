@@ -27,6 +27,8 @@ pub(super) enum Cause {
     /// Its node is gone or is being terminated, and these groups of its zone start no other. There
     /// are none if its group is gone.
     Stopped(Vec<Group>),
+    /// No node has attached its volume, and nothing shows that its node is stopped.
+    Detached,
     /// The member's snapshots show it.
     Ailing(Symptom),
 }
@@ -38,8 +40,8 @@ pub(crate) struct Signs<'a> {
     pub volumes: &'a [Volume],
     /// `None` if EC2 was not asked.
     pub status_checks: Option<&'a StatusChecks>,
-    /// They may include those of other clusters. Empty if they could not be read.
-    pub groups: &'a [Group],
+    /// They may include those of other clusters. `None` if they were not read.
+    pub groups: Option<&'a [Group]>,
 }
 
 impl<'a> Signs<'a> {
@@ -48,7 +50,7 @@ impl<'a> Signs<'a> {
         Self {
             volumes,
             status_checks: None,
-            groups: &[],
+            groups: None,
         }
     }
 
@@ -73,9 +75,15 @@ impl<'a> Signs<'a> {
         };
         // Spotinst and `try` have no groups either, so a missing one is not enough.
         let is_group_gone = self.lacks_group_and_node(cluster, volume) && stands_still();
+        let is_detached = !volume.is_attached()
+            && match symptom {
+                Some(symptom) => matches!(symptom, Symptom::Stalled { .. }),
+                None => self.groups.is_none() && stands_still(),
+            };
         let cause = match impairment {
             Some(impairment) if !is_at_zero => Cause::Impaired(impairment),
             _ if is_group_gone || !empty_groups.is_empty() => Cause::Stopped(empty_groups),
+            _ if is_detached => Cause::Detached,
             _ => Cause::Ailing(symptom?),
         };
         Some(Trouble {
@@ -86,15 +94,26 @@ impl<'a> Signs<'a> {
         })
     }
 
-    /// Whether the volume is detached, and no group is known that could start a node for it.
+    /// Whether the volume is detached, although a group in its zone has a node.
+    pub(super) fn waits_for_node(self, cluster: &Cluster, volume: &Volume) -> bool {
+        !volume.is_attached()
+            && self
+                .groups_for(cluster, volume)
+                .any(|group| !group.members.is_empty())
+    }
+
+    /// Whether the volume is detached, and there is no group that could start a node for it.
     pub(crate) fn lacks_group_and_node(self, cluster: &Cluster, volume: &Volume) -> bool {
-        !volume.is_attached() && self.groups_for(cluster, volume).next().is_none()
+        self.groups.is_some()
+            && !volume.is_attached()
+            && self.groups_for(cluster, volume).next().is_none()
     }
 
     /// Only the zone links a group and a member.
     fn groups_for(self, cluster: &Cluster, volume: &Volume) -> impl Iterator<Item = &'a Group> {
         self.groups
-            .iter()
+            .into_iter()
+            .flatten()
             .filter(|group| group.is_control_plane(cluster) && group.runs_etcd())
             .filter(|group| group.zones.contains(&volume.zone))
     }
@@ -128,6 +147,15 @@ impl<'a> Signs<'a> {
 }
 
 impl Trouble {
+    pub(super) fn detached(member: &Member, volume: &Volume) -> Self {
+        Self {
+            member: member.clone(),
+            volume: volume.clone(),
+            cause: Cause::Detached,
+            symptom: None,
+        }
+    }
+
     /// What kind of trouble it is.
     #[must_use]
     pub fn kind(&self) -> TroubleKind {
@@ -135,6 +163,7 @@ impl Trouble {
             Cause::Impaired(_) => TroubleKind::Impaired,
             Cause::Ailing(Symptom::Full { .. }) => TroubleKind::Full,
             Cause::Stopped(_) => TroubleKind::Stopped,
+            Cause::Detached => TroubleKind::Detached,
             Cause::Ailing(Symptom::DatabaseFull) => TroubleKind::DatabaseFull,
             Cause::Ailing(Symptom::Unstartable { .. }) => TroubleKind::Unstartable,
             Cause::Ailing(Symptom::Damaged { .. }) => TroubleKind::Damaged,
@@ -185,6 +214,7 @@ impl Trouble {
                 format!("EC2 finds {node} in {zone} impaired")
             }
             Cause::Stopped(_) => format!("no node runs with its volume in {zone}"),
+            Cause::Detached => format!("no node has attached {id} in {zone}"),
             Cause::Ailing(symptom) => symptom.to_string(),
         }
     }

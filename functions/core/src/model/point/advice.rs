@@ -3,12 +3,13 @@
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::backup;
 use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text, verify};
 
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Agreement;
-use crate::model::raft::set::Contradiction;
+use crate::model::raft::set::{Contradiction, NoMajority};
 
 /// What the operator can do about members that contradict each other, as the end of a message.
 /// `replace`: the operator allows that live volumes are retired.
@@ -49,6 +50,17 @@ pub(crate) fn ways_out(
         ]);
     }
     Text::join(ways, ". ")
+}
+
+/// The warning about snapshots from which etcd would elect no leader.
+pub(crate) fn voters_missing(etcd_cluster: &EtcdClusterId, no_majority: NoMajority) -> Warning {
+    let message = text![
+        "in these snapshots of {etcd_cluster}, {no_majority}. Restore an earlier recovery point, \
+         unless you can start the missing members (",
+        links::VOTERS_ARE_MISSING,
+        ")"
+    ];
+    etcd_cluster.warning(WarningType::VotersMissing, message)
 }
 
 /// How to restore a point that `verify` cannot read. `replace` is as for [`ways_out`].
@@ -93,6 +105,29 @@ pub(crate) fn accept_deletion(cluster: &Cluster, only: Option<&EtcdCluster>) -> 
         accept_deletion: Some(true),
         ..backup::Event::default()
     })
+}
+
+/// Says that etcd's data was replaced on purpose.
+pub(crate) fn accept_data(etcd_cluster: &EtcdClusterId) -> Remedy {
+    Remedy::send(backup::Event {
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        accept_data: Some(true),
+        ..backup::Event::default()
+    })
+}
+
+/// How to get new evidence about an etcd cluster. It continues a sentence.
+pub(crate) fn back_up_and_verify(etcd_cluster: &EtcdClusterId) -> Text {
+    let take = backup::Event {
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        ..backup::Event::default()
+    };
+    text![
+        Remedy::send(take),
+        ". To verify that point when it is complete, ",
+        verify_newest(etcd_cluster)
+    ]
 }
 
 /// Says that members were removed on purpose.

@@ -33,10 +33,12 @@ pub(crate) fn known_before_a_loss(points: &[RecoveryPoint]) -> Vec<Slot> {
         .iter()
         .map(|replacement| replacement.before)
         .collect();
-    if let Some(verified) = points.iter().position(RecoveryPoint::is_verified)
-        && points[..verified].iter().any(is_damaged)
-    {
-        last_good.insert(points[verified].slot);
+    for fault in Fault::ALL {
+        if let Some(verified) = points.iter().position(|point| fault.is_ruled_out_in(point))
+            && points[..verified].iter().any(|point| fault.is_in(point))
+        {
+            last_good.insert(points[verified].slot);
+        }
     }
     let is_just_before = |point: &&RecoveryPoint| {
         last_good
@@ -68,9 +70,31 @@ fn recent_replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
     all
 }
 
-fn is_damaged(point: &RecoveryPoint) -> bool {
-    let is_unfit = point.is_corrupt() || point.set().contradiction().is_some();
-    is_unfit && point.state() == PointState::Complete
+/// What makes a complete point useless. Each is traced by itself, so that one cannot hide where the
+/// other began.
+#[derive(Clone, Copy)]
+enum Fault {
+    DamagedFiles,
+    MissingVoters,
+}
+
+impl Fault {
+    const ALL: [Self; 2] = [Self::DamagedFiles, Self::MissingVoters];
+
+    fn is_in(self, point: &RecoveryPoint) -> bool {
+        let is_unfit = match self {
+            Self::DamagedFiles => point.is_corrupt() || point.set().contradiction().is_some(),
+            Self::MissingVoters => point.set().no_majority().is_some(),
+        };
+        is_unfit && point.state() == PointState::Complete
+    }
+
+    fn is_ruled_out_in(self, point: &RecoveryPoint) -> bool {
+        match self {
+            Self::DamagedFiles => point.has_verified_files(),
+            Self::MissingVoters => point.is_verified(),
+        }
+    }
 }
 
 /// Where damage began: at each point that is the first of its volumes that cannot be restored.
@@ -81,13 +105,20 @@ struct Damage {
     evidence: BTreeSet<Slot>,
 }
 
-/// Damage does not matter once a later point is verified.
 fn damage(points: &[RecoveryPoint]) -> Damage {
+    let mut damage = Damage::default();
+    for fault in Fault::ALL {
+        trace(fault, points, &mut damage);
+    }
+    damage
+}
+
+/// Damage does not matter once a later point is verified.
+fn trace(fault: Fault, points: &[RecoveryPoint], damage: &mut Damage) {
     let verified = points
         .iter()
-        .position(RecoveryPoint::is_verified)
+        .position(|point| fault.is_ruled_out_in(point))
         .unwrap_or(points.len());
-    let mut damage = Damage::default();
     let mut last_read = None;
     let mut unread = Vec::new();
     let mut last_damaged = None;
@@ -101,7 +132,7 @@ fn damage(points: &[RecoveryPoint]) -> Damage {
             .max()
     });
     for point in as_they_came {
-        if is_damaged(point) {
+        if fault.is_in(point) {
             if last_damaged != Some(volumes(point)) {
                 damage.unread_before.extend(&unread);
                 damage.evidence.insert(point.slot);
@@ -118,5 +149,4 @@ fn damage(points: &[RecoveryPoint]) -> Damage {
             unread.clear();
         }
     }
-    damage
 }

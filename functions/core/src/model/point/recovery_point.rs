@@ -201,7 +201,7 @@ impl RecoveryPoint {
         match Set::of(self.expected().len(), positions) {
             Set::Ordered(_) => startable.into_keys().cloned().collect(),
             Set::Contradicts(contradiction) => contradiction.agreement.quorum,
-            Set::Unknown { .. } => Vec::new(),
+            Set::NoMajority(_) | Set::Unknown { .. } => Vec::new(),
         }
     }
 
@@ -210,6 +210,15 @@ impl RecoveryPoint {
     #[must_use]
     pub fn is_verified(&self) -> bool {
         self.counts() && self.verdict() == Some(Verdict::Ok) && self.set().order().is_some()
+    }
+
+    /// The same, without comparing the voters of a single member. Retention also judges by this,
+    /// so that missing voters never cause an earlier deletion.
+    pub(super) fn has_verified_files(&self) -> bool {
+        if self.expected().len() > 1 {
+            return self.is_verified();
+        }
+        self.counts() && self.verdict() == Some(Verdict::Ok)
     }
 
     /// Whether it counts as a complete point: it is complete, has no flaw, and was not found

@@ -22,7 +22,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 use jiff::SignedDuration;
 
-use super::advice::{accept_deletion, verify_event};
+use super::advice::{accept_data, accept_deletion, verify_event};
 use super::deletion::by_cluster;
 use super::recovery_point::RecoveryPoint;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
@@ -122,11 +122,11 @@ impl<'a> PointFindings<'a> {
         self.members
             .values()
             .map(|member| &member.position)
-            .max_by_key(|position| position.revision)
+            .max_by_key(|position| (position.revision, position.commit))
     }
 }
 
-/// Whether a member has another etcd cluster's id than before, or a lower revision. Unknown values
+/// Whether a member has another etcd cluster's id than before, or has fallen back. Unknown values
 /// are not compared.
 fn has_other_data(old: &Position, new: &Position) -> bool {
     if let (Some(old_id), Some(new_id)) = (old.cluster, new.cluster)
@@ -134,8 +134,14 @@ fn has_other_data(old: &Position, new: &Position) -> bool {
     {
         return true;
     }
+    // The data of etcd 2 has no revision, and protokube gives an empty etcd the same ids as before.
+    // Raft never takes back a commit or a term, while the end of a log can be overwritten.
+    if old.revision == new.revision {
+        return new.commit < old.commit || new.term < old.term;
+    }
     match (old.revision, new.revision) {
         (Some(old_revision), Some(new_revision)) => new_revision < old_revision,
+
         _ => false,
     }
 }
@@ -149,6 +155,9 @@ pub struct Replacement {
     pub after: Slot,
     /// The points between that count, and that nobody has read. The newest is first.
     pub(crate) unread: Vec<Slot>,
+    /// Whether `accept_data` has confirmed it. A node could forge that, so retention and the alarm
+    /// must not depend on it.
+    pub(crate) is_accepted: bool,
     /// Whether the new data are on other volumes, as in a cluster that was made anew.
     is_on_new_volumes: bool,
     /// How they differ.
@@ -182,6 +191,10 @@ pub(super) fn replacements_in_one_cluster(points: &[RecoveryPoint]) -> Vec<Repla
                 before: before.slot,
                 after: after.slot,
                 unread: unread.map(|point| point.slot).collect(),
+                is_accepted: after
+                    .members
+                    .values()
+                    .any(|member| member.snapshot.data_accepted),
                 is_on_new_volumes: before.volumes().is_disjoint(&after.volumes()),
                 what: differences(before, after),
             });
@@ -211,7 +224,12 @@ pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<
     let first_after = points
         .iter()
         .find(|candidate| candidate.slot == replacement.after)?;
-    let has_only_new_volumes = volumes(first_after).is_disjoint(&volumes(point));
+    // The point may still be pending.
+    let replaced_on = volumes(first_after);
+    let has_only_new_volumes = point
+        .snapshots
+        .iter()
+        .all(|snapshot| !replaced_on.contains(&snapshot.volume.id));
     if has_only_new_volumes {
         return None;
     }
@@ -219,7 +237,7 @@ pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<
 }
 
 /// The volumes of the set that a restore would use.
-pub(super) fn volumes(point: &RecoveryPoint) -> BTreeSet<&VolumeId> {
+pub(crate) fn volumes(point: &RecoveryPoint) -> BTreeSet<&VolumeId> {
     point
         .chosen()
         .into_values()
@@ -242,6 +260,9 @@ fn differences(before: &PointFindings<'_>, after: &PointFindings<'_>) -> String 
         && old != new
     {
         differences.push(format!("revision {new} instead of {old}"));
+    }
+    if differences.is_empty() {
+        differences.push(format!("log position {} instead of {}", new.last, old.last));
     }
     differences.join(", ")
 }
@@ -267,8 +288,9 @@ impl Replacement {
             ]);
         }
         message.push(text![
-            "If you wanted etcd-manager to restore a backup, there is nothing to do. Otherwise \
-             data are lost: follow ",
+            "If you wanted etcd-manager to restore a backup, ",
+            accept_data(etcd_cluster),
+            ". Otherwise data are lost: follow ",
             links::ETCD_IS_EMPTY_OR_HAS_OLD_DATA
         ]);
         if let Some(&unread) = self.unread.first() {
@@ -296,7 +318,16 @@ impl Replacement {
     /// The warning for the operator.
     #[must_use]
     pub fn warning(&self, etcd_cluster: &EtcdClusterId) -> Warning {
-        etcd_cluster.warning(WarningType::DataReplaced, self.message(etcd_cluster))
+        let Self { before, after, .. } = self;
+        let message = if self.is_accepted {
+            text![
+                "the data of {etcd_cluster} was replaced between {before} and {after}, and that was \
+                 accepted as intended. The last recovery point with the earlier data is {before}"
+            ]
+        } else {
+            self.message(etcd_cluster)
+        };
+        etcd_cluster.warning(WarningType::DataReplaced, message)
     }
 
     /// The detail of the event `Etcd Data Replaced`.

@@ -180,6 +180,36 @@ pub(crate) fn is_idle(points: &[RecoveryPoint], member: &Member, volume: &Volume
     }
 }
 
+/// What a member's log did up to its last verified snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Progress {
+    Advanced,
+    /// It did not advance between these points, and the volume has been attached all along.
+    Halted {
+        from: Slot,
+        to: Slot,
+    },
+}
+
+/// Compares the last verified snapshot with the latest one that is at least an hour older.
+pub(crate) fn progress(
+    points: &[RecoveryPoint],
+    member: &Member,
+    volume: &Volume,
+) -> Option<Progress> {
+    let mut readings = points
+        .iter()
+        .filter_map(|point| Reading::find(point, member, &volume.id));
+    let later = readings.next()?;
+    let to = later.point.slot;
+    let earlier = readings.find(|earlier| to.since(earlier.point.slot) >= LONGER_THAN_AN_UPDATE)?;
+    if later.snapshot.position()?.last != earlier.snapshot.position()?.last {
+        return Some(Progress::Advanced);
+    }
+    let from = earlier.point.slot;
+    (volume.attached_since? < earlier.snapshot.started).then_some(Progress::Halted { from, to })
+}
+
 fn stalled_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Symptom> {
     let stood_still = later.snapshot.position()?.last == earlier.snapshot.position()?.last;
     if stood_still && another_log_grew(earlier, later) {

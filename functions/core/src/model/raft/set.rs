@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use etcd_backup_contract::point::{SetOrder, SetReport};
+use etcd_backup_contract::words::count;
 
 use super::agree::{Agreement, agreement};
-use super::judge::{Order, SetJudgement, judge};
+use super::judge::{Order, SetJudgement, judge, quorum};
 use super::position::Position;
 use super::verdict::Verdict;
 use crate::model::ec2::ids::{Member, SnapshotId};
@@ -22,6 +23,8 @@ pub enum Set {
     Ordered(Order),
     /// No order is known to be safe, because the members contradict each other.
     Contradicts(Contradiction),
+    /// All members together cannot elect a leader.
+    NoMajority(NoMajority),
     /// Unknown, because a position is unknown or there are too few members.
     Unknown {
         /// Why.
@@ -29,6 +32,32 @@ pub enum Set {
         /// Whether `verify` could find out.
         unread: bool,
     },
+}
+
+/// etcd has recorded so many voters that the members with volumes are no majority (kops#3412).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NoMajority {
+    /// How many voters etcd has.
+    pub voters: usize,
+    /// How many members have a volume with data.
+    pub volumes: usize,
+}
+
+impl NoMajority {
+    pub(crate) fn of(voters: usize, volumes: usize) -> Option<Self> {
+        (volumes < quorum(voters)).then_some(Self { voters, volumes })
+    }
+}
+
+impl fmt::Display for NoMajority {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "etcd has {} but only {} with data, so it cannot elect a leader",
+            count(self.voters, "voter"),
+            count(self.volumes, "volume")
+        )
+    }
 }
 
 /// Members that contradict each other. Its [text](fmt::Display) says why, and which members agree.
@@ -77,15 +106,20 @@ pub enum PositionUnknown {
 
 impl Set {
     /// Judges members, each with its position or with the reason why it is unknown. `expected` is
-    /// the number of members of the etcd cluster. The only member of an etcd cluster needs no
-    /// position, because it waits for nobody.
+    /// the number of members of the etcd cluster. The only member of
+    /// an etcd cluster needs no position, because there is no order to choose.
     pub fn of<'a>(
         expected: usize,
         members: impl IntoIterator<Item = (&'a Member, Result<Position, PositionUnknown>)>,
     ) -> Self {
         let members: BTreeMap<&Member, Result<Position, PositionUnknown>> =
             members.into_iter().collect();
-        if expected == 1
+        let no_majority = members
+            .values()
+            .flatten()
+            .find_map(|position| NoMajority::of(position.voters?.count, expected));
+        if no_majority.is_none()
+            && expected == 1
             && members.len() == 1
             && let Some(only) = members.keys().next()
         {
@@ -116,6 +150,7 @@ impl Set {
                 why,
                 agreement: agreement(expected, &known),
             }),
+            _ if let Some(no_majority) = no_majority => Self::NoMajority(no_majority),
             _ if !unknown.is_empty() => Self::Unknown {
                 why: unknown.join("; "),
                 unread,
@@ -135,7 +170,15 @@ impl Set {
     pub fn order(&self) -> Option<&Order> {
         match self {
             Self::Ordered(order) => Some(order),
-            Self::Contradicts(_) | Self::Unknown { .. } => None,
+            Self::Contradicts(_) | Self::NoMajority(_) | Self::Unknown { .. } => None,
+        }
+    }
+
+    /// The numbers of voters and volumes, if its members cannot elect a leader.
+    pub(crate) fn no_majority(&self) -> Option<NoMajority> {
+        match self {
+            Self::NoMajority(no_majority) => Some(*no_majority),
+            Self::Ordered(_) | Self::Contradicts(_) | Self::Unknown { .. } => None,
         }
     }
 
@@ -144,7 +187,7 @@ impl Set {
     pub fn contradiction(&self) -> Option<&Contradiction> {
         match self {
             Self::Contradicts(contradiction) => Some(contradiction),
-            Self::Ordered(_) | Self::Unknown { .. } => None,
+            Self::Ordered(_) | Self::NoMajority(_) | Self::Unknown { .. } => None,
         }
     }
 }
@@ -155,6 +198,14 @@ impl From<&Set> for SetReport {
         let ordered = |set: SetOrder| Self {
             set: Some(set),
             set_reason: None,
+        };
+        let unfit = |why: String| {
+            ordered(SetOrder {
+                order: Vec::new(),
+                any_order: false,
+                contradicts: true,
+                why,
+            })
         };
         match set {
             Set::Ordered(Order {
@@ -170,12 +221,8 @@ impl From<&Set> for SetReport {
                 contradicts: false,
                 why: why.clone(),
             }),
-            Set::Contradicts(contradiction) => ordered(SetOrder {
-                order: Vec::new(),
-                any_order: false,
-                contradicts: true,
-                why: contradiction.to_string(),
-            }),
+            Set::Contradicts(contradiction) => unfit(contradiction.to_string()),
+            Set::NoMajority(no_majority) => unfit(no_majority.to_string()),
             Set::Unknown { why, .. } => Self {
                 set: None,
                 set_reason: Some(why.clone()),

@@ -15,6 +15,7 @@ use crate::model::raft::verdict::{self, Verdict, Verified};
 /// A snapshot that is ours, see [`crate::model::snapshot::provenance`]. Values that several
 /// snapshots share are behind an [`Arc`], see [`crate::model::inventory::own_and_doubtful`].
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
 pub struct OurSnapshot {
     /// Its id.
     pub id: SnapshotId,
@@ -42,6 +43,8 @@ pub struct OurSnapshot {
     pub accepts_members: bool,
     /// Whether a person took it, and not the schedule.
     pub by_hand: bool,
+    /// Whether somebody has said that its data replaced the earlier data on purpose.
+    pub data_accepted: bool,
     /// When somebody said that its cluster was deleted on purpose after it. Few have that, and the
     /// box keeps all others small.
     pub deletion_accepted: Option<Box<Timestamp>>,

@@ -281,6 +281,7 @@ fn read_ours(snapshot: &Snapshot, description: Option<&Description>) -> Result<O
         request: description.request.clone(),
         accepts_members: description.accepts_members,
         by_hand: marks.by_hand,
+        data_accepted: snapshot.tags.contains_key(tags::DATA_ACCEPTED),
         deletion_accepted: snapshot
             .tags
             .get(tags::DELETION_ACCEPTED)

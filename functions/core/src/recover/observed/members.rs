@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use super::Observed;
-use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
 use crate::model::members::{Members, Roster, Signs};
 use crate::model::point::removal::removed_volumes;
 use crate::model::raft::findings::verified;
 use crate::model::raft::verdict::{self, Verdict};
+use crate::model::recovery::record::Record;
 use crate::model::restoration::point::RecoveryPoints;
 use crate::model::snapshot::Snapshot;
 
@@ -45,7 +47,7 @@ impl Observed {
         Signs {
             volumes: &self.volumes,
             status_checks: Some(&self.status_checks),
-            groups: &self.groups,
+            groups: Some(&self.groups),
         }
     }
 
@@ -53,6 +55,24 @@ impl Observed {
         let snapshots = self.with_own_verdicts();
         let points = RecoveryPoints::new(&self.id_of(name), &snapshots);
         Members::judge(&points.etcd_cluster, self.signs(), &points.newest_first)
+    }
+
+    /// The volumes of removed members that this recovery has retired, or will retire.
+    pub(crate) fn left_over(&self, record: &Record, name: &EtcdCluster) -> BTreeSet<&VolumeId> {
+        let members = record.members_of(name);
+        let is_retired_by_it = |volume: &&Volume| {
+            let marks = volume.role().replaced_in(record.id.as_str());
+            marks.is_some_and(|marks| {
+                marks.joins_empty
+                    && members
+                        .iter()
+                        .filter_map(|member| member.new)
+                        .any(|new| new.as_str() == marks.by)
+            })
+        };
+        let mut volumes: Vec<&Volume> = self.volumes.iter().filter(is_retired_by_it).collect();
+        volumes.extend(self.roster(name).left_over.iter().map(|(_, volume)| volume));
+        volumes.into_iter().map(|volume| &volume.id).collect()
     }
 
     pub(crate) fn roster(&self, name: &EtcdCluster) -> Roster<'_> {

@@ -14,10 +14,11 @@ use super::request::Request;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
-use crate::model::point::advice::{restore_unsupported, verify_event};
+use crate::model::point::advice::{restore_unsupported, verify_event, voters_missing};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::raft::findings::verified;
 use crate::model::raft::quorum;
+use crate::model::raft::set::Set;
 use crate::model::snapshot::not_ok::NotOk;
 use crate::model::snapshot::{OurSnapshot, Snapshot, not_ok};
 use crate::recover::points::{Points, is_up_to};
@@ -27,11 +28,12 @@ use crate::recover::points::{Points, is_up_to};
 const MOST_READ_FOR_A_QUORUM: usize = 3;
 
 impl Points<'_> {
-    /// The newest point from which every member can start. One with a member that cannot is taken
+    /// The newest point from which every member can start and elect a leader. Any other is taken
     /// only by its exact time.
     pub(super) fn choose(&self, request: &Request) -> Result<&RecoveryPoint, NoProposal> {
         let may_be_taken = |point: &&RecoveryPoint| {
-            point.unstartable().is_empty() || request.at == Some(point.slot.time())
+            let starts = point.unstartable().is_empty() && point.set().no_majority().is_none();
+            starts || request.at == Some(point.slot.time())
         };
         match self.first_restorable(self.up_to(request.at).filter(may_be_taken))? {
             Some(point) => Ok(point),
@@ -39,8 +41,8 @@ impl Points<'_> {
         }
     }
 
-    /// The newest point up to this time in which each member has an etcd, and whose members have a
-    /// known order.
+    /// The newest point up to this time in which each member has an etcd, and whose members fit
+    /// together.
     pub(super) fn newest_restorable(
         &self,
         at: Option<Timestamp>,
@@ -58,7 +60,7 @@ impl Points<'_> {
                 .chosen()
                 .values()
                 .all(|snapshot| snapshot.position().is_some());
-            if all_have_an_etcd && point.set().order().is_some() {
+            if all_have_an_etcd && matches!(point.set(), Set::Ordered(_) | Set::NoMajority(_)) {
                 return Ok(Some(point));
             }
         }
@@ -131,7 +133,7 @@ impl Points<'_> {
                 ..commands::recover(&etcd_cluster.cluster)
             };
             message.push(text![
-                "To restore it anyway, and to repair the files on the new nodes, ",
+                "To restore it anyway, and to repair etcd on the new nodes, ",
                 by_its_exact_time
             ]);
         } else {
@@ -140,8 +142,11 @@ impl Points<'_> {
         Ok(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
     }
 
-    /// A sentence about the first member of the newest point that cannot start.
+    /// A sentence that says why the newest point cannot start.
     fn flaw_of_the_newest(&self, at: Option<Timestamp>) -> Option<Text> {
+        if let Some(no_majority) = self.newest_up_to(at)?.set().no_majority() {
+            return Some(text!["In the newest point, {no_majority}. "]);
+        }
         let can_start = |snapshot: &OurSnapshot| {
             snapshot
                 .position()
@@ -215,11 +220,7 @@ impl Points<'_> {
         let names = join(members);
         let mut advice = text!["In the point of {slot}, the members {names} are a sound quorum. "];
         // `plan` reads no snapshot, and this run writes no verdict.
-        if !point
-            .chosen()
-            .values()
-            .all(|snapshot| self.has_verdict_tag(snapshot))
-        {
+        if !self.has_verdict_tags(point) {
             advice.push(text![
                 "A plan needs the verdicts of that point, so first ",
                 Remedy::send(verify_event(etcd_cluster, slot)),
@@ -233,13 +234,16 @@ impl Points<'_> {
         advice
     }
 
-    /// Whether the snapshot has a verdict in EC2, and not only in this run.
-    fn has_verdict_tag(&self, snapshot: &OurSnapshot) -> bool {
-        let listed = self
-            .observed
-            .snapshot(&snapshot.id)
-            .and_then(Snapshot::ours);
-        listed.is_some_and(|listed| listed.verdict().is_some() && !listed.has_outdated_verdict())
+    /// Whether the point has its verdicts in EC2, and not only in this run.
+    pub(super) fn has_verdict_tags(&self, point: &RecoveryPoint) -> bool {
+        point.chosen().values().all(|snapshot| {
+            let listed = self
+                .observed
+                .snapshot(&snapshot.id)
+                .and_then(Snapshot::ours);
+            listed
+                .is_some_and(|listed| listed.verdict().is_some() && !listed.has_outdated_verdict())
+        })
     }
 
     /// The warning that newer points than the chosen one were asked for, and cannot be restored.
@@ -259,7 +263,7 @@ impl Points<'_> {
         let name = self.name();
         let message = text![
             "{name} has {newer}, from which not every member can start, because snapshots are \
-             incomplete, damaged, or of blank volumes"
+             incomplete, damaged or of blank volumes, or because voters are missing"
         ];
         let advice = self
             .advice_for_a_sound_quorum(Some(chosen.slot), at)?
@@ -288,6 +292,10 @@ impl Points<'_> {
                 );
             }
         }
-        not_ok.warnings(&self.etcd_cluster)
+        let mut warnings = not_ok.warnings(&self.etcd_cluster);
+        if let Some(no_majority) = point.set().no_majority() {
+            warnings.push(voters_missing(&self.etcd_cluster, no_majority));
+        }
+        warnings
     }
 }

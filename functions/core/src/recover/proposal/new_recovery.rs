@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::warning::WarningType;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
 
 use super::anchor::anchored;
 use super::planning::{Planned, plan};
@@ -12,6 +13,7 @@ use super::readiness::{Draft, check_readiness};
 use super::target::Target;
 use super::targets::{Targets, targets};
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
 use crate::model::members::Quorum;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Intent, Milestone};
@@ -41,7 +43,11 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
     let unjudged = unjudged(proposer, &restored, &all_planned);
 
     let mut etcd = BTreeMap::new();
-    let mut warnings = Vec::new();
+    let mut warnings: Vec<Warning> = restored
+        .iter()
+        .filter_map(|target| target.members.warning())
+        .collect();
+    warnings.extend(warning_of_future_time(proposer));
     let mut asked = Vec::new();
     for (name, planned) in all_planned {
         for volume in &planned.unjudged {
@@ -96,6 +102,21 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
             unjudged,
         },
     )
+}
+
+/// A local time east of UTC selects the newest point, which may already have the damage.
+fn warning_of_future_time(proposer: &Proposer<'_>) -> Option<Warning> {
+    let at = proposer.request.at?;
+    if at.duration_since(proposer.now) <= CLOCKS_DIFFER {
+        return None;
+    }
+    let (at, now) = (Slot::at(at), Slot::at(proposer.now));
+    let message = text![
+        field!(recover.at),
+        " is {at}, which is in the future, so it selects the newest recovery point. It is now \
+         {now}. Both times are UTC: check the time zone"
+    ];
+    Some(Warning::new(WarningType::TimeInFuture, message))
 }
 
 /// The survivors that need a probe, if there are any.

@@ -1,10 +1,12 @@
 //! Refuses to choose by itself where the newest point may not have the data that the operator
 //! wants. She then names a time.
 
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::recover::{Recover, Way};
 use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::proposed::NoProposal;
@@ -13,8 +15,9 @@ use super::target::Target;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
+use crate::model::point::advice::{accept_data, verify_event};
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::{self, KEPT_FOR};
+use crate::model::point::replaced_data::{self, KEPT_FOR, Replacement};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::model::snapshot::OurSnapshot;
 use crate::recover::points::Points;
@@ -31,7 +34,7 @@ pub(super) fn refuse_if_it_runs_on_other_data(
     }
 }
 
-/// Refuses a point that has other data than the points shortly before it.
+/// Refuses a point that has other data than the points shortly before it, unless that was accepted.
 pub(super) fn refuse_if_data_were_replaced(
     points: &Points<'_>,
     point: &RecoveryPoint,
@@ -47,6 +50,9 @@ pub(super) fn refuse_if_data_were_replaced(
     let Some(replacement) = replaced_data::recent(own_points, point) else {
         return Ok(());
     };
+    if replacement.is_accepted {
+        return Ok(());
+    }
     // One of these may be the last point before the change.
     for between in points
         .all
@@ -64,9 +70,11 @@ pub(super) fn refuse_if_data_were_replaced(
     };
     let message = text![
         format!(
-            "the data of {name} were replaced between {} and {}, so ",
+            "the data of {name} were replaced between {} and {}. ",
             replacement.before, replacement.after
         ),
+        how_to_accept(points, &replacement),
+        ". Otherwise ",
         field!(recover.at),
         " must say which data you want. ",
         "For the newest point, ",
@@ -75,6 +83,37 @@ pub(super) fn refuse_if_data_were_replaced(
         roll_back_to(replacement.before),
     ];
     Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).into())
+}
+
+fn how_to_accept(points: &Points<'_>, replacement: &Replacement) -> Text {
+    let etcd_cluster = &points.etcd_cluster;
+    let mut advice =
+        text!["If that was intended, accept the new data, and a recovery will keep it. "];
+    // `backup` reads no snapshot, and this run writes no verdict.
+    for point in &points.all {
+        let slot = point.slot;
+        if [replacement.before, replacement.after].contains(&slot)
+            && !points.has_verdict_tags(point)
+        {
+            advice.push(text![
+                "That needs the verdicts of {slot}, so first ",
+                Remedy::send(verify_event(etcd_cluster, slot)),
+                ". "
+            ]);
+        }
+    }
+    text![advice, "To accept it, ", accept_data(etcd_cluster)]
+}
+
+/// A node could forge an acceptance, so a plan that relies on one names it.
+pub(super) fn warning_of_accepted_data(
+    Target { points, members }: &Target<'_>,
+    point: &RecoveryPoint,
+) -> Option<Warning> {
+    let replacement = replaced_data::recent(members.roster.own_points(&points.all), point)?;
+    replacement
+        .is_accepted
+        .then(|| replacement.warning(&points.etcd_cluster))
 }
 
 /// The newest recent point in which most members had other volumes than the blank ones of this

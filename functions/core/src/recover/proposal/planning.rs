@@ -14,7 +14,7 @@ use super::damaged;
 use super::newer_backup;
 use super::other_data::{
     refuse_if_data_were_discarded, refuse_if_data_were_replaced, refuse_if_it_runs_on_other_data,
-    refuse_if_of_a_deleted_cluster,
+    refuse_if_of_a_deleted_cluster, warning_of_accepted_data,
 };
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
@@ -103,6 +103,7 @@ fn continue_from_survivors(
     let checked = check_restoration(proposer, etcd_cluster, point.slot, Some(&beside))?;
 
     let mut warnings = checked.warnings;
+    warnings.extend(warning_of_accepted_data(target, point));
     for sentence in passed_over {
         let message = format!("{}: {sentence}", etcd_cluster.name);
         warnings.push(etcd_cluster.warning(WarningType::MemberPassedOver, message));
@@ -179,7 +180,7 @@ fn go_back(
     }
     let checked = check_restoration(proposer, etcd_cluster, point.slot, None)?;
 
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(warning_of_accepted_data(target, point));
     warnings.extend(points.warning_of_newer_points(point, request.at)?);
     warnings.extend(points.warnings_of_findings(point, proposer.now));
     warnings.extend(checked.warnings);

@@ -74,8 +74,14 @@ fn state_of_the_groups(observed: &Observed, record: &Record) -> Vec<Step> {
 
 /// This tool never deletes a volume.
 fn delete_retired_volumes(observed: &Observed, record: &Record) -> Option<Step> {
+    let left_over = record
+        .intent
+        .etcd
+        .keys()
+        .flat_map(|name| observed.left_over(record, name));
     let retired: Vec<&VolumeId> = record
         .volumes()
+        .chain(left_over)
         .filter(|id| observed.volume(id).is_some_and(Volume::is_retired))
         .collect();
     if retired.is_empty() {

@@ -161,6 +161,7 @@ fn etcd_cluster_report(
         old_volumes: members
             .iter()
             .flat_map(|member| member.old)
+            .chain(observed.left_over(record, name))
             .map(ToString::to_string)
             .collect(),
         ..only_restarted

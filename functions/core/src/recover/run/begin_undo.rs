@@ -2,6 +2,7 @@
 //! run on the old volumes, the restored one must go on.
 
 use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::text;
 use jiff::SignedDuration;
 
@@ -133,7 +134,18 @@ fn check_etcd_cluster(run: Run<'_>, name: &EtcdCluster, old_volumes: &[&OldVolum
             .filter(|old| old.member_ref == member.member_ref);
         has_old_volume && own.all(|old| old.is_sound(observed))
     };
-    if members.iter().filter(is_sound).count() >= quorum(members.len()) {
+    // etcd may have voters that no tag lists. A member that had stopped may know of removed ones.
+    let recorded = old_volumes
+        .iter()
+        .filter_map(|old| observed.position(&old.probe?.id))
+        .max_by_key(|position| position.last)
+        .and_then(|position| position.voters);
+    let voters = recorded.map_or(0, |voters| voters.count).max(members.len());
+    // After the cut, an undo ends only with a leader, even if no volume was retired yet.
+    let would_never_end = old_volumes.is_empty()
+        && !run.volumes().are_as_found()
+        && observed.judge(name).finding_kind() == Some(FindingKind::MissingVoters);
+    if members.iter().filter(is_sound).count() >= quorum(voters) && !would_never_end {
         return Ok(());
     }
 
@@ -143,8 +155,8 @@ fn check_etcd_cluster(run: Run<'_>, name: &EtcdCluster, old_volumes: &[&OldVolum
     {
         return Err(Action::Stop {
             why: text![
-                "too few of the old volumes of {name} have an etcd that could start, so nothing \
-                 was undone"
+                "too few of the old volumes of {name} have an etcd that could start and elect a \
+                 leader, so nothing was undone"
             ],
             probes: probes_of_the_undo(run),
         });

@@ -9,7 +9,7 @@ use super::operator::{roll_back, undo};
 use super::world::{POINT, World};
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::snapshot::SnapshotState;
-use crate::model::store::contents::{Backup, Control, Store, UnreadableStore};
+use crate::model::store::contents::{Backup, Store, UnreadableStore};
 use crate::recover::{Proposed, Request};
 
 /// A cluster whose volumes have protokube's layout, and whose stores are empty.
@@ -18,13 +18,7 @@ fn of_protokube() -> World {
     for disk in world.disks.values_mut().chain(world.contents.values_mut()) {
         disk.layout = Some(Layout::Protokube);
     }
-    for (name, store) in &mut world.aws.stores {
-        let store = store.as_mut().unwrap();
-        store.control = Control::default();
-        store.spec = Err(UnreadableStore::because("it is missing"));
-        store.spec_written = None;
-        world.aws.backups.insert(name.clone(), Ok(Store::default()));
-    }
+    world.empty_the_stores();
     world
 }
 

@@ -17,7 +17,7 @@ use super::super::{
     AwsCall, ControlFiles, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch,
     Lifecycle, NewSnapshot, Observed, Reading,
 };
-use super::life::Etcds;
+use super::life::{Etcds, as_read};
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -32,7 +32,7 @@ use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::retirement::TagChange;
 use crate::model::snapshot::{Snapshot, SnapshotState};
-use crate::model::store::contents::Control;
+use crate::model::store::contents::{Control, Store, UnreadableStore};
 use crate::recover::StoreSpec;
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
@@ -69,6 +69,8 @@ pub(super) struct World {
     pub now: Timestamp,
     pub pace: Pace,
     pub never: BTreeSet<(Never, Zone)>,
+    /// Nodes that run, and attach no volume (kops#5410).
+    pub attach_nothing: BTreeSet<InstanceId>,
     /// What AWS shows, and what the present run has read and made.
     pub aws: Observed,
     /// The etcd on each volume, and in each snapshot.
@@ -129,6 +131,7 @@ impl World {
                 snapshot: 5,
             },
             never: BTreeSet::new(),
+            attach_nothing: BTreeSet::new(),
             aws: Observed::of(Cluster::parse(CLUSTER).unwrap()),
             disks: BTreeMap::new(),
             contents: BTreeMap::new(),
@@ -347,6 +350,17 @@ impl World {
             .unwrap()
     }
 
+    /// Under protokube, nothing writes to etcd-manager's stores.
+    pub(super) fn empty_the_stores(&mut self) {
+        for (name, store) in &mut self.aws.stores {
+            let store = store.as_mut().unwrap();
+            store.control = Control::default();
+            store.spec = Err(UnreadableStore::because("it is missing"));
+            store.spec_written = None;
+            self.aws.backups.insert(name.clone(), Ok(Store::default()));
+        }
+    }
+
     /// Writes a version of etcd into the store's spec now.
     pub(super) fn write_spec(&mut self, etcd: &str, version: &str) {
         self.store(etcd).spec = Ok(StoreSpec {
@@ -405,7 +419,9 @@ impl World {
 
     pub(super) fn read(&mut self, snapshots: &[SnapshotId]) {
         for id in snapshots {
-            self.aws.found.insert(id.clone(), self.contents[id].clone());
+            self.aws
+                .found
+                .insert(id.clone(), as_read(&self.contents[id]));
         }
     }
 
@@ -689,7 +705,8 @@ impl World {
 
     fn attach_volumes(&mut self) {
         let has_booted = |node: &&Instance| {
-            node.state == InstanceState::Alive
+            !self.attach_nothing.contains(&node.id)
+                && node.state == InstanceState::Alive
                 && self.now >= node.launched + seconds(self.pace.boot)
         };
         for node in self.aws.nodes.iter().filter(has_booted) {

@@ -19,6 +19,7 @@ use super::{cut_over, later_stage};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::Generation;
+use crate::model::members::Members;
 use crate::model::restoration::member_plan::{MemberPlan, MemberPlans};
 use crate::model::restoration::planned_volume::{Purpose, VolumeTemplate};
 use crate::model::restoration::size::{enlargement_if_full, larger_than_the_spec};
@@ -66,7 +67,8 @@ pub fn plan(
         &plans.restored,
     ));
 
-    let mut warnings = observed.warnings.clone();
+    let mut warnings = Vec::from_iter(situation.members.as_ref().and_then(Members::warning));
+    warnings.extend_from_slice(&observed.warnings);
     warnings.extend_from_slice(&selection.warnings);
     warnings.extend(size_warning);
     warnings.extend(staging.warning);

@@ -9,7 +9,7 @@ use etcd_backup_contract::{field, text};
 
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
-use crate::model::point::advice::{verify_event, ways_out};
+use crate::model::point::advice::{verify_event, voters_missing, ways_out};
 use crate::model::raft::set::{Contradiction, Set};
 use crate::model::raft::verdict::Verdict;
 use crate::model::restoration::source::Source;
@@ -21,7 +21,7 @@ use crate::restore::selection::selected::Selection;
 pub(super) struct Staging {
     pub stages: Stages,
     pub refusals: Vec<Refusal>,
-    /// That the operator has allowed an unknown order.
+    /// That the operator has allowed an unknown order, or that no order gives a leader.
     pub warning: Option<Warning>,
 }
 
@@ -58,6 +58,9 @@ impl Staging {
             Some(Set::Contradicts(contradiction)) => {
                 self.refusals
                     .push(members_contradict(contradiction, request, selection));
+            }
+            Some(Set::NoMajority(no_majority)) => {
+                self.warning = Some(voters_missing(etcd_cluster, *no_majority));
             }
             Some(Set::Unknown { .. }) if request.allows(Allow::Unordered) => {
                 self.warning = Some(unknown_order_is_allowed(etcd_cluster));

@@ -12,6 +12,7 @@ use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::Existing;
 use crate::model::point::advice::{restore_unsupported, verify_event};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::replaced_data::volumes;
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
 use crate::model::restoration::point::RecoveryPoints;
@@ -45,7 +46,7 @@ pub(super) fn latest<'p>(
     let mut skipped = Vec::new();
     let mut advice = None;
     for point in &points.newest_first {
-        let Some(why) = reason_to_skip(point, requirements) else {
+        let Some(why) = reason_to_skip(point, points, requirements) else {
             return Ok(Latest {
                 point,
                 skipped: skipped_warning(etcd_cluster, point.slot, &skipped, advice),
@@ -102,7 +103,11 @@ fn skipped_warning(
 }
 
 /// Why the point cannot be `latest`, if there is a reason.
-fn reason_to_skip(point: &RecoveryPoint, requirements: Requirements) -> Option<Text> {
+fn reason_to_skip(
+    point: &RecoveryPoint,
+    points: &RecoveryPoints<'_>,
+    requirements: Requirements,
+) -> Option<Text> {
     if let Some(why) = point.why_unusable() {
         return Some(why.to_string().into());
     }
@@ -111,10 +116,47 @@ fn reason_to_skip(point: &RecoveryPoint, requirements: Requirements) -> Option<T
     {
         return Some(why);
     }
+    if requirements.known_order
+        && let Some(damaged) = last_read_if_damaged(point, points)
+    {
+        return Some(text![
+            "it has not been read by `verify`, and etcd could not start from {damaged}"
+        ]);
+    }
     if requirements.verified && point.verdict() != Some(Verdict::Ok) {
         return Some(text!["not every member was found `ok`"]);
     }
     None
+}
+
+/// The warning for an operator who names an unread point that follows a damaged one.
+pub(super) fn warning_of_earlier_damage(
+    point: &RecoveryPoint,
+    points: &RecoveryPoints<'_>,
+) -> Option<Warning> {
+    let damaged = last_read_if_damaged(point, points)?;
+    let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
+    let message = text![
+        "{slot} has not been read, and etcd could not start from the same volumes at {damaged}. To \
+         verify it first, ",
+        Remedy::send(verify_event(etcd_cluster, slot))
+    ];
+    Some(etcd_cluster.warning(WarningType::NotExamined, message))
+}
+
+/// The last verified state of an unread point's volumes, if etcd could not start from it. The only
+/// member of an etcd cluster otherwise needs no verdict.
+fn last_read_if_damaged(point: &RecoveryPoint, points: &RecoveryPoints<'_>) -> Option<Slot> {
+    if point.expected().len() > 1 || !point.is_unread() {
+        return None;
+    }
+    let last_read = points
+        .newest_first
+        .iter()
+        .filter(|earlier| earlier.slot < point.slot && !earlier.is_unread())
+        .find(|earlier| volumes(earlier) == volumes(point))?;
+    let is_damaged = last_read.is_corrupt() || why_it_cannot_start(last_read).is_some();
+    (is_damaged && !last_read.has_outdated_verdict()).then_some(last_read.slot)
 }
 
 /// Why the point's members cannot start in a known order, if they cannot.
@@ -127,6 +169,7 @@ fn why_it_cannot_start(point: &RecoveryPoint) -> Option<Text> {
         Set::Contradicts(contradiction) => {
             Some(text!["its members contradict each other: {contradiction}"])
         }
+        Set::NoMajority(no_majority) => Some(text!["{no_majority}"]),
         Set::Unknown { why, .. } => Some(why.into()),
     }
 }
@@ -145,7 +188,12 @@ fn only_lacks_reading(point: &RecoveryPoint) -> bool {
     if point.has_outdated_verdict() {
         return point.state() == PointState::Complete && point.flaw().is_none();
     }
-    point.counts() && matches!(point.set(), Set::Unknown { unread: true, .. })
+    let lacks_verdicts = match point.set() {
+        Set::Unknown { unread, .. } => unread,
+        Set::Ordered(_) => point.is_unread(),
+        Set::Contradicts(_) | Set::NoMajority(_) => false,
+    };
+    point.counts() && lacks_verdicts
 }
 
 /// The warning that there are newer snapshots than those of `latest`, which do not count.

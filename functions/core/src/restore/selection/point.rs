@@ -6,7 +6,9 @@ use etcd_backup_contract::advice::{about, join, valued};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 
-use super::latest::{Requirements, latest, newer_uncounted, newer_unread};
+use super::latest::{
+    Requirements, latest, newer_uncounted, newer_unread, warning_of_earlier_damage,
+};
 use super::selected::{RollBack, Selection};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
@@ -43,6 +45,7 @@ pub(super) fn select_point<'a>(
             latest.point
         }
     };
+    warnings.extend(warning_of_earlier_damage(point, &points));
     warnings.extend(replaced_data::warning(
         etcd_cluster,
         &points.newest_first,

@@ -160,12 +160,15 @@ pub(super) fn snapshots() -> Vec<Snapshot> {
 /// An etcd cluster of one member: its volume and its snapshot.
 pub(super) fn of_one() -> (Volume, Snapshot) {
     let volume = old_volume("a").tagged("k8s.io/etcd/main", "a/a");
-    (
-        volume,
-        snapshots()
-            .remove(0)
-            .marked(&[("etcd-backup/member", "a/a")]),
-    )
+    let mut snapshot = snapshots()
+        .remove(0)
+        .marked(&[("etcd-backup/member", "a/a")]);
+    let verdict = snapshot
+        .tags
+        .get_mut("etcd-backup/verified")
+        .expect("a verdict");
+    *verdict = verdict.replace("voters=3", "voters=1");
+    (volume, snapshot)
 }
 
 pub(super) fn master(instance: &str, zone: &str, group: Option<&str>) -> Master {

@@ -29,7 +29,7 @@ use tokio::sync::watch;
 pub(crate) use self::flags::Objects;
 use self::flags::Wanted;
 use self::log_preview::show_newest_accidents;
-use crate::choose::named;
+use crate::choose::{Purpose, named};
 use crate::command::Command;
 use crate::failure::interrupted_while_reading;
 use crate::filter::keys;
@@ -144,7 +144,7 @@ async fn choose_points(
         let name = event.etcd_cluster.as_deref().unwrap_or("main");
         event.to = Some(
             session
-                .point_up_to(cluster, name, flag::TO_AT, to_at)
+                .point_up_to(cluster, name, flag::TO_AT, to_at, Purpose::Read)
                 .await?,
         );
     }

@@ -239,12 +239,8 @@ fn judge_alike<'a>(
     if let Some(newest) = judged.first_mut() {
         newest.reasons.insert(KeepReason::NewestComplete);
     }
-    if findings == Findings::Used
-        && let Some(verified) = judged
-            .iter_mut()
-            .find(|candidate| candidate.point.is_verified())
-    {
-        verified.reasons.insert(KeepReason::NewestVerified);
+    if findings == Findings::Used {
+        keep_newest_verified(&mut judged);
     }
     for candidate in judged
         .iter_mut()
@@ -256,6 +252,17 @@ fn judge_alike<'a>(
     // This comes last, because it looks at which points the other rules keep.
     keep_first_of_replacement(&mut judged);
     judged
+}
+
+fn keep_newest_verified(judged: &mut [Judged<'_>]) {
+    if let Some(verified) = judged.iter_mut().find(|one| one.point.is_verified()) {
+        verified.reasons.insert(KeepReason::NewestVerified);
+    }
+    if let Some(newest) = judged.iter_mut().find(|one| one.point.has_verified_files())
+        && !newest.point.is_verified()
+    {
+        newest.reasons.insert(KeepReason::WouldStayIfSound);
+    }
 }
 
 /// restic's counted rules: they keep the newest point of each unit until the count is used up. If

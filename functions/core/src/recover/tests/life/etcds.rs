@@ -24,6 +24,17 @@ pub(super) fn last_write(disk: &Findings) -> Option<Write> {
     disk.db_bytes.map(Write)
 }
 
+pub(super) const ETCD_2: &str = "2.2";
+
+/// What `verify` sees of a disk. etcd 2 has no database, from which the other values would come.
+pub(in crate::recover::tests) fn as_read(disk: &Findings) -> Findings {
+    let mut found = disk.clone();
+    if found.etcd_version.as_deref() == Some(ETCD_2) {
+        (found.revision, found.consistent_index, found.voters) = (None, None, None);
+    }
+    found
+}
+
 pub(super) fn blank_disk() -> Findings {
     Findings {
         verdict: Verdict::Corrupt,
@@ -43,6 +54,13 @@ pub(in crate::recover::tests) struct Etcds {
     pub(super) serving: BTreeMap<String, Vec<VolumeId>>,
     /// Damaged volumes whose etcd has not noticed. It runs until its node ends.
     pub(super) unnoticed: BTreeSet<VolumeId>,
+    /// Intact volumes whose etcd has stopped, until somebody repairs or replaces its node.
+    pub(super) hung: BTreeSet<VolumeId>,
+    /// After how many more steps a membership change of `main` stops. A step removes, adds or starts
+    /// one member.
+    pub(super) steps_left: Option<usize>,
+    /// Blank volumes whose members are voters already, and have not started.
+    added: BTreeMap<VolumeId, EtcdId>,
 }
 
 impl Etcds {
@@ -71,7 +89,7 @@ impl Etcds {
         }
     }
 
-    fn new_id(&mut self, member: &str) -> EtcdId {
+    pub(super) fn new_id(&mut self, member: &str) -> EtcdId {
         let id = EtcdId(self.names.len() as u64 + 1);
         self.names.insert(id, member.to_owned());
         id
@@ -98,15 +116,19 @@ impl Etcds {
             let mut started = BTreeMap::new();
             for volume in &world.aws.volumes {
                 if !world.runs_etcd(volume) {
+                    self.hung.remove(&volume.id);
                     self.unnoticed.remove(&volume.id);
-                } else if etcd_of(volume) == etcd {
+                } else if etcd_of(volume) == etcd && !self.hung.contains(&volume.id) {
                     started.insert(volume.id.clone(), member_in(&volume.zone).to_owned());
                 }
+            }
+            for volume in started.keys() {
+                self.start_if_added(world, &etcd, volume);
             }
             let mut serving = self.quorum_among(world, started.keys());
             if let Some(leader) = serving.first() {
                 let mut state = world.disks[leader].clone();
-                serving.extend(self.change_members(world, &started, &mut state));
+                serving.extend(self.change_members(world, &etcd, &started, &mut state));
                 self.write(world, &etcd, state, &serving);
             }
             self.serving.insert(etcd, serving);
@@ -138,24 +160,49 @@ impl Etcds {
         running
     }
 
+    fn may_take_a_step(&mut self, etcd: &str) -> bool {
+        match &mut self.steps_left {
+            Some(left) if etcd == "main" => {
+                let may = *left > 0;
+                *left = left.saturating_sub(1);
+                may
+            }
+            _ => true,
+        }
+    }
+
+    /// A member that was added needs no quorum to start.
+    fn start_if_added(&mut self, world: &mut World, etcd: &str, volume: &VolumeId) -> bool {
+        if !self.added.contains_key(volume) || !self.may_take_a_step(etcd) {
+            return false;
+        }
+        let disk = world.disks.get_mut(volume).unwrap();
+        (disk.verdict, disk.member_id) = (Verdict::Ok, self.added.remove(volume));
+        true
+    }
+
     /// Returns the volumes on which members have joined.
     fn change_members(
         &mut self,
         world: &mut World,
+        etcd: &str,
         started: &BTreeMap<VolumeId, String>,
         leader: &mut Findings,
     ) -> Vec<VolumeId> {
         let voters = leader.voters.as_mut().unwrap();
-        voters.retain(|id| world.members.contains(&self.names[id].as_str()));
+        voters.retain(|id| {
+            world.members.contains(&self.names[id].as_str()) || !self.may_take_a_step(etcd)
+        });
         let mut joined = Vec::new();
         for (volume, member) in started {
-            let disk = world.disks.get_mut(volume).unwrap();
-            if *disk == blank_disk() {
+            if world.disks[volume] == blank_disk() && self.may_take_a_step(etcd) {
                 voters.retain(|id| self.names[id] != *member);
                 let id = self.new_id(member);
                 voters.push(id);
-                (disk.verdict, disk.member_id) = (Verdict::Ok, Some(id));
-                joined.push(volume.clone());
+                self.added.insert(volume.clone(), id);
+                if self.start_if_added(world, etcd, volume) {
+                    joined.push(volume.clone());
+                }
             }
         }
         joined

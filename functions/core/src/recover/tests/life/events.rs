@@ -17,6 +17,9 @@ pub(super) enum Accident {
     LogDamaged,
     GroupEmptied,
     GroupDeleted,
+    /// etcd stops on an intact volume (kops#8959).
+    EtcdStops,
+    NodeAttachesNothing,
 }
 
 impl Life {
@@ -43,11 +46,15 @@ impl Life {
 
     /// All is well before.
     pub(super) fn change_on_purpose(&mut self) -> Kept {
-        match self.below(10) {
-            0..=2 => self.resize(),
+        match self.below(14) {
+            // protokube changes no members by itself, and has no backups to restore.
+            0..=2 if !self.has_etcd_2 => self.resize(),
             3 => self.roll_back_and_perhaps_undo(),
             4 => self.delete_and_create_again(),
             5 => self.back_up_by_hand(),
+            6 | 7 if !self.has_etcd_2 => self.restore_a_backup_some_hours_later(),
+            8 => self.roll_the_nodes(),
+            9 => self.shut_down_overnight(),
             _ => self.let_time_pass(),
         }
     }
@@ -59,12 +66,30 @@ impl Life {
         } else {
             3
         };
-        self.resize_to(size);
+        if self.one_in(2) {
+            let steps = self.below(4);
+            self.resize_with_a_pause(size, steps)?;
+        } else {
+            self.resize_to(size);
+        }
         self.wait_hours(1)?;
         if self.one_in(3) {
             self.wait_days(19)?;
         }
         Ok(())
+    }
+
+    fn restore_a_backup_some_hours_later(&mut self) -> Kept {
+        self.wait_hours(4)?;
+        let etcd = self.pick(self.etcd_clusters);
+        if self.one_in(2) {
+            self.replace_all_volumes(etcd);
+        }
+        self.restore_a_backup(etcd);
+        if self.one_in(2) {
+            self.visit()?;
+        }
+        self.wait_hours(4)
     }
 
     fn roll_back_and_perhaps_undo(&mut self) -> Kept {
@@ -111,6 +136,10 @@ impl Life {
         if self.is_well() && self.one_in(6) {
             return self.empty_some_hours_later(etcd);
         }
+        if self.is_well() && !self.has_etcd_2 && self.one_in(12) {
+            self.add_a_voter_that_never_starts(etcd);
+            return Ok(());
+        }
         let accident = self.pick(&[
             Accident::VolumeLost,
             Accident::VolumeLost,
@@ -121,7 +150,15 @@ impl Life {
             Accident::LogDamaged,
             Accident::GroupEmptied,
             Accident::GroupDeleted,
+            Accident::EtcdStops,
+            Accident::NodeAttachesNothing,
         ]);
+        // Nothing shows that another etcd cluster has stopped, because it may be idle.
+        let etcd = if matches!(accident, Accident::EtcdStops) {
+            "main"
+        } else {
+            etcd
+        };
         let mut members = self.world.members.clone();
         for _ in 0..self.below(members.len()) {
             members.remove(self.below(members.len()));
@@ -165,7 +202,29 @@ impl Life {
                 }
             }
             Accident::GroupDeleted => self.delete_group(member),
+            Accident::EtcdStops => {
+                self.etcds_mut().hung.insert(volume);
+            }
+            Accident::NodeAttachesNothing => {
+                if self.has_group(member) {
+                    self.replace_node(member);
+                    for node in self.world.group(member).members.clone() {
+                        self.world.attach_nothing.insert(node.id);
+                    }
+                }
+            }
         }
+    }
+
+    /// kops#3412. If a quorum remains, etcd-manager removes that voter again.
+    pub(super) fn add_a_voter_that_never_starts(&mut self, etcd: &str) {
+        self.tell(format!("{etcd} gets a voter that never starts"));
+        let id = self.etcds_mut().new_id("stranger");
+        for volume in self.etcds().serving[etcd].clone() {
+            let disk = self.world.disks.get_mut(&volume).unwrap();
+            disk.voters.as_mut().unwrap().push(id);
+        }
+        self.settle();
     }
 
     fn empty_some_hours_later(&mut self, etcd: &'static str) -> Kept {
@@ -179,11 +238,15 @@ impl Life {
         Ok(())
     }
 
-    /// etcd-manager moves the data to its trashcan (etcd-manager#299).
+    /// etcd-manager moves the data to its trashcan (etcd-manager#299), or protokube starts anew.
     pub(super) fn empty(&mut self, etcd: &'static str) {
         self.tell(format!("{etcd} is emptied"));
         self.emptied.insert(etcd, self.etcds().newest[etcd]);
-        self.start_empty_etcd(etcd);
+        if self.has_etcd_2 {
+            self.start_etcd_2_on_blank_volumes(etcd);
+        } else {
+            self.start_empty_etcd(etcd);
+        }
         self.settle();
     }
 }

@@ -1,8 +1,10 @@
 //! The operator. She reads no sentence, and follows the commands and events in our advice.
 
 use etcd_backup_contract::advice::{Part, Remedy, Request, Shell, Step, Text, Tool};
-use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
+use etcd_backup_contract::links::{self, Link};
+use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::Life;
@@ -40,6 +42,27 @@ fn restores(part: &Part) -> bool {
         Part::Do(Remedy::Recover(_) | Remedy::Again(_)) => true,
         Part::Do(Remedy::Send(request)) => matches!(**request, Request::Restore(_)),
         _ => false,
+    }
+}
+
+/// The etcd cluster whose new data this command accepts.
+fn accepts_data(part: &Part) -> Option<&str> {
+    if let Part::Do(Remedy::Send(request)) = part
+        && let Request::Backup(event) = &**request
+        && event.accept_data.is_some()
+    {
+        return event.etcd_cluster.as_deref();
+    }
+    None
+}
+
+fn time_to_restore(part: &Part) -> Option<Timestamp> {
+    match part {
+        Part::Do(Remedy::Recover(command)) => command.at,
+        Part::Do(Remedy::Send(request)) if let Request::Restore(event) = &**request => {
+            event.recovery_point.as_ref()?.parse().ok()
+        }
+        _ => None,
     }
 }
 
@@ -116,20 +139,34 @@ impl Life {
             "status of {etcd_cluster}: {need}: {}",
             next_steps[0].what.as_str()
         ));
+        for step in next_steps.iter() {
+            self.repair_the_nodes(&step.what);
+        }
         let mut advised = commands(next_steps.iter().map(|step| &step.what));
         if advised.is_empty() {
             let with_details: Vec<Text> = next_steps.iter().map(Step::whole).collect();
             advised = commands(&with_details);
         }
         // The last of several steps in an outage is only for members that do not come back.
-        if *need == Need::Outage && next_steps.len() > 1 && self.has_quorum(etcd_cluster) {
+        let has_last_resort = status.finding != Some(FindingKind::NoProgress);
+        if *need == Need::Outage
+            && has_last_resort
+            && next_steps.len() > 1
+            && self.has_quorum(etcd_cluster)
+        {
             advised = commands(
                 next_steps[..next_steps.len() - 1]
                     .iter()
                     .map(|step| &step.what),
             );
         }
-        if self.is_healthy(etcd_cluster) {
+        // She can see whether the cluster works and has its objects.
+        let works = self.has_quorum(etcd_cluster) && self.has_wanted_data(etcd_cluster);
+        if status.finding == Some(FindingKind::UnreadVolumes) && advised.iter().any(restores) {
+            advised.retain(|command| restores(command) != works);
+        }
+        self.choose_the_data(&mut advised);
+        if self.is_healthy(etcd_cluster) || status.finding == Some(FindingKind::NoProgress) {
             Self::check_that_none_goes_back(&advised)?;
         }
         // These steps are only for members that do not work, while all others do.
@@ -148,6 +185,35 @@ impl Life {
             advised.retain(|command| !matches!(command, Part::Run(_)));
         }
         advised.iter().try_for_each(|command| self.follow(command))
+    }
+
+    /// She finds a fault on a node only if the advice sends her there.
+    fn repair_the_nodes(&mut self, advice: &Text) {
+        let links_to = |link: Link| advice.contains(link.path());
+        if links_to(links::ETCDCTL_ON_A_MASTER) && !self.etcds().hung.is_empty() {
+            self.etcds_mut().hung.clear();
+            self.settle();
+        }
+        // The steps that replace a member have her terminate each node without a volume.
+        if links_to(links::VOLUMES_ARE_DETACHED) || links_to(links::ONE_OF_THREE_MEMBERS_IS_LOST) {
+            self.world.attach_nothing.clear();
+        }
+    }
+
+    /// She knows when she had the data replaced on purpose.
+    fn choose_the_data(&self, advised: &mut Vec<Part>) {
+        let Some(etcd) = advised.iter().find_map(accepts_data) else {
+            return;
+        };
+        let is_hers = match advised.iter().find_map(time_to_restore) {
+            Some(before) => self.restored.get(etcd).is_some_and(|at| before <= *at),
+            None => self.has_wanted_data(etcd),
+        };
+        if is_hers {
+            advised.retain(|command| !restores(command));
+        } else {
+            advised.retain(|command| accepts_data(command).is_none());
+        }
     }
 
     pub(super) fn follow(&mut self, command: &Part) -> Kept {
@@ -233,8 +299,16 @@ impl Life {
             if request.undo {
                 return Ok(());
             }
-            let advised = commands(refusals.iter().map(|refusal| &refusal.message));
+            self.repair_the_nodes(&refusals[0].message);
+            let mut advised = commands(refusals.iter().map(|refusal| &refusal.message));
+            self.choose_the_data(&mut advised);
             let Some((last, before)) = advised.split_last() else {
+                if refusals[0]
+                    .message
+                    .contains(links::VOLUMES_ARE_DETACHED.path())
+                {
+                    return Ok(());
+                }
                 return Err("`recover` refuses without a way on".to_owned());
             };
             before.iter().try_for_each(|command| self.follow(command))?;

@@ -3,8 +3,9 @@
 use etcd_backup_contract::status::Status;
 use jiff::SignedDuration;
 
-use super::Life;
 use super::promises::Kept;
+use super::{Life, as_read};
+use crate::backup::acceptance::Acceptance;
 use crate::backup::{self, BackupPlan, Trigger};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Period;
@@ -20,7 +21,7 @@ use crate::restore::{self, Refusal, RestorePlan};
 use crate::status::assess;
 use crate::verify::{self, Periodic, Reads, VerifyPlan};
 
-const ALL: Scope = Scope {
+pub(super) const ALL: Scope = Scope {
     clusters: ClusterSet::All,
     etcd_cluster: None,
 };
@@ -94,12 +95,15 @@ impl Life {
         if event.accept_deletion == Some(true) {
             let deleted = backup::Request::accept_deletion(event, &ClusterSet::All).unwrap();
             let planned = backup::deletion::plan(self.listing(), &deleted, self.world.now);
-            let acceptance = planned.map_err(|refusal| refusal.message.to_string())?;
-            for snapshot in acceptance.points.concat() {
-                let tags = acceptance.tags.clone();
-                self.world
-                    .make(&AwsCall::Record(RecordTags { snapshot, tags }));
-            }
+            let (acceptance, _) = planned.map_err(|refusal| refusal.message.to_string())?;
+            self.record(&acceptance);
+            return Ok(());
+        }
+        if event.accept_data == Some(true) {
+            let replaced = backup::Request::accept_data(event, &ClusterSet::All).unwrap();
+            let planned = backup::new_data::plan(self.listing(), &replaced, self.world.now);
+            let (acceptance, _) = planned.map_err(|refusal| refusal.message.to_string())?;
+            self.record(&acceptance);
             return Ok(());
         }
         let id = format!("by-hand-{}", self.world.now.as_second());
@@ -107,6 +111,31 @@ impl Life {
             backup::Request::accept(event, &id, &ClusterSet::All).map_err(|why| why.to_string())?;
         self.back_up(&request);
         Ok(())
+    }
+
+    fn record(&mut self, acceptance: &Acceptance) {
+        for snapshot in acceptance.points.concat() {
+            let tags = acceptance.tags.clone();
+            self.world
+                .make(&AwsCall::Record(RecordTags { snapshot, tags }));
+        }
+    }
+
+    /// The metrics that a backup would write now.
+    pub(super) fn metrics(&self) -> Vec<backup::EtcdClusterMetrics> {
+        let plan = self.next_backup();
+        let outcomes: Vec<_> = plan
+            .etcd_clusters
+            .iter()
+            .map(backup::EtcdClusterOutcome::untried)
+            .collect();
+        backup::report(&plan, &outcomes, settings().max_skew, self.world.now).metrics
+    }
+
+    /// Takes a manual backup, and has it verified at once.
+    pub(super) fn take_a_verified_point(&mut self) -> Kept {
+        self.send_to_backup(&etcd_backup_contract::backup::Event::default())?;
+        self.verify(&verify::Request::Sweep, Reads::All)
     }
 
     /// What a backup would do now.
@@ -155,8 +184,8 @@ impl Life {
                 .list
                 .iter()
                 .find(|one| one.snapshot == snapshot.id)
-                && let Some(tag) =
-                    examination.tag_after_reading(&world.contents[&snapshot.id], world.now)
+                && let Some(tag) = examination
+                    .tag_after_reading(&as_read(&world.contents[&snapshot.id]), world.now)
             {
                 snapshot
                     .tags

@@ -1,8 +1,10 @@
 //! What kops does to the cluster. It makes a blank volume where it finds none (`EBSVolume.Find`),
 //! and leaves the volume of a removed member as it is (kops#16971).
 
+use etcd_backup_contract::findings::{Findings, Layout};
+
 use super::Life;
-use super::etcds::blank_disk;
+use super::etcds::{ETCD_2, blank_disk};
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
@@ -40,7 +42,59 @@ impl Life {
         for etcd in self.etcd_clusters {
             self.start_empty_etcd(etcd);
         }
+        if self.has_etcd_2 {
+            self.switch_to_etcd_2();
+        }
         self.settle();
+    }
+
+    /// The cluster is so old that an emptied etcd does not catch up with its log.
+    fn switch_to_etcd_2(&mut self) {
+        for volume in &self.world.aws.volumes {
+            let disk = self.world.disks.get_mut(&volume.id).unwrap();
+            disk.etcd_version = Some(ETCD_2.to_owned());
+            disk.layout = Some(Layout::Protokube);
+            disk.wal_last_index = Some(1_000_000);
+        }
+        self.world.empty_the_stores();
+    }
+
+    /// protokube starts etcd on blank volumes with its fixed token, so all ids are as before (seen
+    /// with kops 1.11.1 and etcd 2.2.1).
+    pub(super) fn start_etcd_2_on_blank_volumes(&mut self, etcd: &str) {
+        let members = self.world.members.clone();
+        let old: Vec<VolumeId> = members
+            .iter()
+            .filter_map(|member| self.volume_of(etcd, member))
+            .collect();
+        self.replace_all_volumes(etcd);
+        for (member, old) in members.iter().zip(&old) {
+            let empty = Findings {
+                db_bytes: None,
+                wal_last_index: None,
+                term: None,
+                ..self.world.disks[old].clone()
+            };
+            self.world
+                .disks
+                .insert(self.volume_of(etcd, member).unwrap(), empty);
+        }
+    }
+
+    pub(super) fn replace_all_volumes(&mut self, etcd: &str) {
+        self.world
+            .aws
+            .volumes
+            .retain(|volume| etcd_of(volume) != etcd);
+        self.update_cluster();
+    }
+
+    /// Ends a member's node. Its group launches the next one, which has not booted yet.
+    pub(super) fn replace_node(&mut self, member: &str) {
+        for node in self.world.group(member).members.clone() {
+            self.world.shut_down(&node.id);
+        }
+        self.world.pass_seconds(self.world.pace.shutdown);
     }
 
     pub(super) fn start_empty_etcd(&mut self, etcd: &str) {
@@ -68,12 +122,19 @@ impl Life {
                     self.world.disks.insert(volume.id.clone(), blank_disk());
                     self.world.aws.volumes.push(volume);
                 }
-                self.world.write_spec(etcd, "3.5.16");
+                if !self.has_etcd_2 {
+                    self.world.write_spec(etcd, "3.5.16");
+                }
             }
         }
     }
 
     pub(super) fn resize_to(&mut self, size: usize) {
+        self.begin_resize(size);
+        self.finish_resize();
+    }
+
+    pub(super) fn begin_resize(&mut self, size: usize) {
         let before = self.world.members.len();
         self.tell(format!("{before} members become {size}"));
         // A member that returns needs a blank volume.
@@ -86,7 +147,10 @@ impl Life {
         self.world.members = MEMBERS[..size].to_vec();
         self.update_cluster();
         self.settle();
-        for member in &MEMBERS[size..] {
+    }
+
+    pub(super) fn finish_resize(&mut self) {
+        for member in &MEMBERS[self.world.members.len()..] {
             self.delete_group(member);
         }
         self.settle();

@@ -4,6 +4,7 @@
 //! life that breaks a promise prints its story.
 
 mod cases;
+mod changes;
 mod etcds;
 mod events;
 mod following;
@@ -15,11 +16,12 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use jiff::Timestamp;
 use proptest::prelude::RngExt;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
-pub(super) use self::etcds::Etcds;
 use self::etcds::Write;
+pub(super) use self::etcds::{Etcds, as_read};
 use self::promises::{GoodPoint, Kept};
 use super::world::World;
 use crate::model::ec2::slot::{Period, Slot};
@@ -34,6 +36,8 @@ struct Life {
     etcd_clusters: &'static [&'static str],
     /// An explicit case has none, so that a new random draw cannot change its course.
     dice: Option<TestRng>,
+    /// Whether protokube runs etcd 2, instead of etcd-manager running etcd 3.
+    has_etcd_2: bool,
     story: Vec<String>,
     /// The last hour for which the schedule has run.
     scheduled: Slot,
@@ -41,6 +45,8 @@ struct Life {
     good_points: Vec<GoodPoint>,
     /// The last write of each etcd cluster that was emptied by accident, until it is restored.
     emptied: BTreeMap<&'static str, Write>,
+    /// When the operator last had etcd-manager restore a backup of each etcd cluster.
+    restored: BTreeMap<String, Timestamp>,
     /// Whether a plan has said, during this visit, that a member's newer data would be lost.
     was_warned: bool,
 }
@@ -53,10 +59,12 @@ impl Life {
             world,
             etcd_clusters,
             dice: None,
+            has_etcd_2: false,
             story: Vec::new(),
-            scheduled: Period::DAY.slot(jiff::Timestamp::UNIX_EPOCH),
+            scheduled: Period::DAY.slot(Timestamp::UNIX_EPOCH),
             good_points: Vec::new(),
             emptied: BTreeMap::new(),
+            restored: BTreeMap::new(),
             was_warned: false,
         }
     }
@@ -70,6 +78,7 @@ impl Life {
         let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
         Self {
             dice: Some(dice),
+            has_etcd_2: seed % 7 == 2,
             ..Self::new(etcd_clusters)
         }
     }
@@ -90,6 +99,10 @@ impl Life {
 
     fn etcds(&self) -> &Etcds {
         self.world.etcds.as_ref().unwrap()
+    }
+
+    fn etcds_mut(&mut self) -> &mut Etcds {
+        self.world.etcds.as_mut().unwrap()
     }
 
     fn tell(&mut self, what: impl Display) {

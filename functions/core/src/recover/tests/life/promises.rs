@@ -6,8 +6,7 @@ use etcd_backup_contract::status::Need;
 
 use super::Life;
 use super::etcds::{Write, last_write};
-use super::functions::settings;
-use crate::backup::{self, EtcdClusterOutcome};
+
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::fixtures::etcd_cluster;
 use crate::recover::tests::world::CLUSTER;
@@ -60,7 +59,11 @@ impl Life {
             .members
             .iter()
             .all(|member| self.works(etcd, member))
-            && self.wanted(etcd) == self.etcds().newest[etcd]
+            && self.has_wanted_data(etcd)
+    }
+
+    pub(super) fn has_wanted_data(&self, etcd: &str) -> bool {
+        self.wanted(etcd) == self.etcds().newest[etcd]
     }
 
     pub(super) fn is_well(&self) -> bool {
@@ -96,6 +99,7 @@ impl Life {
             if disks
                 .iter()
                 .all(|disk| disk.verdict == Verdict::Ok && disk.voters == disks[0].voters)
+                && disks.len() * 2 > disks[0].voters.as_ref().unwrap().len()
                 && let Some(write) = disks.into_iter().filter_map(last_write).max()
             {
                 self.good_points.push(GoodPoint {
@@ -135,6 +139,8 @@ impl Life {
                 .filter_map(|member| self.volume_of(etcd, member))
                 .map(|volume| &self.world.disks[&volume])
                 .filter(|disk| disk.verdict == Verdict::Ok)
+                // Beside a voter that cannot be started, only manual surgery saves the data.
+                .filter(|disk| self.world.members.len() * 2 > disk.voters.as_ref().unwrap().len())
                 .filter(|disk| {
                     last_write(disk).is_some_and(|write| self.etcds().has(self.wanted(etcd), write))
                 })
@@ -146,7 +152,8 @@ impl Life {
                 etcd,
                 in_a_point: point.map(|point| point.write),
                 on_a_member,
-                can_continue: on_a_member == Some(self.etcds().newest[*etcd])
+                can_continue: !self.has_etcd_2
+                    && on_a_member == Some(self.etcds().newest[*etcd])
                     && voters_then == survivor.map(|disk| &disk.voters),
             }
         };
@@ -164,6 +171,20 @@ impl Life {
             }
         }
         self.emptied.clear();
+        Ok(())
+    }
+
+    /// No alarm says that a member does not work, and `status` reports nothing urgent.
+    pub(super) fn check_that_all_is_quiet(&self) -> Kept {
+        for metrics in self.metrics() {
+            if metrics.stalled + metrics.not_working > 0 {
+                return Err(format!("a false alarm: {metrics:?}"));
+            }
+        }
+        let need = self.status().etcd_clusters[0].need;
+        if need.is_urgent() {
+            return Err(format!("a false alarm of `status`: {need}"));
+        }
         Ok(())
     }
 
@@ -195,20 +216,13 @@ impl Life {
     pub(super) fn check_that_all_agree(&mut self) -> Kept {
         let untouched = self.world.clone();
         self.verify(&verify::Request::Sweep, verify::Reads::All)?;
-        let plan = self.next_backup();
-        let outcomes: Vec<_> = plan
-            .etcd_clusters
-            .iter()
-            .map(EtcdClusterOutcome::untried)
-            .collect();
-        let report = backup::report(&plan, &outcomes, settings().max_skew, self.world.now);
+        let all_metrics = self.metrics();
         let status = self.status();
         for of_etcd in &status.etcd_clusters {
             let (id, need) = (etcd_cluster(CLUSTER, &of_etcd.etcd_cluster), of_etcd.need);
             let disagrees = |who: &str| Err(format!("{who} and `status` ({need}) disagree"));
 
-            let metrics = report
-                .metrics
+            let metrics = all_metrics
                 .iter()
                 .find(|one| one.etcd_cluster == id)
                 .unwrap();

@@ -24,6 +24,26 @@ fn a_corrupt_point_is_not_the_newest_holds_no_place_and_ends_no_window() {
     ]);
 }
 
+/// Version 0.7 kept the point of 03:00 as the newest verified one.
+#[test]
+fn missing_voters_only_add_to_what_is_kept() {
+    let of_one_member = |hour: u8, voters: Option<u8>| {
+        let mut point = complete(&format!("2026-11-23 0{hour}:00"));
+        point.snapshots.truncate(1);
+        let only = &mut point.snapshots[0];
+        only.members = Arc::new([only.member_ref.member.clone()].into());
+        only.verified =
+            voters.map(|voters| format!("ok term=2 last=2.9 commit=9 voters={voters}:1a2b3c4d"));
+        point
+    };
+    Under("keep-last=1").keeps(&[
+        (of_one_member(4, None), &[KeepLast, NewestComplete]),
+        (of_one_member(3, Some(2)), &[WouldStayIfSound]),
+        (of_one_member(2, Some(2)), &[]),
+        (of_one_member(1, Some(1)), &[NewestVerified]),
+    ]);
+}
+
 /// A volume was replaced while the slot of 03:00 was being taken. Without a verdict, the point of
 /// 02:00 would be the second one that counts.
 #[test]

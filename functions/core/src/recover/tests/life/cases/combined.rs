@@ -3,6 +3,7 @@
 use etcd_backup_contract::backup;
 
 use super::*;
+use crate::recover::tests::operator::{roll_back, undo};
 
 const ALL: &[&str] = &["a", "b", "c"];
 
@@ -86,5 +87,26 @@ fn the_quorum_ends_beside_a_member_without_a_group() {
     life.wait_days(2).unwrap();
     life.suffer(Accident::DatabaseDamaged, &["c"]);
     life.take_a_manual_backup();
+    life.ends_well();
+}
+
+#[test]
+fn only_a_partial_point_can_show_that_a_member_has_joined() {
+    let mut life = Life::of(3, ONLY_MAIN);
+    life.suffer(Accident::VolumeLost, &["c"]);
+    life.update_cluster();
+    life.settle();
+    life.suffer(Accident::VolumeLost, &["b"]);
+    life.ends_well();
+}
+
+#[test]
+fn an_undo_just_after_the_cut_would_wait_for_a_missing_voter() {
+    let mut life = Life::of(1, ONLY_MAIN);
+    life.add_a_voter_that_never_starts("main");
+    life.hours_pass(3);
+    life.world.run_until(&roll_back(), "record recover-cut");
+    life.recover(&undo()).unwrap();
+    life.follow_status().unwrap();
     life.ends_well();
 }

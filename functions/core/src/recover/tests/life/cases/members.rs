@@ -168,3 +168,16 @@ fn beside_a_zone_that_is_down_recover_says_first_that_there_is_a_quorum() {
         "{refusal:?}"
     );
 }
+
+#[test]
+fn a_recovery_from_a_survivor_lists_the_left_over_volumes_that_it_retires() {
+    let mut life = shrunk(5, 3);
+    let left_over = ["d", "e"].map(|member| life.volume_of("main", member).unwrap().to_string());
+    life.suffer(Accident::VolumeLost, &["a", "b"]);
+    let plan = life.planned(&Request::default());
+    assert!(!kinds(&plan.warnings).contains(&WarningType::VolumesNotAccepted));
+    assert_eq!(plan.etcd_clusters[0].old_volumes, left_over);
+    let result = life.world.recover(&Request::default());
+    assert_eq!(result.etcd_clusters[0].continued_from, ["c"]);
+    assert_eq!(result.etcd_clusters[0].old_volumes, left_over);
+}

@@ -3,18 +3,25 @@
 mod combined;
 mod damage;
 mod deletion;
+mod health;
 mod members;
+mod new_data;
 mod points;
 mod same_second;
 
 use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
-use etcd_backup_contract::warning::WarningType;
+use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::events::Accident;
 use super::{BOTH, Life, ONLY_MAIN};
-use crate::recover::{Outcome, Proposed, Request};
-use crate::restore::RefusalKind;
+use crate::model::fixtures::main_of_example;
+use crate::recover::{Outcome, Proposed, Request, Response};
+use crate::restore::{Mode, RefusalKind};
+
+fn kinds(warnings: &[Warning]) -> Vec<WarningType> {
+    warnings.iter().map(|warning| warning.kind).collect()
+}
 
 impl Life {
     /// It is just after 05:00, and the point of that hour is verified.
@@ -38,6 +45,18 @@ impl Life {
 
     fn most_urgent(&self) -> EtcdClusterStatus {
         self.status().etcd_clusters.remove(0)
+    }
+
+    fn planned_point(&self) -> String {
+        let plan = self.plan(main_of_example().event(Mode::Plan)).unwrap();
+        plan.slot.unwrap().time().strftime("%dT%R").to_string()
+    }
+
+    fn planned(&mut self, request: &Request) -> Response {
+        match self.world.dry_run(request) {
+            Proposed::Ready(proposal) => proposal.response,
+            other => panic!("it is not ready: {other:?}"),
+        }
     }
 
     fn refusal(&mut self, request: &Request) -> RefusalKind {

@@ -7,7 +7,7 @@ use crate::model::ec2::tags;
 use crate::recover::tests::operator::roll_back;
 
 impl Life {
-    fn has_point(&self, clock: &str) -> bool {
+    pub(super) fn has_point(&self, clock: &str) -> bool {
         let time = format!("2026-11-23T{clock}Z");
         let mut snapshots = self.world.aws.snapshots.iter();
         snapshots.any(|snapshot| tags::is(&snapshot.tags, tags::RECOVERY_POINT, &time))
@@ -90,4 +90,28 @@ fn the_offered_way_back_names_no_point_of_blank_volumes() {
         panic!("{notice:?}");
     };
     assert_eq!(offered.at, "2026-11-23T05:00:00Z".parse().ok());
+}
+
+#[test]
+fn a_time_in_the_future_gets_a_warning() {
+    let mut life = Life::of(1, ONLY_MAIN);
+    for (time, is_future) in [("05:01", false), ("06:00", true)] {
+        let at = format!("2026-11-23T{time}Z").parse().ok();
+        let plan = life.planned(&Request { at, ..roll_back() });
+        assert_eq!(
+            kinds(&plan.warnings).contains(&WarningType::TimeInFuture),
+            is_future
+        );
+    }
+}
+
+/// kubernetes#88574
+#[test]
+fn an_unread_point_of_one_member_is_skipped_only_after_a_corrupt_one() {
+    let mut life = Life::of(1, ONLY_MAIN);
+    life.hours_pass(2);
+    assert_eq!(life.planned_point(), "23T07:00");
+    life.suffer(Accident::DatabaseDamaged, &["a"]);
+    life.hours_pass(2);
+    assert_eq!(life.planned_point(), "23T07:00");
 }

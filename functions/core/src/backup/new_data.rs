@@ -1,0 +1,109 @@
+//! Decides `accept_data`: which recovery points are the first with data that was replaced on purpose.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::backup::{AcceptedReplacement, DataResponse, Outcome};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use jiff::Timestamp;
+
+use super::acceptance::{Acceptance, Subject};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::inventory::account::Inventory;
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::members::Signs;
+use crate::model::point::advice::{back_up_and_verify, verify_event};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::replaced_data::{self, PointFindings, Replacement};
+
+/// Finds the last replacement of each etcd cluster. The response is that of a dry run.
+pub fn plan(
+    listing: Listing,
+    subject: &Subject,
+    now: Timestamp,
+) -> Result<(Acceptance, DataResponse), Refusal> {
+    let scope = subject.scope();
+    let inventory = Inventory::of(Signs::of(&listing.volumes), listing.snapshots, &scope, now);
+    let alike = inventory.existing.alike(&scope);
+    let states = inventory.into_states(Slot::at(now));
+    let Some(most_important) = states
+        .iter()
+        .max_by_key(|state| state.etcd_cluster.is_main())
+    else {
+        let message = text!["{scope} has no recovery points in this account and region"];
+        return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(alike));
+    };
+
+    let mut points = Vec::new();
+    let mut replacements = BTreeMap::new();
+    for state in &states {
+        let Some(replacement) = last_replacement(state.own_points()) else {
+            continue;
+        };
+        // The sweep may yet find the new data in an unread point. That one is then the first, and
+        // retention keeps it instead. The oldest is tagged first, so that `status` reports the
+        // replacement until all have the tag.
+        for point in state.points.iter().rev() {
+            if point.slot == replacement.after || replacement.unread.contains(&point.slot) {
+                points.push(
+                    point
+                        .chosen()
+                        .values()
+                        .map(|snapshot| snapshot.id.clone())
+                        .collect(),
+                );
+            }
+        }
+        replacements.insert(
+            state.etcd_cluster.name.to_string(),
+            AcceptedReplacement {
+                last_before: replacement.before.time(),
+                recovery_point: replacement.after.time(),
+            },
+        );
+    }
+    if replacements.is_empty() {
+        return Err(nothing_to_accept(most_important));
+    }
+    let response = DataResponse {
+        outcome: Outcome::Planned,
+        cluster: subject.cluster.to_string(),
+        replacements,
+    };
+    Ok((Acceptance::new(tags::DATA_ACCEPTED, points, now), response))
+}
+
+/// The points since the last verified one may be of blank volumes that kops has made after a loss.
+fn last_replacement(points: &[RecoveryPoint]) -> Option<Replacement> {
+    let last_verified = points
+        .iter()
+        .find(|point| PointFindings::of(point).is_some())?;
+    replaced_data::recent(points, last_verified)
+}
+
+fn nothing_to_accept(state: &EtcdClusterState<'_>) -> Refusal {
+    let etcd_cluster = &state.etcd_cluster;
+    let mut message = text![
+        "no verified recovery point shows that the data of {etcd_cluster} was replaced, so there is \
+         nothing to accept yet. "
+    ];
+    // Without a quorum, no new point would be complete.
+    if let Some(newest) = state.points.iter().find(|point| point.counts())
+        && newest.is_unread()
+    {
+        let slot = newest.slot;
+        message.push(text![
+            "If it was replaced before {slot}, ",
+            Remedy::send(verify_event(etcd_cluster, slot)),
+            ". "
+        ]);
+    }
+    message.push(text![
+        "To take a point with the present data, ",
+        back_up_and_verify(etcd_cluster)
+    ]);
+    Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
+}

@@ -1,0 +1,115 @@
+//! What the snapshots show about the members together: who votes, and whether anybody writes.
+
+use std::collections::BTreeSet;
+
+use super::data::etcds_on;
+use super::judgement::Members;
+use super::trouble::Trouble;
+use crate::model::ec2::ids::Member;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::symptom::{Progress, last_read, progress};
+use crate::model::raft::{Voters, quorum};
+use crate::model::snapshot::OurSnapshot;
+
+/// A membership change that has stopped halfway, so that the tags give a wrong quorum.
+#[derive(Debug, Clone)]
+pub(super) struct UnfinishedChange {
+    /// How many voters etcd has.
+    pub voters: usize,
+    /// The point that shows this.
+    pub point: Slot,
+    /// The members of the last point that had a volume for each of these voters, if there is one.
+    pub known_voters: BTreeSet<Member>,
+}
+
+/// Two points between which no member has written.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Standstill {
+    pub from: Slot,
+    pub to: Slot,
+}
+
+pub(super) fn unfinished_change(
+    members: &Members<'_>,
+    points: &[RecoveryPoint],
+) -> Option<UnfinishedChange> {
+    let (snapshot, position) = members
+        .roster
+        .volumes
+        .iter()
+        .filter_map(|(member, volume)| last_read(points, member, &volume.id))
+        .filter_map(|snapshot| Some((snapshot, snapshot.position()?)))
+        .max_by_key(|(snapshot, position)| (snapshot.slot, position.last))?;
+    let voters = position.voters?;
+    let point = points.iter().find(|point| point.slot == snapshot.slot)?;
+
+    // The verdict may be older than a change that has finished since.
+    let (then, today) = (point.expected().len(), members.names().len());
+    let has_unlisted_voters = voters.count > then.max(today);
+    let is_growing =
+        voters.count < then.min(today) && only_new_members_are_damaged(members, points);
+    // A member that etcd has removed counts as listed until its node is gone.
+    let is_shrinking = voters.count < today
+        && members.without_data().is_empty()
+        && only_removed_members_are_down(members, point);
+    if !has_unlisted_voters && !is_growing && !is_shrinking {
+        return None;
+    }
+
+    let has_all_voters = |earlier: &&RecoveryPoint| {
+        let positions = earlier.snapshots.iter().filter_map(OurSnapshot::position);
+        Voters::of(positions.filter_map(|position| position.member)) == voters
+    };
+    let known_voters = points
+        .iter()
+        .find(has_all_voters)
+        .map(RecoveryPoint::expected);
+    Some(UnfinishedChange {
+        voters: voters.count,
+        point: point.slot,
+        known_voters: known_voters.into_iter().flatten().cloned().collect(),
+    })
+}
+
+/// A blank volume counts as damaged if its member has not joined in time.
+fn only_new_members_are_damaged(members: &Members<'_>, points: &[RecoveryPoint]) -> bool {
+    let has_never_joined = |Trouble { volume, .. }: &Trouble| {
+        volume.snapshot.is_none() && etcds_on(&volume.id, points).is_empty()
+    };
+    let damaged = members.damaged();
+    members.without_data().is_empty()
+        && !damaged.is_empty()
+        && damaged.into_iter().all(has_never_joined)
+}
+
+fn only_removed_members_are_down(members: &Members<'_>, point: &RecoveryPoint) -> bool {
+    let is_removed = |trouble: &Trouble| {
+        point
+            .left_over
+            .iter()
+            .any(|snapshot| snapshot.volume.id == trouble.volume.id)
+    };
+    let down = members.out_of_order();
+    !down.is_empty() && down.into_iter().all(is_removed)
+}
+
+/// Kubernetes renews leases in `main` every few seconds. Other etcd clusters may be idle for hours.
+pub(super) fn standstill(members: &Members<'_>, points: &[RecoveryPoint]) -> Option<Standstill> {
+    if !members.etcd_cluster.is_main() {
+        return None;
+    }
+    let mut halted = Vec::new();
+    for (member, volume) in &members.roster.volumes {
+        match progress(points, member, volume) {
+            Some(Progress::Advanced) => return None,
+            Some(Progress::Halted { from, to }) => halted.push(Standstill { from, to }),
+            None => {}
+        }
+    }
+    // Otherwise the members about which nothing is known could be a working quorum.
+    if halted.len() < quorum(members.names().len()) {
+        return None;
+    }
+    halted.into_iter().max_by_key(|standstill| standstill.to)
+}

@@ -1,0 +1,116 @@
+//! Reports the conditions that no single member explains, and says what to do about them.
+
+use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::status::FindingKind;
+use etcd_backup_contract::warning::{UNREAD_VOLUMES, Warning, WarningType};
+use etcd_backup_contract::{links, text};
+
+use super::evidence::{Standstill, UnfinishedChange};
+use super::judgement::{Members, Quorum};
+use super::steps::{is_unstartable, look_at_etcd, observations, repair_files};
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::volume::VolumeState;
+use crate::model::point::advice::back_up_and_verify;
+use crate::model::raft::set::NoMajority;
+
+/// A [`FindingKind`] with its evidence.
+pub(super) enum Finding<'a> {
+    MissingVoters(&'a UnfinishedChange, NoMajority),
+    NoProgress(Standstill),
+    UnreadVolumes,
+}
+
+impl Members<'_> {
+    pub(crate) fn finding_kind(&self) -> Option<FindingKind> {
+        Some(match self.finding()? {
+            Finding::MissingVoters(..) => FindingKind::MissingVoters,
+            Finding::NoProgress(_) => FindingKind::NoProgress,
+            Finding::UnreadVolumes => FindingKind::UnreadVolumes,
+        })
+    }
+
+    /// The finding, for a plan, which it does not prevent.
+    pub(crate) fn warning(&self) -> Option<Warning> {
+        let Some(finding) = self.finding() else {
+            return self.warning_of_blank_volumes();
+        };
+        let kind = match finding {
+            Finding::MissingVoters(..) => WarningType::VotersMissing,
+            Finding::NoProgress(_) => WarningType::NoProgress,
+            Finding::UnreadVolumes => WarningType::VolumesUnread,
+        };
+        let etcd_cluster = &self.etcd_cluster;
+        Some(etcd_cluster.warning(kind, text!["{etcd_cluster}: ", self.describe(&finding)]))
+    }
+
+    /// etcd-manager may have restored a backup since `verify` found the volumes blank.
+    fn warning_of_blank_volumes(&self) -> Option<Warning> {
+        if self.quorum() != Quorum::Lost
+            || !self.has_quorum_on(|volume| volume.state == VolumeState::InUse)
+        {
+            return None;
+        }
+        let etcd_cluster = &self.etcd_cluster;
+        let message = text![
+            "the new volumes of {etcd_cluster} were blank when they were last read. If the cluster \
+             works by now and has its objects, take a backup instead"
+        ];
+        Some(etcd_cluster.warning(WarningType::VolumeReplaced, message))
+    }
+
+    pub(super) fn steps_for(&self, finding: &Finding<'_>) -> Vec<Text> {
+        let mut steps = vec![self.describe(finding)];
+        let troubles = self.out_of_order();
+        if !troubles.is_empty() {
+            steps.push(observations(&troubles));
+        }
+        steps.push(look_at_etcd());
+        if troubles.into_iter().any(is_unstartable) {
+            steps.push(repair_files());
+        }
+        steps.push(text![
+            "A new verified backup clears this report. When etcd works again, ",
+            back_up_and_verify(&self.etcd_cluster)
+        ]);
+        if matches!(finding, Finding::MissingVoters(..)) {
+            steps.push(text![
+                "Do this step only if etcd is down and the missing members cannot be started. ",
+                self.way_back()
+            ]);
+        }
+        steps
+    }
+
+    fn describe(&self, finding: &Finding<'_>) -> Text {
+        match finding {
+            Finding::MissingVoters(change, no_majority) => {
+                let point = change.point;
+                let missing = &change.known_voters - &self.survivors();
+                let mut message = text!["The recovery point of {point} shows that {no_majority}. "];
+                if !missing.is_empty() {
+                    message.push(format!("Missing members: {}. ", join(&missing)));
+                }
+                text![
+                    message,
+                    "Starting the missing members keeps all data (",
+                    links::VOTERS_ARE_MISSING,
+                    ")"
+                ]
+            }
+            Finding::NoProgress(Standstill { from, to }) => text![
+                "No member wrote anything between {from} and {to}, although enough volumes are \
+                 attached and intact. Do not restore, which would bring back the same files. Read \
+                 `/var/log/etcd.log` and `/var/log/kube-apiserver.log` on the control-plane nodes"
+            ],
+            Finding::UnreadVolumes => back_up_instead(&self.etcd_cluster),
+        }
+    }
+}
+
+/// What comes before any advice to recover while volumes only seem blank.
+pub(crate) fn back_up_instead(etcd_cluster: &EtcdClusterId) -> Text {
+    text![
+        "{UNREAD_VOLUMES} To take one, ",
+        back_up_and_verify(etcd_cluster)
+    ]
+}
