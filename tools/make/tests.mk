@@ -80,9 +80,9 @@ test-console: dashboard ## A recovery of real etcds, and a restore with its undo
 dashboard: check-tools local-aws browser build-dashboard $(ETCD)
 
 # These three need something that the repository cannot install.
-test-released: check-tools local-aws build-program ## RELEASED_PROGRAM=path does no harm to what this version stores
+test-released: check-tools local-aws build-program ## RELEASED_PROGRAM=path does no harm to what this version stores, and keeps no more
 	@test -x "$(RELEASED_PROGRAM)" || { echo "Set RELEASED_PROGRAM to the program of a released version"; exit 1; }
-	$(LINTED) RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) cargo test --workspace --locked --test scenarios -- --ignored an_earlier_version_does_no_harm
+	$(LINTED) RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) cargo test --workspace --locked --test scenarios -- --ignored an_earlier_version_does_no_harm released_retention
 
 test-terraform: check-tools local-aws build-program ## The real Terraform plans no change after a restore (downloads its AWS provider)
 	@command -v terraform >/dev/null || { echo "Install Terraform"; exit 1; }

@@ -10,6 +10,7 @@ mod metrics_and_events;
 pub(crate) mod new_data;
 mod policies;
 mod prune;
+mod released_retention;
 mod schedule;
 
 use scenarios::contract::warns;
