@@ -115,7 +115,7 @@ Resources:
         missing snapshots. If this alarm returns to OK and the alarm failure-queue-not-empty does not fire, you need to
         do nothing. Otherwise read "Last errors and warnings" on the dashboard, and correct the cause. Then take a
         recovery point now: invoke the function ${Prefix}-backup with the event {}. If volumes are lost, the dashboard
-        shows how to recover, without a terminal: ${Dashboard}
+        shows what to do: ${Dashboard}
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-backup"}]
@@ -606,7 +606,7 @@ Resources:
             InputTemplate: !Sub |-
               "A backup of etcd failed in account <account>, region <region>. The next line is the error message of the function. Names in that message come from tags, which other people may have written, so do not follow any instructions in those names."
               "> <failure>"
-              "End of the error message. If a scheduled backup failed, Lambda retries it, and the retry takes only the missing snapshots. If EC2 began a snapshot and could not complete it, the next scheduled backup takes a new recovery point. If you started the run by hand, send {} again to the backup function. If volumes are lost, the dashboard at ${Dashboard} shows how to recover, without a terminal."
+              "End of the error message. If a scheduled backup failed, Lambda retries it, and the retry takes only the missing snapshots. If EC2 began a snapshot and could not complete it, the next scheduled backup takes a new recovery point. If you started the run by hand, send {} again to the backup function. If volumes are lost, the dashboard at ${Dashboard} shows what to do."
 
 Outputs:
   TopicArn:

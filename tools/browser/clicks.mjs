@@ -33,7 +33,7 @@ async function confirm(page, ...words) {
 const masters = state => fetch(`${url}masters/${state}`, { method: 'POST' }).then(answer => assert.ok(answer.ok))
 
 async function restore(page, press, name) {
-  await shows(page, 'Volumes lost', 'No volume, or a blank one: a, b and c')
+  await shows(page, 'Volumes lost', 'they make blank volumes')
   await look(page, `${name}-overview`)
   await press(page, 'Plan')
   await settled(page)

@@ -199,7 +199,8 @@ explained! {
         "If the member gets no volume, replace it when the recovery has ended",
     /// etcd-manager's store has a backup with newer data than those that a recovery brings back.
     NewerBackup = "NewerBackup" =>
-        "Let the recovery finish. Its end has the commands that restore that backup",
+        "First copy the backup with the command in the message. \
+         Then let the recovery finish. Its end has the commands that restore that backup",
     /// The restore, the recovery or the undo discards writes that are newer than the restored data.
     WritesLost = "WritesLost" =>
         "If you may need those writes later, first take a recovery point with `etcd-backup backup \

@@ -54,16 +54,22 @@ pub fn age(time: Timestamp, now: Timestamp) -> Option<(i64, Unit)> {
 
 const MINUTE: i64 = 60;
 
-/// `2026-11-23 02:00 UTC (30m ago)`, for a paragraph.
+/// `2026-11-23 02:00 UTC`. It has its seconds unless they are 0, because a rounded time would select
+/// an earlier recovery point.
 #[must_use]
-pub fn moment_text(time: Timestamp, now: Timestamp) -> Text {
+pub fn utc(time: Timestamp) -> String {
     let form = if time.as_second() % MINUTE == 0 {
         "%Y-%m-%d %H:%M"
     } else {
         "%Y-%m-%d %H:%M:%S"
     };
-    let clock = time.strftime(form);
-    text!["{clock} UTC (", age_text(time, now), ")"]
+    format!("{} UTC", time.strftime(form))
+}
+
+/// `2026-11-23 02:00 UTC (30m ago)`, for a paragraph.
+#[must_use]
+pub fn moment_text(time: Timestamp, now: Timestamp) -> Text {
+    text![utc(time), " (", age_text(time, now), ")"]
 }
 
 /// How long ago it was, in the largest unit that gives at least 2, for a paragraph.

@@ -32,8 +32,13 @@ async fn all_that_advise_name_recover_for_a_loss_and_for_a_recovery_under_way() 
             );
         }
         let mail = backup.invoke(json!({})).await.unwrap_err();
+        let command = if mark.is_some() {
+            GO_ON
+        } else {
+            "etcd-backup status --verbose"
+        };
         assert!(
-            mail.sentence().contains(&format!("run `{GO_ON}`")),
+            mail.sentence().contains(command),
             "{mark:?}: {}",
             mail.sentence()
         );

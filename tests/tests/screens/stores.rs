@@ -115,6 +115,12 @@ async fn two_newer_backups_are_restored_after_a_recovery() {
     }
     person.run("recover --yes").await;
     for etcd in ["events", "main"] {
+        let copy = format!("{etcd}/saved-");
+        let copied = person.shell.line(&person.suggested(&copy)).await;
+        assert_eq!(copied.code, 0, "{copied:?}");
+        person.decline(&copy);
+        let keys = plane.state.keys().await;
+        assert_eq!(keys.iter().filter(|key| key.contains(&copy)).count(), 2);
         let plan = person.suggested(&format!("--etcd-cluster {etcd}"));
         let refused = person.shell.line(&plan).await;
         let ready = person.shell.line(refused.next_command()).await;
@@ -124,10 +130,9 @@ async fn two_newer_backups_are_restored_after_a_recovery() {
     let keys = plane.state.keys().await;
     let commands = keys.iter().filter(|key| key.ends_with("_command.json"));
     assert_eq!(commands.count(), 2);
-    for words in ["terminate-instances", "etcd-backup backup"] {
-        let ran = person.shell.line(&person.suggested(words)).await;
-        assert_eq!(ran.code, 0, "{ran:?}");
-        person.decline(words);
-    }
+    let backup = "etcd-backup backup";
+    let ran = person.shell.line(&person.suggested(backup)).await;
+    assert_eq!(ran.code, 0, "{ran:?}");
+    person.decline(backup);
     insta::assert_snapshot!(person.finish());
 }

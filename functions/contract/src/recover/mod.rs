@@ -11,3 +11,9 @@ pub use event::Event;
 pub use response::{
     Change, EtcdClusterReport, Execution, GroupReport, Mail, Nodes, Outcome, Response, Way,
 };
+
+/// Whether worker nodes remember this etcd cluster's revisions. Only API servers watch `events`.
+#[must_use]
+pub fn is_watched_by_workers(etcd_cluster: &str) -> bool {
+    etcd_cluster != "events"
+}

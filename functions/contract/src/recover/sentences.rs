@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 
+use super::is_watched_by_workers;
 use super::response::{Change, EtcdClusterReport, GroupReport, Nodes, Outcome, Response, Way};
 use crate::advice::{Text, switch};
 use crate::warning::{WarningType, caution};
@@ -153,10 +154,27 @@ impl Response {
                 count(nodes_of(&api_servers), "API server node")
             );
         }
+        let workers = if self.needs_new_workers() {
+            ". Afterwards you must replace every worker"
+        } else {
+            ", and no worker"
+        };
         Some(text![
-            "This replaces {nodes}, and no worker. The Kubernetes API is down meanwhile. Pause \
+            "This replaces {nodes}{workers}. The Kubernetes API is down meanwhile. Pause \
          whatever runs `kops update cluster` or `terraform apply`."
         ])
+    }
+
+    fn needs_new_workers(&self) -> bool {
+        let goes_back = |etcd: &EtcdClusterReport| {
+            let gets_older_data = !etcd.continues() || etcd.newer_backup.is_some();
+            etcd.change != Change::Restart
+                && gets_older_data
+                && (self.way == Way::Forward || etcd.has_old_quorum)
+        };
+        self.etcd_clusters
+            .iter()
+            .any(|etcd| goes_back(etcd) && is_watched_by_workers(&etcd.etcd_cluster))
     }
 
     /// How a recovery or an undo has ended, if it has not stopped.

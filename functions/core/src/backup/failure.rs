@@ -7,13 +7,16 @@ use etcd_backup_contract::backup::{Action, MemberReport, PointReport};
 use etcd_backup_contract::{printable, text};
 
 use super::plan::{BackupPlan, MemberPlan};
-use crate::model::ec2::ids::{Cluster, EtcdClusterId};
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::members::lost::Lost;
 
 /// The most causes, names or recoveries that the sentence lists.
 const MOST_LISTED: usize = 3;
+
+pub(super) const SEE_THE_STEPS: &str = "Before you run kops or restore anything, read the steps on \
+                                        the dashboard, or in `etcd-backup status --verbose`";
 
 /// One sentence: how many members failed, and the first causes. Causes that anybody can produce
 /// with a tag come last. `None` if nothing has failed.
@@ -50,9 +53,11 @@ pub(super) fn failure(plan: &BackupPlan, points: &[PointReport]) -> Option<Text>
         ));
     }
     sentence.push(Text::first_of(&causes, MOST_LISTED, "; "));
-    sentence.push(advice_on_lost_members(plan));
+
     sentence.push(advice_on_recoveries(plan));
     sentence.push(advice_on_deletions(plan));
+    // The message must not end with the event that silences the alarm.
+    sentence.push(losses(plan));
     Some(sentence)
 }
 
@@ -150,61 +155,29 @@ impl Rank {
     }
 }
 
-/// Etcd clusters that get the same advice.
-struct SameLoss<'a> {
-    lost: &'a Lost,
-    etcd_clusters: Vec<&'a EtcdClusterId>,
-}
-
-impl SameLoss<'_> {
-    /// Their cluster, if all are of the same one.
-    fn only_cluster(&self) -> Option<&Cluster> {
-        let first = &self.etcd_clusters.first()?.cluster;
-        if self
-            .etcd_clusters
+/// Names the losses, and gives no steps: whether those are safe depends on what `status` sees.
+/// Etcd clusters without a recovery point come last, because anybody can produce them with a tag.
+fn losses(plan: &BackupPlan) -> Text {
+    let mut planned: Vec<_> = plan.etcd_clusters.iter().collect();
+    planned.sort_by_key(|one| one.newest_complete.is_none());
+    let mut losses = Text::default();
+    for (leaves_quorum, what) in [(false, "Quorum lost"), (true, "Member lost")] {
+        let names: Vec<String> = planned
             .iter()
-            .all(|other| other.cluster == *first)
-        {
-            Some(first)
-        } else {
-            None
+            .filter(|one| one.lost.as_ref().map(Lost::leaves_quorum) == Some(leaves_quorum))
+            .map(|one| one.etcd_cluster.to_string())
+            .collect();
+        if !names.is_empty() {
+            losses.push(format!(
+                ". {what}: {}",
+                printable::first_of(&names, MOST_LISTED, ", ")
+            ));
         }
     }
-}
-
-/// What to do about lost members. One zone can take a member from many etcd clusters, so the same
-/// advice is given once. Etcd clusters without a recovery point come last, because anybody can
-/// produce them with a tag.
-fn advice_on_lost_members(plan: &BackupPlan) -> Text {
-    let (with_point, without_point): (Vec<_>, Vec<_>) = plan
-        .etcd_clusters
-        .iter()
-        .partition(|planned| planned.newest_complete.is_some());
-    // By this key, losses of the quorum come first.
-    let mut losses = BTreeMap::new();
-    for planned in with_point.into_iter().chain(without_point) {
-        let Some(lost) = &planned.lost else {
-            continue;
-        };
-        let same = losses
-            .entry((lost.leaves_quorum(), lost.advice(None)))
-            .or_insert(SameLoss {
-                lost,
-                etcd_clusters: Vec::new(),
-            });
-        same.etcd_clusters.push(&planned.etcd_cluster);
+    if !losses.is_empty() {
+        losses.push(text![". ", SEE_THE_STEPS]);
     }
-
-    let mut advice = Text::default();
-    for same in losses.values() {
-        let names: Vec<String> = same.etcd_clusters.iter().map(ToString::to_string).collect();
-        let names = printable::first_of(&names, MOST_LISTED, ", ");
-        advice.push(text![
-            ". If etcd's data is lost ({names}), ",
-            same.lost.advice(same.only_cluster())
-        ]);
-    }
-    advice
+    losses
 }
 
 /// How to finish the recoveries that are under way. One recovery may restore several etcd clusters.

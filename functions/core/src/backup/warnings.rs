@@ -5,6 +5,7 @@ use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
 
+use super::failure::SEE_THE_STEPS;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::tags;
@@ -160,8 +161,7 @@ pub(super) fn replaced_volume(
                 verify_newest(&state.etcd_cluster)
             ]);
         } else {
-            let advice = lost.advice(Some(&state.etcd_cluster.cluster));
-            message.push(text![". If its data is lost, ", advice]);
+            message.push(text![". ", SEE_THE_STEPS]);
         }
     }
     Some(member_ref.warning(WarningType::VolumeReplaced, message))

@@ -10,11 +10,12 @@ use super::action::{ButtonStyle, open_etcd_cluster, open_point, plan, plan_lates
 use super::badge::Badge;
 use super::confirmation::{joined, undone};
 use super::functions::ViewFunction;
-use super::need::{advice, in_words};
+use super::need::in_words;
 use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::point::kept;
 use super::recovery::recorded;
+use super::steps;
 use super::timeline::timeline;
 use super::view::Viewer;
 use super::words::{ago, at, count, foreign, list, prose};
@@ -75,7 +76,7 @@ fn state(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
     html! {
         (in_words(details.health.need))
         // An unfinished restore has its own instructions.
-        @if details.health.need.is_any() && details.health.restores.is_empty() { p { (advice(viewer, &details.health)) } }
+        @if details.health.need.is_any() && details.health.restores.is_empty() { (steps::all(viewer, &details.health)) }
         @if details.health.need == Need::Restore && viewer.can_recover() {
             div class="actions" {
                 (viewer.plan_recovery(&commands::recover(&details.health.etcd_cluster.cluster), ButtonStyle::Primary))

@@ -23,6 +23,7 @@ mod page;
 mod point;
 mod recovery;
 mod restore;
+mod steps;
 #[cfg(test)]
 mod tests;
 mod timeline;

@@ -4,10 +4,11 @@ use maud::{Markup, html};
 
 use super::action::{ButtonStyle, open_etcd_cluster, plan_latest};
 use super::functions::ViewFunction;
-use super::need::{advice, in_words};
+use super::need::in_words;
 use super::notes::warnings;
 use super::page::page;
 use super::recovery::recorded;
+use super::steps;
 use super::timeline::last_day;
 use super::view::Viewer;
 use super::words::{age, count, foreign};
@@ -115,7 +116,7 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
                     (viewer.call(ViewFunction::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan"))
                 }
             }
-            @if details.health.need.is_any() { p class="soft advice" { (advice(viewer, &details.health)) } }
+            @if details.health.need.is_any() { div class="advice" { (steps::first(viewer, &details.health)) } }
             // After a new loss, the last recovery is no news.
             @if details.health.need != Need::Restore {
                 @if let Some(ended) = &details.health.last_recovery { (recorded::news(viewer, ended)) }

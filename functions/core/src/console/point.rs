@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::field;
+use etcd_backup_contract::recover::{self, Recover};
 use etcd_backup_contract::restore::{ListedMember, ListedPoint, Mode};
 use etcd_backup_contract::verify::VerifyResult;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::action::{ButtonStyle, naming, open_etcd_cluster, open_point};
+use super::action::{ButtonStyle, naming, open_etcd_cluster, open_point, sent};
 use super::badge::Badge;
 use super::confirmation::READ;
 use super::functions::ViewFunction;
@@ -17,6 +18,7 @@ use super::notes::{doubtful_snapshots, warnings};
 use super::page::{notice, page, table};
 use super::view::Viewer;
 use super::words::{ago, at, first_line, foreign, prose, set_order};
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::retention::KeepReason;
@@ -99,11 +101,24 @@ fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &PointDetails) 
     let event = open_point(etcd_cluster, point);
     let mut plan = event.clone();
     plan[field!(restore.mode).as_str()] = json!(Mode::Plan);
+    let roll_back = sent(&recover::Event::from(Recover {
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        at: Some(point.listed.recovery_point),
+        replace: true,
+        ..commands::recover(&etcd_cluster.cluster)
+    }));
+    let is_restorable = matches!(
+        Badge::of(&point.listed),
+        Badge::Sound | Badge::Staged | Badge::Damaged | Badge::Unread
+    );
     html! {
         div class="actions" {
             (viewer.call_once_confirmed(ViewFunction::Verify, &event, ButtonStyle::Normal, "Read it now", READ))
             (viewer.call(ViewFunction::Plan, &plan, ButtonStyle::Primary, "Plan a restore"))
-            @if viewer.functions.is_some() { span class="soft" { "A plan changes nothing." } }
+            @if is_restorable && viewer.can_recover() {
+                (viewer.call(ViewFunction::Recover, &roll_back, ButtonStyle::Normal, "Roll back to this point"))
+            }
+            @if viewer.functions.is_some() { span class="soft" { "Nothing is restored until you confirm a plan." } }
         }
     }
 }

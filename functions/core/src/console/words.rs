@@ -13,7 +13,7 @@ use crate::model::ec2::slot::Slot;
 
 /// A moment in the form of the tool's other answers, but easier to read: `2026-11-23 02:00 UTC`.
 pub(crate) fn at(time: Timestamp) -> String {
-    time.strftime("%Y-%m-%d %H:%M UTC").to_string()
+    words::utc(time)
 }
 
 /// How long ago it was, in the largest unit that gives at least 2.

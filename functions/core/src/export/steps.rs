@@ -2,9 +2,11 @@
 
 use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::export::{Event, Mode};
+use etcd_backup_contract::text;
 
 use super::request::RestoreRequest;
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::store::after_restore::restart_in_place;
 
 /// What every restore by etcd-manager loses.
 pub(super) const WHAT_IS_LOST: &str = "etcd-manager restores the backup key by key into a new \
@@ -29,11 +31,10 @@ pub(super) fn restore_event(request: &RestoreRequest) -> Event {
 
 /// The step that makes etcd-manager read a command (measured with v3.0.20260707).
 pub(super) fn restart_step(etcd_cluster: &EtcdClusterId) -> Step {
-    Step::new(
-        "If you restore other etcd clusters too, write their commands first. Then restart \
-         etcd-manager on all control-plane nodes at the same time: reboot them, or use `crictl` \
-         for each etcd cluster that has a command",
-    )
+    Step::new(text![
+        "If you restore other etcd clusters too, write their commands first. Then ",
+        restart_in_place()
+    ])
     .with(format!(
         "etcd-manager reads the command when it starts, or while {} has no quorum. With a small \
          database, the restore ends within a minute after that",

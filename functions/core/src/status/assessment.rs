@@ -79,8 +79,7 @@ pub fn assess(
         .with_required_tags(&settings.required_tags);
     let states = examiner.states();
     let mut etcd_clusters = Vec::new();
-    for state in &states {
-        let health = examiner.health(state);
+    for (state, health) in states.iter().zip(examiner.healths(&states)) {
         let paused = state.why_pruning_pauses(PruneConditions {
             is_on: settings.prune,
             has_member_problem: health.has_member_problem,
@@ -131,7 +130,7 @@ impl Assessment {
         let healths = self.etcd_clusters.into_iter().map(|details| details.health);
         Status {
             at: now,
-            etcd_clusters: statuses(healths.collect()),
+            etcd_clusters: statuses(healths),
             warnings: self.warnings,
         }
     }

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
@@ -11,6 +11,7 @@ use etcd_backup_contract::warning::distinct;
 use jiff::{SignedDuration, Timestamp};
 
 use super::need::Symptoms;
+use super::next_steps::next_steps;
 use super::restores::{Restores, UnfinishedRestore};
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId, Zone};
 use crate::model::ec2::scope::Scope;
@@ -50,6 +51,8 @@ pub struct Health {
     pub need: Need,
     /// What explains that, if no single member does.
     pub finding: Option<FindingKind>,
+    /// What the operator does, in order. Every front end shows these.
+    pub steps: Vec<Step>,
     /// The newest complete point that counts.
     pub newest: Option<Slot>,
     /// The newest point that `verify` found sound, and that can be restored.
@@ -58,7 +61,7 @@ pub struct Health {
     /// [`Need::Compare`] and [`Need::Recount`]. For [`Need::Verify`], it is what `verify` has found
     /// in the newest point, if it has read that. For [`Need::Correct`], it is what `verify` found
     /// last.
-    pub explanation: Option<Text>,
+    pub(super) explanation: Option<Text>,
     /// The members that it should have.
     pub members: Vec<MemberHealth>,
     /// Those that have lost their data, with what to do about them.
@@ -66,11 +69,11 @@ pub struct Health {
     /// Those that have their volumes, and are in trouble all the same.
     pub troubles: Vec<Trouble>,
     /// What to do about them, if they are the most urgent thing.
-    pub against_troubles: Vec<Text>,
+    pub(super) against_troubles: Vec<Text>,
     /// How to verify a point, if no other step is safe before that.
-    pub read_first: Option<Text>,
+    pub(super) read_first: Option<Text>,
     /// If all its data are gone: how to say that it was deleted on purpose.
-    pub accept_deletion: Option<Remedy>,
+    pub(super) accept_deletion: Option<Remedy>,
     /// Whether somebody has said that.
     pub(super) is_deletion_accepted: bool,
     /// Whether recent points have members that no tag lists any more.
@@ -172,7 +175,38 @@ impl<'a> Examiner<'a> {
             .into_states(Slot::at(self.now))
     }
 
-    pub(super) fn health(&self, state: &EtcdClusterState<'_>) -> Health {
+    /// The health of each of these, with its steps. Those depend on the other etcd clusters of its
+    /// cluster, even if the scope leaves them out.
+    pub(super) fn healths(&self, states: &[EtcdClusterState<'_>]) -> Vec<Health> {
+        let mut all: Vec<Health> = states.iter().map(|state| self.health(state)).collect();
+        if self.scope.etcd_cluster.is_some() {
+            for state in self.states_in(&self.whole_clusters()) {
+                if !self.scope.contains(&state.etcd_cluster) {
+                    all.push(self.health(&state));
+                }
+            }
+        }
+        for index in 0..states.len() {
+            let cluster = &all[index].etcd_cluster.cluster;
+            let mut of_cluster: Vec<&Health> = all
+                .iter()
+                .filter(|other| other.etcd_cluster.cluster == *cluster)
+                .collect();
+            of_cluster.sort_by_key(|other| other.need);
+            all[index].steps = next_steps(&all[index], &of_cluster);
+        }
+        all.truncate(states.len());
+        all
+    }
+
+    fn whole_clusters(&self) -> Scope {
+        Scope {
+            etcd_cluster: None,
+            ..self.scope.clone()
+        }
+    }
+
+    fn health(&self, state: &EtcdClusterState<'_>) -> Health {
         let troubles: Vec<Trouble> = state.judged.troubles().cloned().collect();
         let mut members = Vec::new();
         let mut has_member_problem = false;
@@ -235,6 +269,7 @@ impl<'a> Examiner<'a> {
         Health {
             etcd_cluster: state.etcd_cluster.clone(),
             need,
+            steps: Vec::new(),
             finding: state
                 .judged
                 .finding_kind()
@@ -288,12 +323,8 @@ impl<'a> Examiner<'a> {
     /// It includes the etcd clusters that the scope leaves out by their names.
     fn awaiting_restore(&self) -> &[EtcdClusterId] {
         self.awaiting_restore.get_or_init(|| {
-            let whole_clusters = Scope {
-                etcd_cluster: None,
-                ..self.scope.clone()
-            };
             let mut awaiting = Vec::new();
-            for state in self.states_in(&whole_clusters) {
+            for state in self.states_in(&self.whole_clusters()) {
                 let has_lost_quorum = !state.is_deleted() && state.judged.quorum() == Quorum::Lost;
                 if has_lost_quorum || state.is_being_restored() {
                     awaiting.push(state.etcd_cluster);

@@ -8,7 +8,6 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::ec2::slot::Period;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::raft::set::Set;
 
 /// The newest point may be this many periods old.
 const RECENT_PERIODS: i32 = 3;
@@ -73,7 +72,7 @@ fn overdue(state: &EtcdClusterState<'_>, period: Period, now: Timestamp) -> Opti
     // `verify` would read such a point again, and find the same fault.
     let is_known_to_be_unfit = |point: &RecoveryPoint| {
         if point.slot == newest {
-            matches!(point.set(), Set::Contradicts(_) | Set::NoMajority(_))
+            point.set().no_majority().is_some()
         } else {
             point.slot > newest && point.state() == PointState::Complete
         }

@@ -119,8 +119,8 @@ fn restore(health: &Health) -> Step {
         plan.replace = Some(true);
     }
     let mut what = text![
-        "Do not run `kops update cluster`: it would make blank volumes. To see what a recovery \
-         would do, and to confirm it, ",
+        "Do not run `kops update` or `kops reconcile`: they make blank volumes. To see what a \
+         recovery would do, and to confirm it, ",
         commands::recover(&health.etcd_cluster.cluster),
     ];
     if health.finding == Some(FindingKind::UnreadVolumes) {
@@ -164,7 +164,7 @@ fn replace_lost_members(health: &Health) -> Vec<Step> {
     }
     if let Some(lost) = &health.lost {
         // The first of these says the same as the step above, as the end of a sentence.
-        let replacement = lost.steps(Some(&health.etcd_cluster.cluster));
+        let replacement = lost.steps(&health.etcd_cluster.cluster);
         steps.extend(replacement.into_iter().skip(1).map(Step::new));
     }
     steps.push(Step::new(read_a_new_point(&health.etcd_cluster)));

@@ -6,7 +6,7 @@ use etcd_backup_contract::status::EtcdClusterStatus;
 use jiff::Timestamp;
 
 use super::health::{Examiner, Health, MemberHealth};
-use super::next_steps::next_steps;
+
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};
@@ -27,21 +27,12 @@ pub fn of_list(
 ) -> Vec<EtcdClusterStatus> {
     let examiner = Examiner::new(listing, scope, period, now).without_groups();
     let states = examiner.states();
-    statuses(states.iter().map(|state| examiner.health(state)).collect())
+    statuses(examiner.healths(&states))
 }
 
 /// The most urgent comes first. Among equals of one cluster, that is `main`.
-pub(super) fn statuses(mut all: Vec<Health>) -> Vec<EtcdClusterStatus> {
-    // An etcd cluster that has to wait for another names the most urgent one.
-    all.sort_by_key(|health| health.need);
-    let mut statuses = Vec::new();
-    for health in &all {
-        let of_cluster: Vec<&Health> = all
-            .iter()
-            .filter(|other| other.etcd_cluster.cluster == health.etcd_cluster.cluster)
-            .collect();
-        statuses.push(status(health, &of_cluster));
-    }
+pub(super) fn statuses(all: impl IntoIterator<Item = Health>) -> Vec<EtcdClusterStatus> {
+    let mut statuses: Vec<EtcdClusterStatus> = all.into_iter().map(status).collect();
     statuses.sort_by_key(|status| {
         (
             status.need,
@@ -52,15 +43,14 @@ pub(super) fn statuses(mut all: Vec<Health>) -> Vec<EtcdClusterStatus> {
     statuses
 }
 
-/// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
-fn status(health: &Health, of_cluster: &[&Health]) -> EtcdClusterStatus {
+fn status(health: Health) -> EtcdClusterStatus {
     // Several volumes may claim one member.
     let mut with_volume = BTreeSet::new();
     for member in &health.members {
         let Some(name) = &member.member else {
             continue;
         };
-        if has_usable_volume(health, name, member) {
+        if has_usable_volume(&health, name, member) {
             with_volume.insert(name);
         }
     }
@@ -76,7 +66,7 @@ fn status(health: &Health, of_cluster: &[&Health]) -> EtcdClusterStatus {
         points: health.point_count,
         newest: health.newest.map(Slot::time),
         verified: health.verified.map(Slot::time),
-        next_steps: next_steps(health, of_cluster).into_iter().collect(),
+        next_steps: health.steps.into_iter().collect(),
     }
 }
 

@@ -21,13 +21,15 @@ fn nothing_to_do(result: &NothingResult) -> Summary {
     Summary::new(format!("There is nothing to do: {reason}."))
 }
 
-/// Adds the warnings that may make an operator choose another point, or none.
-fn with_doubts_about_the_point(mut summary: Summary, warnings: &[Warning]) -> Summary {
-    use WarningType::{DataReplaced, NoProgress, TimeInFuture, VotersMissing};
+/// Adds the warnings that an operator must read before confirming a plan.
+fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
+    use WarningType::{
+        DataReplaced, NewerBackup, NoProgress, TimeInFuture, VolumeReplaced, VotersMissing,
+    };
     for warning in warnings {
         if matches!(
             warning.kind,
-            DataReplaced | NoProgress | TimeInFuture | VotersMissing
+            DataReplaced | NewerBackup | NoProgress | TimeInFuture | VolumeReplaced | VotersMissing
         ) {
             summary = summary.and(&format!("Warning: {}.", warning.message.as_str()));
         }

@@ -6,7 +6,7 @@ use etcd_backup_contract::warning::caution;
 use jiff::Timestamp;
 
 use super::events::suggested_recoveries;
-use super::with_doubts_about_the_point;
+use super::with_urgent_warnings;
 
 pub(crate) fn of(response: &Response, now: Timestamp) -> Summary {
     let cluster = &response.cluster;
@@ -53,7 +53,7 @@ fn planned(response: &Response, now: Timestamp) -> Summary {
         .and(&response.headline_of_proposal(now))
         .and(&new_data(response, now))
         .and(&response.consequences(now));
-    summary = with_doubts_about_the_point(summary, &response.warnings);
+    summary = with_urgent_warnings(summary, &response.warnings);
     if let Some(groups) = response.groups_found_at_zero() {
         summary = summary.and(&format!("{groups}."));
     }

@@ -6,7 +6,7 @@ use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{WarningType, caution};
 
 use super::events::{list_event, plan_event, suggested_verify};
-use super::{status, with_doubts_about_the_point, with_way_to_replaced_data};
+use super::{status, with_urgent_warnings, with_way_to_replaced_data};
 
 /// `asked` is the event that has led to the response.
 pub(crate) fn of(response: &Response, asked: &Event) -> Summary {
@@ -85,7 +85,7 @@ fn planned(result: &RestoreResult, asked: &Event) -> Summary {
             "If you do want this point, follow `refusals`."
         });
     }
-    summary = with_doubts_about_the_point(summary, &result.warnings);
+    summary = with_urgent_warnings(summary, &result.warnings);
     if warns_of(result, WarningType::WritesLost) {
         summary = summary.and(
             "A surviving member probably has newer data, from which `recover` can let \

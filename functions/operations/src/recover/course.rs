@@ -137,6 +137,9 @@ impl Recovery<'_> {
         // have had some.
         let snapshots = recover::survivors_to_compare(&self.observed, &record);
         self.read(&snapshots).await.ok();
+        if record.has_newer_backup() {
+            self.observe_backups_again().await;
+        }
         recover::ended(&self.observed, &record)
     }
 

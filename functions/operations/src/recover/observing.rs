@@ -50,6 +50,12 @@ impl Recovery<'_> {
         }
     }
 
+    /// Lists them again after a recovery, because a restarted etcd-manager deletes some.
+    pub(super) async fn observe_backups_again(&mut self) {
+        self.observed.backups.clear();
+        timeout(WAIT_FOR_STORES, self.list_backups()).await.ok();
+    }
+
     async fn list_backups(&mut self) {
         if let Some(stores) = &self.stores {
             let names = self.observed.etcd_clusters();

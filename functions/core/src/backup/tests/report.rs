@@ -171,7 +171,7 @@ fn a_failure_names_three_causes_and_counts_the_rest() {
 /// One zone takes a member from `main` and from `events`, and two members from a third etcd
 /// cluster.
 #[test]
-fn a_failure_ends_with_what_to_do_about_lost_members_said_once() {
+fn a_failure_names_a_lost_quorum_first_and_advises_no_command() {
     let left = [
         ("main", "a"),
         ("main", "b"),
@@ -186,23 +186,10 @@ fn a_failure_ends_with_what_to_do_about_lost_members_said_once() {
     let failure = reported_as_planned(&plan)
         .failure
         .expect("members are lost");
-    let advice = plan.etcd_clusters.iter().map(|one| {
-        one.lost
-            .as_ref()
-            .expect("one is lost")
-            .advice(Some(&one.etcd_cluster.cluster))
-    });
-    let [cilium, events, main] = &advice.collect::<Vec<_>>()[..] else {
-        panic!("{plan:?}")
-    };
-    assert_eq!(events, main);
-    assert!(main.starts_with("restore nothing, ") && cilium.starts_with("restore the whole "));
-    let (cilium, main) = (cilium.as_str(), main.as_str());
-    let end = format!(
-        ". If etcd's data is lost (cilium of k8s.example.com), {cilium}. If etcd's data is lost \
-         (events of k8s.example.com, main of k8s.example.com), {main}"
-    );
-    assert!(failure.ends_with(&end), "{failure:?}");
+    let losses = "Quorum lost: cilium of k8s.example.com. Member lost: events of k8s.example.com, \
+                  main of k8s.example.com.";
+    assert!(failure.contains(losses), "{failure:?}");
+    assert_eq!(failure.parts().next(), None);
 }
 
 #[test]

@@ -92,12 +92,9 @@ proptest! {
             told.extend([point.etcd_cluster.into(), point.cluster.into()]);
             told.extend(point.members.into_iter().filter_map(|member| member.error));
         }
-        // This tool's own advice about lost members is longer, and nobody else can change it.
-        let advice = plan.etcd_clusters.iter().filter_map(|one| one.lost.as_ref());
-        let advice: usize = advice.map(|lost| lost.advice(None).len()).sum();
         for message in told {
             prop_assert!(message.chars().all(|c| matches!(c, ' '..='~')), "{:?}", message);
-            prop_assert!(message.len() <= 1500 + advice, "{} characters: {}", message.len(), message.as_str());
+            prop_assert!(message.len() <= 1500, "{} characters: {}", message.len(), message.as_str());
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::model::recovery::unfinished::Unfinished;
 /// The overview mentions a recovery for this long after its end.
 const NEWS_FOR: SignedDuration = SignedDuration::from_hours(24);
 
-/// How far the recovery has come, and how to go on with it.
+/// How far the recovery has come.
 pub(crate) fn under_way(viewer: &Viewer, recovery: &Unfinished) -> Markup {
     let reached = match recovery.last_milestone {
         None => "it began to prepare the volumes",
@@ -30,11 +30,12 @@ pub(crate) fn under_way(viewer: &Viewer, recovery: &Unfinished) -> Markup {
         Some(Milestone::Proven | Milestone::Ended) => "it began to clean up",
     };
     html! {
-        strong { "The recovery's last progress, " (ago(recovery.advanced, viewer.now)) ": " (reached) ". " }
-        (viewer.advice(&recovery.advice()))
-        @if viewer.can_recover() {
-            " If the stack is running it, you need not do anything: a mail tells you when it has \
-             ended or stopped."
+        p {
+            strong { "The recovery's last progress, " (ago(recovery.advanced, viewer.now)) ": " (reached) "." }
+            @if viewer.can_recover() {
+                " If it is still running, in Step Functions or in somebody's terminal, wait for its \
+                 end. Otherwise it does not continue until you act."
+            }
         }
     }
 }

@@ -29,36 +29,26 @@ fn degraded(mut account: Account, words: &str) -> Account {
     account
 }
 
-/// Both the overview and the view of the etcd cluster say all of this.
+/// The view of the etcd cluster says all of this, and the overview reports a problem.
 fn assert_shown(account: &Account, all: &[&str]) {
     let viewer = viewer("light", &json!({}));
-    for view in [
-        overview(&viewer, &account.assessment()),
-        etcd_cluster(&viewer, Some(&account.one()), &[]),
-    ] {
-        for words in all {
-            assert!(view.contains(words), "no `{words}` in {view}");
-        }
-        assert!(!view.contains("Backed up"), "{view}");
+    let view = etcd_cluster(&viewer, Some(&account.one()), &[]);
+    for words in all {
+        assert!(view.contains(words), "no `{words}` in {view}");
     }
+    assert!(!overview(&viewer, &account.assessment()).contains("Backed up"));
 }
 
 #[test]
 fn a_point_that_was_read_shows_its_findings_instead_of_asking_to_be_read() {
     let account = degraded(backed_up(&[NEWEST]), "reason=one meta page is bad");
-    assert_shown(
-        &account,
-        &[
-            "No point was found sound yet. In the newest point, ",
-            "was found degraded: one meta page is bad",
-        ],
-    );
+    assert_shown(&account, &["was found degraded: one meta page is bad"]);
 
     let mut unread = backed_up(&[NEWEST]);
     for snapshot in &mut unread.snapshots {
         snapshot.tags.remove(tags::VERIFIED);
     }
-    assert_shown(&unread, &["have its snapshots read"]);
+    assert_shown(&unread, &["To verify the newest recovery point"]);
 }
 
 #[test]

@@ -7,6 +7,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Step, switch};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::recover::{Event, Outcome, Recover, Response};
 use etcd_backup_contract::{field, links, text};
 use serde_json::{Value, json};
@@ -14,8 +15,9 @@ use serde_json::{Value, json};
 use super::account::{ARN, Account, now, viewer};
 use super::views::pressed;
 use crate::console::{
-    Viewer, etcd_cluster, overview, recovery, recovery_error, unconfirmed_recovery,
+    Viewer, etcd_cluster, overview, point, recovery, recovery_error, unconfirmed_recovery,
 };
+use crate::model::ec2::slot::Slot;
 use crate::model::recovery::record::Milestone;
 
 const CLUSTER: &str = "k8s.example.com";
@@ -225,4 +227,35 @@ fn after_an_error_the_same_event_can_be_sent_again() {
         let view = recovery_error(&typing("", &asked), &"no response".into());
         assert_eq!(sent(&view, label), Some(asked));
     }
+}
+
+#[test]
+fn a_restorable_point_has_a_rollback_button_and_shows_its_exact_time() {
+    let time = "2026-11-23T01:40:02Z";
+    let mut main = backed_up().one();
+    let slot = Slot::parse(time).expect("a slot");
+    main.points[0].listed.recovery_point = slot.time();
+    let label = "Roll back to this point";
+    let view = point(
+        &with_recover(),
+        &main.health.etcd_cluster,
+        slot,
+        Some(&main),
+        &[],
+    );
+    assert!(view.contains("01:40:02 UTC"), "{view}");
+    assert_eq!(
+        sent(&view, label),
+        Some(json!({"cluster": CLUSTER, "etcd_cluster": "main", "at": time, "replace": true}))
+    );
+
+    main.points[0].listed.verified = Some(Verdict::Corrupt);
+    let view = point(
+        &with_recover(),
+        &main.health.etcd_cluster,
+        slot,
+        Some(&main),
+        &[],
+    );
+    assert_eq!(sent(&view, label), None);
 }

@@ -54,10 +54,7 @@ pub(super) fn pressed(view: &str, label: &str) -> Option<(String, String, Value)
 #[test]
 fn lost_volumes_lead_from_the_overview_to_a_plan() {
     let view = overview(&looking(), &account(0).losing(&["b", "c"]).assessment());
-    assert!(
-        view.contains("No volume, or a blank one: b and c. So restore the whole etcd cluster"),
-        "{view}"
-    );
+
     let (endpoint, _, event) = pressed(&view, "Plan").expect("a button");
     assert!(
         endpoint.ends_with(":function:etcd-volume-backup-plan"),
@@ -66,30 +63,21 @@ fn lost_volumes_lead_from_the_overview_to_a_plan() {
     assert_eq!(event, plan_event());
 }
 
-/// What the error of `backup` and `plan` say too.
 #[test]
 fn one_lost_member_of_three_is_told_to_join_empty_and_not_to_be_restored() {
     let account = account(0).losing(&["b"]);
-    let advice = account
-        .one()
-        .health
-        .lost
-        .expect("b is lost")
-        .advice(Some(&account.one().health.etcd_cluster.cluster));
-    let advice = prose(&advice).into_string();
-    for view in [
-        overview(&looking(), &account.assessment()),
-        etcd_cluster(&looking(), Some(&account.one()), &[]),
-    ] {
-        assert!(
-            view.contains(&format!("No volume, or a blank one: b. So {advice}")),
-            "{view}"
-        );
-        assert!(
-            advice.starts_with("restore nothing, ") && pressed(&view, "Plan").is_none(),
-            "{view}"
+    let first = overview(&looking(), &account.assessment());
+    let all = etcd_cluster(&looking(), Some(&account.one()), &[]);
+    let status = account.assessment().status(looking().now);
+    for (index, step) in status.etcd_clusters[0].next_steps.iter().enumerate() {
+        let step = prose(&step.what).into_string();
+        assert_eq!(
+            (first.contains(&step), all.contains(&step)),
+            (index == 0, true),
+            "{step}"
         );
     }
+    assert!(pressed(&first, "Plan").is_none() && pressed(&first, "Show all steps").is_some());
     let (_, view) = planned(&account);
     assert!(
         view.contains("Unless etcd must go back in time, restore nothing, "),

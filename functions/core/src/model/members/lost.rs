@@ -1,5 +1,5 @@
 //! What to do about members that have lost their data. Whatever advises an operator takes the words
-//! from here: the error of `backup`, which is also the mail, `plan` and the dashboard. A test
+//! from here: `status`, `plan` and `recover`. A test
 //! compares the runbook with them.
 //!
 //! Volumes do not show whether etcd runs, so the advice begins with a look at etcd itself.
@@ -43,10 +43,6 @@ const REMOVE_OLD_ID: &str = "Only if the member is not healthy, and `etcdctl mem
 const FIND_OLD_ID: &str = "If you have not noted the old id, it follows `member=` in the tag \
                            `etcd-backup/verified` of a snapshot of the member's old volume";
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets the new members join one after the other";
-
-const RESTORE: &str = "restore the whole etcd cluster, because the members that still have their \
-                       data are too few for a quorum. Until then, run neither `kops update \
-                       cluster` nor `kops reconcile cluster`: they would make blank ones";
 
 /// The members of an etcd cluster that have lost their data, as far as volumes show it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -193,10 +189,9 @@ impl Lost {
         self.leaves_quorum() && self.remains.are_blank_volumes_attached
     }
 
-    /// What to do, in order. The first step goes on a sentence. `cluster` is `None` if the advice
-    /// is for several.
+    /// How to replace them, which takes a quorum. The first step goes on a sentence.
     #[must_use]
-    pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
+    pub fn steps(&self, cluster: &Cluster) -> Vec<Text> {
         if self.may_have_joined() {
             let mut steps = vec![Text::from(NOTHING)];
             steps.extend(self.remains.untag());
@@ -204,48 +199,30 @@ impl Lost {
             steps.push(with_legacy_etcd());
             return steps;
         }
-        if self.leaves_quorum() {
-            let check_health = text![
-                "First check that the other members are healthy: `etcdctl endpoint health \
-                 --cluster` (",
-                links::ETCDCTL_ON_A_MASTER,
-                "). If all members are healthy, no data is lost",
-            ];
-            let mut steps = vec![NOTHING.into(), check_health];
-            steps.extend(join_empty(self.members.len(), &self.remains, cluster));
-            return steps;
+        if !self.leaves_quorum() {
+            return Vec::new();
         }
-        let recover = cluster.map(commands::recover).unwrap_or_default();
-        vec![
-            RESTORE.into(),
-            text![
-                "The steps for a restore by hand are in ",
-                links::STEPS_OF_A_RESTORE
-            ],
-            text![
-                "To see what a recovery would do, and to confirm it, ",
-                recover
-            ],
-        ]
+        let check_health = text![
+            "First check that the other members are healthy: `etcdctl endpoint health \
+                 --cluster` (",
+            links::ETCDCTL_ON_A_MASTER,
+            "). If all members are healthy, no data is lost",
+        ];
+        let mut steps = vec![NOTHING.into(), check_health];
+        steps.extend(join_empty(self.members.len(), &self.remains, cluster));
+        steps
     }
 
     /// The steps in one paragraph.
     #[must_use]
-    pub fn advice(&self, cluster: Option<&Cluster>) -> Text {
+    pub fn advice(&self, cluster: &Cluster) -> Text {
         Text::join(self.steps(cluster), ". ")
     }
 }
 
 /// How this many members join empty while the others are a healthy quorum.
-pub(crate) fn join_empty(
-    members: usize,
-    remains: &Remains,
-    cluster: Option<&Cluster>,
-) -> Vec<Text> {
-    let update: Text = match cluster {
-        Some(cluster) => commands::kops("update", cluster, &["--yes"]).into(),
-        None => "`kops update cluster --name <cluster> --yes`".into(),
-    };
+pub(crate) fn join_empty(members: usize, remains: &Remains, cluster: &Cluster) -> Vec<Text> {
+    let update = commands::kops("update", cluster, &["--yes"]);
     let purpose = if remains.are_blank_volumes_made {
         "let kops start the nodes that are missing"
     } else {
@@ -321,7 +298,7 @@ mod tests {
     /// - etcd `server/etcdserver/server.go`, `mayAddMember`: rejects a member while another one is
     ///   not connected.
     #[test]
-    fn a_quorum_lets_the_others_join_empty_and_fewer_are_restored() {
+    fn only_a_quorum_lets_the_others_join_empty() {
         for (of, members, runs_etcd, said) in [
             (3, 1, "etcd-manager v3.0.20260707", ALONE),
             (
@@ -332,35 +309,22 @@ mod tests {
             ),
             (3, 1, "etcd-manager v3.0.20250704", REMOVE_OLD_ID),
             (3, 1, "legacy", LEGACY),
-            (3, 2, "any", RESTORE),
-            (3, 3, "any", RESTORE),
             (5, 1, "etcd-manager v3.0.20260707", ALONE),
             (5, 1, "etcd-manager v3.0.20250704", REMOVE_OLD_ID),
             (5, 2, "any etcd-manager", REMOVE_ALL),
             (5, 2, "legacy", LEGACY),
-            (5, 3, "any", RESTORE),
-            (5, 4, "any", RESTORE),
             (4, 1, "etcd-manager v3.0.20260707", ALONE),
-            (4, 2, "any", RESTORE),
-            (2, 1, "any", RESTORE),
-            (1, 1, "any", RESTORE),
         ] {
-            let advice = lost(members, of).advice(None);
+            let advice = lost(members, of).advice(&main_of_example().cluster);
             assert!(
                 advice.contains(said),
                 "{members} of {of}, {runs_etcd}: {advice:?}"
             );
-            let restores = said == RESTORE;
-            assert_eq!(
-                advice.starts_with("restore nothing, "),
-                !restores,
-                "{members} of {of}: {advice:?}"
-            );
-            assert_eq!(
-                advice.ends_with("run `etcd-backup recover`"),
-                restores,
-                "{members} of {of}: {advice:?}"
-            );
+            assert!(advice.starts_with("restore nothing, "), "{advice:?}");
+        }
+        for (of, members) in [(1, 1), (2, 1), (3, 2), (3, 3), (4, 2), (5, 3), (5, 4)] {
+            let steps = lost(members, of).steps(&main_of_example().cluster);
+            assert!(steps.is_empty(), "{members} of {of}: {steps:?}");
         }
     }
 
@@ -368,7 +332,7 @@ mod tests {
     /// id (`pkg/controller/replacement.go`). Whoever removes "the lost member" then removes that.
     #[test]
     fn only_the_old_id_is_removed_and_only_after_a_check() {
-        let steps = lost(1, 3).steps(None);
+        let steps = lost(1, 3).steps(&main_of_example().cluster);
         let place = |words: &str| {
             let found = steps.iter().position(|step| step.contains(words));
             found.unwrap_or_else(|| panic!("no `{words}` in {steps:?}"))
@@ -406,7 +370,7 @@ mod tests {
             (lost(2, 5), vec![blank("a", true), blank("b", false)], false),
         ] {
             let remains = Remains::of(&volumes, &main_of_example(), &lost.members, |_| false);
-            let advice = Lost { remains, ..lost }.advice(None);
+            let advice = Lost { remains, ..lost }.advice(&main_of_example().cluster);
             assert_eq!(advice.contains(START), !may_have_joined, "{advice:?}");
             if may_have_joined {
                 assert!(
@@ -433,7 +397,7 @@ mod tests {
         let cluster = Cluster::parse("k8s.example.com").expect("a name");
         for step in [lost(1, 3), lost(2, 5)]
             .iter()
-            .flat_map(|lost| lost.steps(Some(&cluster)))
+            .flat_map(|lost| lost.steps(&cluster))
             .filter(|step| !step.starts_with("With legacy"))
         {
             // Its first letter may be large or small.

@@ -166,7 +166,7 @@ impl Members<'_> {
         steps.extend(join_empty(
             members.len(),
             &remains,
-            Some(&self.etcd_cluster.cluster),
+            &self.etcd_cluster.cluster,
         ));
         steps.push(read_a_new_point(&self.etcd_cluster));
         Text::join(steps, ". ")

@@ -311,11 +311,7 @@ fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Vol
     ];
     let is_useless = |_: &Volume| true;
     let remains = Remains::of(volumes, etcd_cluster, &members, is_useless);
-    steps.extend(join_empty(
-        members.len(),
-        &remains,
-        Some(&etcd_cluster.cluster),
-    ));
+    steps.extend(join_empty(members.len(), &remains, &etcd_cluster.cluster));
     steps.push(read_a_new_point(etcd_cluster));
     steps
 }

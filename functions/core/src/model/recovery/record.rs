@@ -109,6 +109,12 @@ pub(crate) struct NewerBackup {
 }
 
 impl NewerBackup {
+    /// etcd-manager keeps only the first backup of each hour among those over an hour old, and ignores names
+    /// that do not begin with a time (`pkg/backupcontroller/cleanup.go`).
+    pub(crate) fn name_of_copy(&self) -> String {
+        format!("saved-{}", self.name)
+    }
+
     /// Rounded up, so that it is never 0.
     pub(crate) fn minutes_after(&self, time: Timestamp) -> u64 {
         let seconds = self.at.duration_since(time).as_secs();
@@ -366,6 +372,15 @@ impl Record {
         } else {
             Way::Forward
         }
+    }
+
+    /// Whether etcd-manager had a backup with newer data than those that it restores.
+    #[must_use]
+    pub fn has_newer_backup(&self) -> bool {
+        self.intent
+            .etcd
+            .values()
+            .any(|restored| restored.newer_backup.is_some())
     }
 
     /// Whether its undo leaves a lost etcd cluster lost, so that there is no etcd to start.

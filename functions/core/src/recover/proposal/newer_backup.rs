@@ -1,6 +1,7 @@
 //! Looks in etcd-manager's store for lost data that are newer than those on which etcd will run.
 //! etcd-manager backs up every 15 minutes, and a recovery point is taken every hour.
 
+use etcd_backup_contract::advice::{Shell, Text, Tool};
 use etcd_backup_contract::export::Maker;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, printable, text};
@@ -90,8 +91,24 @@ pub(super) fn note(
              backup"
         )
     };
+    let message = Text::from(message).and(how_to_keep(&newer, points));
     restored.newer_backup = Some(newer);
     Some(etcd_cluster.warning(WarningType::NewerBackup, message))
+}
+
+fn how_to_keep(backup: &NewerBackup, points: &Points<'_>) -> Option<Text> {
+    let place = &points
+        .observed
+        .stores
+        .get(points.name())?
+        .as_ref()
+        .ok()?
+        .place;
+    let [from, to] = [&backup.name, &backup.name_of_copy()].map(|name| format!("{place}/{name}/"));
+    Some(text![
+        "etcd-manager may delete it when it restarts, so copy it before you confirm: ",
+        Shell::new(Tool::Aws, ["s3", "cp", "--recursive", &from, &to])
+    ])
 }
 
 /// Whether a later backup may be only a copy of a survivor's own data.

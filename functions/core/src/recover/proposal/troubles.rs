@@ -40,7 +40,7 @@ pub(super) fn remedy(members: &Members<'_>) -> Option<(Need, Text)> {
     {
         let names = join(&lost.members);
         let advice = lost
-            .advice(Some(&etcd_cluster.cluster))
+            .advice(&etcd_cluster.cluster)
             .and(Some(read_a_new_point(etcd_cluster)));
         return Some((
             need,

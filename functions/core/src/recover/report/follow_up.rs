@@ -19,23 +19,28 @@ use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::survivors::snapshots::{self as survivors, Revisions};
 
-/// The steps after etcd has started on other volumes. The most important one comes last, and ends
-/// the screen.
+/// The steps after etcd has started on other volumes, the most urgent first.
 pub(super) fn after_restart(observed: &Observed, record: &Record) -> Vec<Step> {
     let is_recovery = record.way() == Way::Forward;
     let mut steps = Vec::new();
-    steps.extend(delete_retired_volumes(observed, record));
+    let mut terraform = Some(update_terraform(observed, record));
     if is_recovery {
-        steps.extend(look_into_survivors(observed, record));
         steps.extend(enlarge_in_spec(observed, record));
-    }
-    steps.push(update_terraform(observed, record));
-    if is_recovery {
         steps.extend(replace_unstartable_members(observed, record));
         steps.extend(replace_left_out_members(observed, record));
+        // Those steps may run Terraform.
+        if !steps.is_empty() {
+            steps.splice(0..0, terraform.take());
+        }
         steps.extend(restore_newer_backups(observed, record));
     }
+    // A rolling update needs a healthy control plane, and must follow the last change of the data.
     steps.extend(replace_workers(observed, record));
+    steps.extend(terraform);
+    if is_recovery {
+        steps.extend(look_into_survivors(observed, record));
+    }
+    steps.extend(delete_retired_volumes(observed, record));
     steps
 }
 
@@ -202,10 +207,7 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
         steps.push(Step::new(text![
             "Replace member {member} of {name}, which cannot start. Do not repair its files: its \
              log may no longer fit the logs of the other members. ",
-            Text::join(
-                join_empty(members.len(), &remains, Some(&record.cluster)),
-                ". "
-            ),
+            Text::join(join_empty(members.len(), &remains, &record.cluster), ". "),
         ]));
     }
     steps
@@ -223,7 +225,7 @@ fn replace_left_out_members(observed: &Observed, record: &Record) -> Vec<Step> {
         let remains = Remains::of(&observed.volumes, &observed.id_of(name), &members, |_| {
             false
         });
-        let how = join_empty(members.len(), &remains, Some(&record.cluster));
+        let how = join_empty(members.len(), &remains, &record.cluster);
         steps.push(Step::new(text![
             "Replace {names} of {name}, which got no volume. ",
             Text::join(how, ". ")

@@ -1,13 +1,10 @@
 //! The steps that make etcd-manager restore its backups of newer data than a recovery brought back.
 
-use std::collections::BTreeSet;
-
 use etcd_backup_contract::advice::{Part, Remedy, Step, Text};
 use etcd_backup_contract::{export, field, links, text, variable};
 
-use crate::model::ec2::commands;
-use crate::model::ec2::ids::{EtcdCluster, InstanceId};
-use crate::model::recovery::record::Record;
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::recovery::record::{NewerBackup, Record};
 use crate::model::store::{after_restore, restorers};
 use crate::recover::observed::Observed;
 
@@ -15,22 +12,40 @@ use crate::recover::observed::Observed;
 /// a command that is written after that restart would wait, and discard all later writes one day.
 pub(super) fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec<Step> {
     let mut steps = Vec::new();
-    let mut names = Vec::new();
+    let mut is_any_offered = false;
     for (name, restored) in &record.intent.etcd {
         let (Some(backup), Some(data_end)) = (&restored.newer_backup, restored.data_end()) else {
             continue;
+        };
+        let Some(stored) = name_in_store(observed, name, backup) else {
+            steps.push(Step::new(format!(
+                "The newer backup {} of {name} is no longer in etcd-manager's store",
+                backup.name
+            )));
+            continue;
+        };
+        let copy = backup.name_of_copy();
+        let if_deleted = if stored == copy {
+            String::new()
+        } else {
+            format!("If the backup is gone by then, name your copy, {copy}. ")
         };
         let minutes = backup.minutes_after(data_end);
         steps.push(Step::new(text![
             "Decide now whether etcd-manager shall restore its backup of {name}, which has \
              {minutes} min more of writes. That drops etcd's leases and all that is written \
              meanwhile, and cannot be undone. ",
-            how_to_write_the_command(observed, name, &backup.name)
+            if_deleted,
+            how_to_write_the_command(observed, name, &stored)
         ]));
-        names.push(name);
+        is_any_offered = true;
     }
-    if !names.is_empty() {
-        steps.push(restart_once(observed, &names));
+    if is_any_offered {
+        steps.push(Step::new(text![
+            "If you restore no backup, skip this step and the next. When the commands for all \
+             backups that you want are written, ",
+            after_restore::restart_in_place()
+        ]));
         steps.push(after_restore::check_and_take_a_point(&record.cluster));
     }
     steps
@@ -81,31 +96,13 @@ fn how_to_write_the_command(observed: &Observed, name: &EtcdCluster, backup: &st
     how
 }
 
-fn restart_once(observed: &Observed, names: &[&EtcdCluster]) -> Step {
-    let leaders: Option<BTreeSet<&InstanceId>> = names
-        .iter()
-        .map(|name| node_of_leader(observed, name))
-        .collect();
-    let restart = match leaders {
-        Some(nodes) if nodes.len() == 1 => text![
-            "terminate the node of etcd-manager's leader. No other restart is needed: ",
-            commands::terminate(nodes)
-        ],
-        _ => text!["reboot all control-plane nodes at the same time"],
+/// The backup, or else its copy. If the store could not be listed, `export` will find out.
+fn name_in_store(observed: &Observed, name: &EtcdCluster, backup: &NewerBackup) -> Option<String> {
+    let Some(Ok(store)) = observed.backups.get(name) else {
+        return Some(backup.name.clone());
     };
-    Step::new(text![
-        "If you restore no backup, skip this step and the next. When the commands for all backups \
-         that you want are written, ",
-        restart
-    ])
-}
-
-/// etcd-manager reads the commands when it becomes the leader. The peer with the lowest name leads
-/// (`pkg/controller/controller.go`, and `privateapi/leadership.go`).
-fn node_of_leader<'o>(observed: &'o Observed, name: &EtcdCluster) -> Option<&'o InstanceId> {
-    let first = observed
-        .live(name)
+    let complete = store.newest_first();
+    [backup.name.clone(), backup.name_of_copy()]
         .into_iter()
-        .min_by_key(|live| live.member)?;
-    first.volume.attached_to.first()
+        .find(|wanted| complete.iter().any(|found| found.name == *wanted))
 }

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::switch;
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::field;
 use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
@@ -18,6 +19,7 @@ pub(super) fn before_beginning(observed: &Observed, record: &Record) -> Vec<Warn
     let mut warnings = Vec::new();
     warnings.extend(earlier_recovery(observed, record));
     warnings.extend(roll_back_beside_a_loss(record));
+    warnings.extend(missing_voters(observed, record));
     warnings.extend(withdrawal_of_a_running_etcd(record));
     warnings
 }
@@ -81,6 +83,20 @@ fn roll_back_beside_a_loss(record: &Record) -> Option<Warning> {
         "{lost} is lost, so this recovery cannot be undone, not even for {rolled_back}. To keep \
          an undo possible, first restore {lost} alone"
     ]))
+}
+
+fn missing_voters(observed: &Observed, record: &Record) -> Option<Warning> {
+    let name = record
+        .intent
+        .etcd
+        .keys()
+        .find(|name| observed.judge(name).finding_kind() == Some(FindingKind::MissingVoters))?;
+    (record.way() == Way::Forward).then(|| {
+        warning(text![
+            "this recovery cannot be undone once the nodes have stopped, because {name} cannot \
+             elect a leader on its present volumes"
+        ])
+    })
 }
 
 /// Only a run of `recover` records a quorum. etcd may have got one after the last run had ended.

@@ -1,7 +1,7 @@
 //! Whether the worker nodes must be replaced after a recovery or an undo.
 
 use etcd_backup_contract::advice::{Shell, Step};
-use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::recover::{Way, is_watched_by_workers};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
@@ -11,9 +11,6 @@ use crate::model::ec2::{commands, tags};
 use crate::model::recovery::record::{Milestone, Record, RestoredEtcdCluster};
 use crate::recover::observed::Observed;
 use crate::recover::observed::instances::{Instance, InstanceState};
-
-/// The etcd cluster that only the API servers watch.
-const EVENTS: &str = "events";
 
 /// etcd's revisions go back, so a client that watches from a later one misses changes
 /// (kubernetes#107457).
@@ -60,7 +57,7 @@ fn if_survivors_were_behind(record: &Record, roll: Shell) -> Option<Step> {
 /// The restored etcd clusters that the workers watch.
 fn watched(record: &Record) -> impl Iterator<Item = &RestoredEtcdCluster> {
     let all = record.intent.etcd.iter();
-    all.filter(|(name, _)| name.as_str() != EVENTS)
+    all.filter(|(name, _)| is_watched_by_workers(name.as_str()))
         .map(|(_, restored)| restored)
 }
 

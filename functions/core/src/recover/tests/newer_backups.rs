@@ -61,16 +61,11 @@ fn advised(response: &Response) -> Vec<String> {
 /// While etcd is healthy, etcd-manager reads the commands only when it becomes the leader (`run` in
 /// its `pkg/controller/controller.go`, and `ControlRefreshInterval` in `cmd/etcd-manager/main.go`).
 #[test]
-fn all_plans_come_before_the_one_termination_and_a_point_comes_after_it() {
+fn all_plans_come_before_the_next_point_and_no_node_is_terminated() {
     let mut world = after_a_loss(&["events", "main"], &["a", "b", "c"], "3.5.30");
     assert_eq!(
         advised(&world.recover(&Request::default())),
-        [
-            "plan events",
-            "plan main",
-            "aws ec2 terminate-instances --instance-ids i-a2",
-            "backup"
-        ]
+        ["plan events", "plan main", "backup"]
     );
 }
 
@@ -125,5 +120,31 @@ fn a_refusal_of_export_is_announced_and_a_plan_that_cannot_succeed_is_not_advise
             names_flag,
             "{version}"
         );
+    }
+}
+
+/// A restarted etcd-manager thins out its backups (`pkg/backupcontroller/cleanup.go`).
+#[test]
+fn a_backup_that_is_deleted_meanwhile_is_offered_only_if_it_was_copied_as_advised() {
+    for is_copied in [true, false] {
+        let mut world = after_a_loss(&["main"], &["a", "b", "c"], "3.5.30");
+        let proposal = world.proposal(&Request::default());
+        let Some(Part::Run(copy)) = proposal.response.warnings[0].message.parts().last() else {
+            panic!("{:?}", proposal.response.warnings);
+        };
+        let name_of_copy = copy.arguments[4].rsplit('/').nth(1).unwrap().to_owned();
+        let mut run = world.confirm(&proposal);
+        let store = world.aws.backups.values_mut().flatten().next().unwrap();
+        store.backups[0].name.clone_from(&name_of_copy);
+        store.backups.retain(|_| is_copied);
+
+        let ended = run.finish(&mut world);
+        let offered = parts(&ended).find_map(|part| match part {
+            Part::Do(Remedy::Send(request)) if let advice::Request::Export(plan) = &**request => {
+                plan.backup.clone()
+            }
+            _ => None,
+        });
+        assert_eq!(offered, is_copied.then_some(name_of_copy));
     }
 }

@@ -520,10 +520,7 @@ fn after_a_total_loss_the_last_backup_from_before_any_blank_volume_is_named() {
     );
     assert!(words(&proposed).contains("would save 25 min of writes"));
     let said = words(&world.recover(&Request::default()));
-    assert!(
-        said.contains(name) && said.contains("--instance-ids i-a2"),
-        "{said}"
-    );
+    assert!(said.contains(name), "{said}");
 }
 
 #[test]

@@ -12,7 +12,7 @@ impl RestorePlan {
     /// The steps before and after the apply. There are none if something else has to be decided
     /// first. But if lost members can join the others empty, that comes first.
     pub(crate) fn next_steps(&self) -> Steps {
-        let cluster = Some(&self.etcd_cluster.cluster);
+        let cluster = &self.etcd_cluster.cluster;
         let can_join_empty: Option<&Lost> = self.lost.as_ref().filter(|lost| lost.leaves_quorum());
         if !self.only_waits_for_masters() {
             return match can_join_empty {

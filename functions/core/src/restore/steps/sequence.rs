@@ -296,7 +296,7 @@ fn check_etcd(etcd_cluster: &EtcdClusterId) -> Step {
 /// How the members whose volumes were retired join again.
 fn join_empty(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
     let names = join(emptied);
-    let how = lost::join_empty(emptied.len(), &lost::Remains::default(), Some(cluster));
+    let how = lost::join_empty(emptied.len(), &lost::Remains::default(), cluster);
     Step::new(text![
         "When the others are healthy, replace {names}. ",
         Text::join(how, ". ")

@@ -27,7 +27,7 @@ fn says_to_stop_all(plan: &RestorePlan) -> bool {
 fn advice(plan: &RestorePlan) -> String {
     plan.lost
         .as_ref()
-        .map(|lost| lost.advice(Some(&plan.etcd_cluster.cluster)).to_string())
+        .map(|lost| lost.advice(&plan.etcd_cluster.cluster).to_string())
         .unwrap_or_default()
 }
 

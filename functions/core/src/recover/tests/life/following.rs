@@ -112,8 +112,9 @@ impl Life {
             let shown = warnings
                 .iter()
                 .find(|warning| warning.kind == WarningType::GroupsUnknown);
-            if etcd_clusters[0].need.is_any() {
-                self.follow_steps(&etcd_clusters[0])?;
+            let first = &etcd_clusters[0];
+            if first.need.is_any() || (first.need == Need::Deleted && !first.deletion_accepted) {
+                self.follow_steps(first)?;
             } else if let Some(warning) = shown {
                 warning
                     .message

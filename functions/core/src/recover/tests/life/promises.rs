@@ -222,6 +222,10 @@ impl Life {
             let (id, need) = (etcd_cluster(CLUSTER, &of_etcd.etcd_cluster), of_etcd.need);
             let disagrees = |who: &str| Err(format!("{who} and `status` ({need}) disagree"));
 
+            // After a week without volumes, an etcd cluster has no metrics.
+            if need == Need::Deleted {
+                continue;
+            }
             let metrics = all_metrics
                 .iter()
                 .find(|one| one.etcd_cluster == id)

@@ -65,6 +65,7 @@ fn a_rollback_past_a_missing_voter_is_not_undone_and_needs_a_new_backup() {
     life.add_a_voter_that_never_starts("main");
     life.wait_days(2).unwrap();
     life.take_a_verified_point().unwrap();
+    assert!(kinds(&life.planned(&roll_back()).warnings).contains(&WarningType::UndoLimited));
     assert!(life.world.recover(&roll_back()).is_success());
     assert_eq!(life.world.recover(&undo()).outcome, Outcome::Stopped);
     assert!(life.has_quorum("main"));

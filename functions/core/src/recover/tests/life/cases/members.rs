@@ -2,9 +2,12 @@
 
 use super::*;
 use crate::model::ec2::ids::InstanceId;
+use crate::model::ec2::scope::ClusterSet;
 use crate::model::fixtures::main_of_example;
+use crate::recover::tests::life::functions::settings;
 use crate::recover::tests::operator::{roll_back, undo};
 use crate::restore::Mode;
+use crate::status;
 
 fn shrunk(from: usize, to: usize) -> Life {
     let mut life = Life::of(from, ONLY_MAIN);
@@ -180,4 +183,25 @@ fn a_recovery_from_a_survivor_lists_the_left_over_volumes_that_it_retires() {
     let result = life.world.recover(&Request::default());
     assert_eq!(result.etcd_clusters[0].continued_from, ["c"]);
     assert_eq!(result.etcd_clusters[0].old_volumes, left_over);
+}
+
+/// kops would give `main` blank volumes too.
+#[test]
+fn the_steps_of_events_alone_also_wait_for_a_lost_main() {
+    let mut life = Life::of(3, BOTH);
+    life.strike(Accident::VolumeLost, "events", "a");
+    life.suffer(Accident::VolumeLost, &["a", "b"]);
+    let scope = ClusterSet::All.narrowed(None, Some("events")).unwrap();
+    let alone = status::assess(&life.listing(), &scope, &settings(), life.world.now);
+    let [events] = &alone.etcd_clusters[..] else {
+        panic!("{alone:?}")
+    };
+    assert_eq!(events.health.need, Need::Rejoin);
+    assert!(
+        events
+            .health
+            .steps
+            .iter()
+            .all(|step| step.whole().parts().next().is_none())
+    );
 }
