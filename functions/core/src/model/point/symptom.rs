@@ -203,16 +203,21 @@ pub(crate) fn progress(
     let later = readings.next()?;
     let to = later.point.slot;
     let earlier = readings.find(|earlier| to.since(earlier.point.slot) >= LONGER_THAN_AN_UPDATE)?;
-    if later.snapshot.position()?.last != earlier.snapshot.position()?.last {
+    if !has_same_log(earlier, later)? {
         return Some(Progress::Advanced);
     }
     let from = earlier.point.slot;
     (volume.attached_since? < earlier.snapshot.started).then_some(Progress::Halted { from, to })
 }
 
+/// After etcd's data was replaced, the new log passes the positions of the old one.
+fn has_same_log(earlier: Reading<'_>, later: Reading<'_>) -> Option<bool> {
+    let (earlier, later) = (earlier.snapshot.position()?, later.snapshot.position()?);
+    Some(earlier.cluster == later.cluster && earlier.last == later.last)
+}
+
 fn stalled_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Symptom> {
-    let stood_still = later.snapshot.position()?.last == earlier.snapshot.position()?.last;
-    if stood_still && another_log_grew(earlier, later) {
+    if has_same_log(earlier, later)? && another_log_grew(earlier, later) {
         return Some(Symptom::Stalled {
             from: earlier.point.slot,
             to: later.point.slot,
@@ -294,10 +299,22 @@ mod tests {
         let full = stood("b", 139, 139).replacen("ok", "degraded full=yes", 1);
         let empty_state = stood("b", 93, 93).replacen("ok", "degraded", 1) + " starts=no";
         let alarm = |last| stood("b", last, last).replacen("ok", "degraded nospace=yes", 1);
+        let mut of_new_etcd = at(5, [139, 93, 139]);
+        for snapshot in &mut of_new_etcd.snapshots {
+            snapshot.verified = snapshot
+                .verified
+                .take()
+                .map(|tag| tag.replace("cluster=", "cluster=f"));
+        }
         let mut partial = at(5, [139, 93, 139]);
         partial.snapshots.remove(0);
         for (what, points, expected) in [
             ("all grew", vec![at(5, [139, 138, 139]), before()], None),
+            (
+                "a new etcd has reached the same position",
+                vec![of_new_etcd, before()],
+                None,
+            ),
             ("nobody wrote", vec![at(5, [93, 93, 93]), before()], None),
             (
                 "b stood still",
