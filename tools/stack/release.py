@@ -53,7 +53,7 @@ def release(architectures: list[str], *, only_compile: bool) -> None:
     text = notes((REPOSITORY / "CHANGELOG.md").read_text(), version)
     if only_compile:
         for architecture in architectures:
-            print(f"Building for {architecture} (the first time the AWS SDK too: about 20 minutes) ...", flush=True)
+            print(f"Building for {architecture} (the first time the AWS SDK too: about 15 minutes) ...", flush=True)
             compiled(architecture)
         return
     builds = {architecture: build(architecture) for architecture in architectures}
