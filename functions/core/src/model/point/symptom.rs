@@ -289,6 +289,20 @@ mod tests {
     }
 
     #[test]
+    fn a_new_etcd_that_has_reached_the_position_of_the_old_one_is_not_stalled() {
+        let mut of_new_etcd = at(5, [139, 93, 139]);
+        for snapshot in &mut of_new_etcd.snapshots {
+            snapshot.verified = snapshot
+                .verified
+                .take()
+                .map(|tag| tag.replace("cluster=", "cluster=f"));
+        }
+        let points = [of_new_etcd, at(2, [93, 93, 93])];
+        let member = Member::parse("b").unwrap();
+        assert_eq!(symptom(&points, &member, &Volume::of_member("b")), None);
+    }
+
+    #[test]
     fn the_newest_snapshots_that_were_read_show_what_ails_a_member() {
         let slot = |hour| unread(hour).slot;
         let stalled = Some(Symptom::Stalled {
@@ -299,22 +313,10 @@ mod tests {
         let full = stood("b", 139, 139).replacen("ok", "degraded full=yes", 1);
         let empty_state = stood("b", 93, 93).replacen("ok", "degraded", 1) + " starts=no";
         let alarm = |last| stood("b", last, last).replacen("ok", "degraded nospace=yes", 1);
-        let mut of_new_etcd = at(5, [139, 93, 139]);
-        for snapshot in &mut of_new_etcd.snapshots {
-            snapshot.verified = snapshot
-                .verified
-                .take()
-                .map(|tag| tag.replace("cluster=", "cluster=f"));
-        }
         let mut partial = at(5, [139, 93, 139]);
         partial.snapshots.remove(0);
         for (what, points, expected) in [
             ("all grew", vec![at(5, [139, 138, 139]), before()], None),
-            (
-                "a new etcd has reached the same position",
-                vec![of_new_etcd, before()],
-                None,
-            ),
             ("nobody wrote", vec![at(5, [93, 93, 93]), before()], None),
             (
                 "b stood still",
