@@ -30,23 +30,25 @@ impl Response {
                 Way::Back => "an undo",
             };
             return text![
-                "{cluster} has {what} that began ",
+                "{cluster} has {what} that started ",
                 age_text(began, now),
-                ". This continues it."
+                ". It will be resumed."
             ];
         }
         if self.way == Way::Back {
             let stay_lost = self.names_without_old_quorum();
             if stay_lost.is_empty() {
-                return text!["This takes the recovery of {cluster} back."];
+                return text!["The recovery of {cluster} will be undone."];
             }
-            return text!["This withdraws the recovery of {cluster}, and leaves {stay_lost} lost."];
+            return text![
+                "The recovery of {cluster} will be withdrawn, and {stay_lost} will remain lost."
+            ];
         }
         let rolled_back = self.names(|etcd| etcd.change == Change::RollBack);
         if rolled_back.is_empty() {
             return self.headline_of_loss();
         }
-        text!["This takes {rolled_back} of {cluster} back in time."]
+        text!["etcd {rolled_back} of {cluster} will be rolled back."]
     }
 
     fn headline_of_loss(&self) -> Text {
@@ -54,13 +56,13 @@ impl Response {
         let continued = self.names(EtcdClusterReport::continues);
         let restored = self.names(|etcd| etcd.change == Change::Restore && !etcd.continues());
         if continued.is_empty() {
-            return text!["{cluster} has lost etcd. This restores {restored}."];
+            return text!["{cluster} has lost etcd. The recovery will restore {restored}."];
         }
         let mut headline = text![
-            "{cluster} has lost etcd's quorum. This lets {continued} continue from what has survived"
+            "{cluster} has lost etcd quorum: {continued} will be rebuilt from surviving data"
         ];
         if !restored.is_empty() {
-            headline.push(text![", and restores {restored}"]);
+            headline.push(text![", and {restored} will be restored"]);
         }
         text![headline, "."]
     }
@@ -72,7 +74,7 @@ impl Response {
         sentences.extend(self.what_is_lost(now));
         sentences.extend(self.what_happens_to_the_nodes());
         if sentences.is_empty() {
-            return "No node is stopped.".into();
+            return "No nodes will be stopped.".into();
         }
         Text::join(sentences, " ")
     }
@@ -99,10 +101,10 @@ impl Response {
         if self.way == Way::Back {
             let since = self.loses_since?;
             return Some(text![
-                "What was written from ",
+                "Everything written since ",
                 moment_text(since, now),
-                " until now is lost. Only etcd goes back: what controllers have deleted in AWS stays \
-             deleted."
+                " will be lost. Only etcd is rolled back: AWS resources that controllers have \
+                 deleted stay deleted."
             ]);
         }
         if self.etcd_clusters.iter().any(EtcdClusterReport::continues) {
@@ -111,7 +113,7 @@ impl Response {
         let can_be_undone = self.etcd_clusters.iter().all(|etcd| etcd.has_old_quorum);
         if can_be_undone {
             return Some(text![
-                "Anything written after that time is lost, unless you take this recovery back with ",
+                "Anything written after that time is lost, unless you undo this recovery with ",
                 switch(field!(recover.undo)),
                 "."
             ]);
@@ -121,17 +123,18 @@ impl Response {
 
     /// Nothing shows that a survivor was alive until the loss.
     fn what_is_lost_beside_survivors(&self) -> Text {
-        const IF_BEHIND: &str = "If etcd took writes without it, those are lost, and you must replace \
-                             the workers afterwards.";
+        const IF_BEHIND: &str = "Any writes that etcd accepted without a survivor are lost; in \
+                                 that case, replace the workers afterwards.";
 
         let restored = self.names(|etcd| etcd.change == Change::Restore && !etcd.continues());
         if restored.is_empty() {
-            return text!["Every write that has reached a survivor stays. {IF_BEHIND}"];
+            return text!["Every write that reached a survivor is kept. {IF_BEHIND}"];
         }
         let continued = self.names(EtcdClusterReport::continues);
         text![
-            "Anything written to {restored} after its time is lost, even if a member still has it. \
-         In {continued}, every write that has reached a survivor stays. {IF_BEHIND}"
+            "Anything written to {restored} after its recovery point is lost, even if a member \
+             still has it. In {continued}, every write that reached a survivor is kept. \
+             {IF_BEHIND}"
         ]
     }
 
@@ -141,8 +144,8 @@ impl Response {
         }
         if !self.stops_nodes {
             return Some(text![
-                "No member has got a new volume yet. So this only gives the Auto Scaling \
-             groups their sizes back, and waits for no node."
+                "No member has a new volume yet, so this only restores the Auto Scaling group \
+                 sizes and does not wait for nodes."
             ]);
         }
         let (with_etcd, api_servers): (Vec<_>, Vec<_>) =
@@ -157,11 +160,11 @@ impl Response {
         let workers = if self.needs_new_workers() {
             ". Afterwards you must replace every worker"
         } else {
-            ", and no worker"
+            ", but no workers"
         };
         Some(text![
-            "This replaces {nodes}{workers}. The Kubernetes API is down meanwhile. Pause \
-         whatever runs `kops update cluster` or `terraform apply`."
+            "This replaces {nodes}{workers}. The Kubernetes API is down during the operation. \
+             Pause anything that runs `kops update cluster` or `terraform apply`."
         ])
     }
 
@@ -203,10 +206,12 @@ impl Response {
                 format!("{cluster} has the same volumes as before the recovery")
             }
             Outcome::Withdrawn => {
-                format!("{cluster} has lost {lost}, and no recovery is under way")
+                format!("{cluster} has lost {lost}, and no recovery is in progress")
             }
-            _ if self.is_success() => format!("etcd of {cluster} runs again"),
-            _ => format!("etcd of {cluster} has started, but not all members are proven to run"),
+            _ if self.is_success() => format!("etcd is running again in {cluster}"),
+            _ => {
+                format!("etcd has started in {cluster}, but not all members are confirmed running")
+            }
         };
         text![headline, ": {state}."]
     }
@@ -224,9 +229,9 @@ impl Response {
             duration.push_str(", in addition to the outage since etcd was lost");
         }
         text![
-            "The API was down for about {duration}. Snapshots show that a new leader has written to \
-         each proven member's log. They do not show that Kubernetes works: check `kubectl get \
-         nodes`."
+            "The API was down for about {duration}. Snapshots show that a new leader has written \
+             to each confirmed member's log. They do not show that Kubernetes works: check \
+             `kubectl get nodes`."
         ]
     }
 
@@ -261,7 +266,7 @@ impl EtcdClusterReport {
             Way::Forward if self.continues() => self.data_of_survivors(now),
             Way::Forward => moment_text(point, now).as_str().to_owned(),
             Way::Back if self.has_old_quorum => "its old volumes".to_owned(),
-            Way::Back => "nothing: it is lost".to_owned(),
+            Way::Back => "none: stays lost".to_owned(),
         })
     }
 
@@ -295,15 +300,15 @@ impl Nodes {
             );
         }
         let mut sentences = vec![format!(
-            "Control-plane nodes that run: {running} of {desired}."
+            "Control-plane nodes running: {running} of {desired}."
         )];
         if running < desired {
-            sentences.push("Auto Scaling is told to launch the others.".to_owned());
+            sentences.push("Auto Scaling has been asked to launch the rest.".to_owned());
         }
         if *shutting_down > 0 {
             sentences.push(format!(
-                "Old nodes that are still shutting down: {shutting_down}. Their members of etcd \
-                 cannot run until they have ended."
+                "Old nodes still shutting down: {shutting_down}. Their etcd members cannot start \
+                 until those nodes have terminated."
             ));
         }
         if !stopped.is_empty() {

@@ -48,15 +48,15 @@ impl Phase {
     #[must_use]
     pub fn title(self, way: Way) -> &'static str {
         match (self, way) {
-            (Self::Judge, _) => "Take a probe of each survivor",
-            (Self::Prepare, Way::Forward) => "Make the new volumes",
+            (Self::Judge, _) => "Snapshot each survivor",
+            (Self::Prepare, Way::Forward) => "Create the new volumes",
             (Self::Prepare, Way::Back) => "Check the old volumes",
             (Self::Stop, _) => "Stop the control-plane nodes",
-            (Self::GiveBack, _) => "Give the groups their sizes back",
-            (Self::CutOver, _) => "Give the members their volumes",
-            (Self::Start, _) => "Start new nodes, until etcd has a quorum",
+            (Self::GiveBack, _) => "Restore the group sizes",
+            (Self::CutOver, _) => "Switch the members' volumes",
+            (Self::Start, _) => "Start new nodes and wait for etcd quorum",
             (Self::Join, _) => "Let the other members join",
-            (Self::CleanUp, _) => "Delete the probes",
+            (Self::CleanUp, _) => "Delete temporary snapshots",
         }
     }
 }

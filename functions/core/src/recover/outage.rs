@@ -36,9 +36,9 @@ impl<'a> Outage<'a> {
         let Volume { id, zone, .. } = self.volume;
         let node = &self.node;
         text![
-            "{zone} may be down: EC2 finds {id} and the host of {node} impaired. A recovery would \
-             stop the other nodes, and then wait for this node. If only its host is bad, \
-             terminate the node, and try again when it has ended: ",
+            "{zone} may be down: EC2 reports {id} and the host of {node} as impaired. A recovery \
+             would stop the other nodes and then wait for this one. If only its host has failed, \
+             terminate the node, and try again once it has terminated: ",
             commands::terminate([node]),
         ]
     }

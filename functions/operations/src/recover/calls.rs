@@ -266,12 +266,13 @@ fn warning_of(FailedCall { call, failure }: &FailedCall) -> Warning {
     match call {
         AwsCall::Snapshot(new) => Warning::new(
             WarningType::NotExamined,
-            format!("{} got no snapshot: {failure}", new.volume),
+            format!("could not snapshot {}: {failure}", new.volume),
         ),
         AwsCall::Delete(probe) => Warning::new(
             WarningType::DeletionRefused,
             text![
-                "the probe {probe} could not be deleted: {failure}. If it still exists, delete it: ",
+                "temporary snapshot {probe} could not be deleted: {failure}. If it still exists, \
+                 delete it: ",
                 Shell::new(
                     Tool::Aws,
                     ["ec2", "delete-snapshot", "--snapshot-id", probe.as_str()]
@@ -281,7 +282,7 @@ fn warning_of(FailedCall { call, failure }: &FailedCall) -> Warning {
         // The only other optional calls write custom tags.
         _ => Warning::new(
             WarningType::LabelsRefused,
-            format!("a new volume has other custom tags than the old one: {failure}"),
+            format!("a new volume's custom tags differ from the old volume's: {failure}"),
         ),
     }
 }

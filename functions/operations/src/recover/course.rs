@@ -42,7 +42,7 @@ impl Recovery<'_> {
         };
         let mut response = tokio::select! {
             response = Box::pin(work) => response,
-            _ = interruption => self.stopped(&course.job, "you have interrupted it"),
+            _ = interruption => self.stopped(&course.job, "you interrupted it"),
         };
         let was_warned_of_status_checks = proposal
             .response
@@ -131,7 +131,7 @@ impl Recovery<'_> {
     /// The result of a record that has ended.
     pub(super) async fn ended(&mut self, job: &Job) -> Response {
         let Some(record) = self.observed.record(&job.id) else {
-            return self.stopped(job, "the recovery's record is gone");
+            return self.stopped(job, "the recovery record is gone");
         };
         // These show whether a survivor had newer data. Without them, the result says that it may
         // have had some.

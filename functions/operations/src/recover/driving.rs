@@ -88,8 +88,8 @@ impl Recovery<'_> {
                 sleep(SHORT_PAUSE).await;
                 // If the call has failed, its failure is the better reason to give up.
                 if repeated_for > REPEATED_FOR && self.memory.same_failure.is_empty() {
-                    let why = "AWS accepts a change, but the change does not show. Is something \
-                               else undoing it?";
+                    let why = "AWS accepted a change, but it has not taken effect. Is something \
+                               else reverting it?";
                     return Err(Interruption::GaveUp(why.into()));
                 }
             }

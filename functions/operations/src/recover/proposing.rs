@@ -217,8 +217,8 @@ impl Recovery<'_> {
         let mut message = failure.message;
         if failure.meaning == Meaning::Denied {
             message.push(text![
-                ". A recovery needs the stack's managed policy, and guard rails must trust your \
-                 role, or that of the function `recover` (",
+                ". A recovery needs the stack's managed policy, and guardrails must trust your \
+                 role or the `recover` function's role (",
                 links::PERMISSIONS_OF_RECOVER,
                 ")"
             ]);
@@ -251,8 +251,8 @@ fn way_with_fewer_permissions(proposal: Option<&Proposal>) -> Text {
             ]
         }
         _ => text![
-            "`plan` and `apply` need fewer permissions, and with --invoke they use those of the \
-             stack (",
+            "`plan` and `apply` need fewer permissions, and with --invoke they use the stack's \
+             permissions (",
             links::RESTORE,
             ")"
         ],

@@ -92,7 +92,7 @@ impl Recovery<'_> {
     /// All members will get the survivor's data, so every page of them is read.
     async fn read_survivor(&mut self, probe: SnapshotId) -> Result<(), AwsError> {
         self.sink
-            .progress(Progress::Doing("Reading the data of a survivor"));
+            .progress(Progress::Doing("Reading a survivor's data"));
         let failed = |why| failure(&probe, why);
         let reading = self
             .open(&probe, MEMORY_FOR_A_SURVIVOR)

@@ -14,12 +14,13 @@ use crate::model::raft::LogEnd;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Doubt {
     #[error(
-        "the log of member {0} cannot be read to its end, so it may have writes that no survivor has"
+        "the log of member {0} cannot be read completely, so it may have writes that no survivor \
+         has"
     )]
     Unreadable(Member),
     #[error(
-        "the log of member {member} goes further than that of every survivor: to entry {} of term \
-         {}, and not only to entry {} of term {}", own.index, own.term, survivors.index, survivors.term
+        "the log of member {member} is ahead of every survivor's: it reaches entry {} of term {}, \
+         while theirs reach only entry {} of term {}", own.index, own.term, survivors.index, survivors.term
     )]
     Ahead {
         member: Member,

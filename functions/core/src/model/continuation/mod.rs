@@ -110,35 +110,35 @@ pub enum Unfit {
     Unstartable,
     #[error("cannot start, because its volume is full")]
     VolumeFull,
-    #[error("has an alarm of etcd set, such as NOSPACE")]
+    #[error("has an active etcd alarm, such as NOSPACE")]
     Alarm,
     #[error("was in etcd-manager's quarantine, which would spread to all members")]
     Quarantined,
-    #[error("has data of etcd {own}, and the store's spec names {spec}")]
+    #[error("has data from etcd {own}, but the store's spec specifies {spec}")]
     OtherVersionThanSpec { own: String, spec: String },
-    #[error("has data of etcd 2, with which continuing from a survivor has never been tested")]
+    #[error("has etcd 2 data, for which rebuilding from a survivor has never been tested")]
     Etcd2,
-    #[error("was in the middle of an upgrade of etcd")]
+    #[error("was in the middle of an etcd upgrade")]
     HalfUpgraded,
-    #[error("has data of another version of etcd than the survivor")]
+    #[error("has a different etcd data version from the survivor")]
     OtherVersion,
-    #[error("has an etcd with {voters} voting members, and kops' tags list {members}")]
+    #[error("has an etcd with {voters} voting members, but the kops tags list {members}")]
     OtherQuorum { voters: usize, members: usize },
     #[error("has less data than member {0} has in a recovery point")]
     Behind(Member),
-    #[error("belongs to another etcd than member {0}")]
+    #[error("belongs to a different etcd from member {0}")]
     OtherEtcd(Member),
-    #[error("has another etcd than the last recovery points")]
+    #[error("belongs to a different etcd from the latest recovery points")]
     OtherEtcdThanThePoints,
-    #[error("has been removed from etcd, or has joined with a new id since")]
+    #[error("has been removed from etcd, or has since rejoined with a new ID")]
     NoVoter,
-    #[error("has the same id as another member")]
+    #[error("has the same ID as another member")]
     SameId,
     #[error("has a longer log than the survivor, and could overwrite it")]
     CouldLead,
-    #[error("is of another timeline than the survivor: their logs differ in entry {0}")]
+    #[error("is on a different timeline from the survivor: their logs differ at entry {0}")]
     OtherTimeline(u64),
-    #[error("cannot be proven to be of the survivor's timeline")]
+    #[error("cannot be confirmed to be on the survivor's timeline")]
     TimelineUnproven,
 }
 

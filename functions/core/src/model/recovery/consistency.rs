@@ -147,7 +147,7 @@ impl Record {
                 let is_restored = volume.snapshot.is_some();
                 if is_restored && !self.volumes().any(|known| *known == volume.id) {
                     return Some(format!(
-                        "{} now has {}, which another restore made",
+                        "{} now has {}, which another restore created",
                         member.member_ref, volume.id
                     ));
                 }
@@ -226,8 +226,8 @@ impl Record {
             Some(volume) if volume.is_retired() => format!("its volume {} was retired", volume.id),
             Some(volume) => failed(volume),
             None => {
-                "its new volume is gone. EC2 deletes a new volume if it may not use the volume's \
-                 KMS key"
+                "its new volume is gone. EC2 deletes a new volume if it is not allowed to use the \
+                 volume's KMS key"
                     .to_owned()
             }
         };

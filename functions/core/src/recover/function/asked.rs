@@ -112,9 +112,9 @@ fn check_undo(request: &Request) -> Result<(), Text> {
             return Err(about(
                 field,
                 text![
-                    "leave it out, because ",
+                    "omit it, because ",
                     field!(recover.undo),
-                    " takes back the whole last recovery"
+                    " applies to all of the last recovery"
                 ],
             ));
         }

@@ -64,8 +64,8 @@ impl Confirmation {
     #[must_use]
     pub fn outdated(&self) -> Refusal {
         self.refusal(
-            "the plan no longer holds: volumes, recovery points or recoveries have changed, a \
-             survivor's probe is gone or over an hour old, or the event was edited",
+            "the plan is no longer valid: volumes, recovery points or recoveries have changed, a \
+             survivor's temporary snapshot is gone or over an hour old, or the event was edited",
         )
     }
 

@@ -49,7 +49,7 @@ pub fn standing(observed: &Observed, job: &Job, now: Timestamp) -> Standing {
         return Standing::Open;
     };
     if record.is_given_up() {
-        return Standing::Overtaken("another recovery has taken the place of this one");
+        return Standing::Overtaken("another recovery has superseded this one");
     }
     if job.way == record.way() {
         return Standing::Ended;
@@ -71,7 +71,7 @@ pub fn next_in_execution(
     let mut next = next(observed, job, settings, now);
     if let Action::Adopt(other) = &next.action {
         next.action = Action::stop(text![
-            "somebody has begun the same recovery as {other}, so this one was given up"
+            "someone started an identical recovery, {other}, so this one was abandoned"
         ]);
     }
     next

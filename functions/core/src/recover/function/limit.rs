@@ -14,7 +14,8 @@ pub fn check_size(bytes: u64, flags: &Recover) -> Result<(), Refusal> {
     }
     Err(refusal(
         &format!(
-            "the survivors' databases and logs have more than the {MOST_GIB} GiB that the function can read"
+            "the survivors' databases and logs exceed the {MOST_GIB} GiB that the function can \
+             read"
         ),
         flags,
     ))
@@ -24,7 +25,7 @@ pub fn check_size(bytes: u64, flags: &Recover) -> Result<(), Refusal> {
 #[must_use]
 pub fn out_of_time(flags: &Recover) -> Refusal {
     refusal(
-        "the function's time has ended before it had read all that a plan needs",
+        "the function ran out of time while reading the data for the plan",
         flags,
     )
 }
@@ -34,8 +35,8 @@ fn refusal(why: &str, flags: &Recover) -> Refusal {
     Refusal::new(
         RefusalKind::TooLittleTime,
         format!(
-            "{why}. The command has no such limit. Run it without --invoke, best on a machine in \
-             the same region: `{flags}`"
+            "{why}. The CLI has no such limit. Run it without --invoke, preferably on a machine \
+             in the same region: `{flags}`"
         ),
     )
 }

@@ -72,7 +72,7 @@ impl Watcher<'_> {
             }
             if pending.is_none() && etcd.has_reached_the_quorum(member) {
                 let who = format!("member {} of {}", member.name, etcd.name);
-                let why = text!["{who} has had a leader, but its log has not grown since"];
+                let why = text!["{who} had a leader, but its log has not grown since"];
                 return Wait {
                     obstacle: Obstacle::OtherMembers,
                     action: Action::wait_with_help(why, read_the_log()),
@@ -91,7 +91,7 @@ impl Watcher<'_> {
             Some(probe) => wait_for_copy(probe.snapshot),
             None => Wait {
                 obstacle: Obstacle::ProbePending,
-                action: Action::wait("EC2 is taking a probe (a temporary snapshot)"),
+                action: Action::wait("EC2 is taking a temporary snapshot"),
             },
         }
     }
@@ -108,7 +108,7 @@ impl Watcher<'_> {
         let Some(position) = &last.position else {
             let why = not_ok::shown_reason(self.why_no_etcd(last.snapshot));
             return Action::wait_with_help(
-                text!["the probe of {who} shows no etcd: ", why],
+                text!["the temporary snapshot of {who} shows no etcd: ", why],
                 read_the_log(),
             );
         };
@@ -118,7 +118,7 @@ impl Watcher<'_> {
             .is_some_and(|baseline| baseline.is_foreign(position))
         {
             return Action::wait_with_help(
-                text!["{who} has the data of another etcd on its volume"],
+                text!["{who} has data from a different etcd on its volume"],
                 read_the_log(),
             );
         }
@@ -137,7 +137,7 @@ impl Watcher<'_> {
                 read_the_log(),
             );
         }
-        Action::wait_with_help(text!["{who} has seen no leader"], read_the_log())
+        Action::wait_with_help(text!["{who} has not seen a leader"], read_the_log())
     }
 
     /// What was found in the probe instead of an etcd, or else why EC2 could not take it.
@@ -149,7 +149,7 @@ impl Watcher<'_> {
             .and_then(|findings| findings.reason.as_deref());
         found
             .or(probe.state_message.as_deref())
-            .unwrap_or("it has failed")
+            .unwrap_or("the snapshot failed")
     }
 }
 
@@ -163,8 +163,9 @@ fn read_the_log() -> Text {
 
 fn wait_for_copy(probe: &Snapshot) -> Wait {
     let action = Action::wait_with_help(
-        format!("EBS is copying the probe {}", probe.id),
-        "AWS promises no time for that, and etcd may be running already: try `kubectl get nodes`",
+        format!("EBS is copying temporary snapshot {}", probe.id),
+        "AWS does not guarantee how long that takes, and etcd may already be running: try \
+         `kubectl get nodes`",
     );
     Wait {
         obstacle: Obstacle::ProbePending,

@@ -41,8 +41,8 @@ impl ControlPlane<'_> {
             .find(|holder| !self.nodes().any(|node| node.id == **holder))?;
         let id = &volume.id;
         Some(text![
-            "{id} is attached to {stranger}, which is in no Auto Scaling group of the control \
-             plane. Stop etcd there, and detach the volume"
+            "{id} is attached to {stranger}, which is not in a control-plane Auto Scaling group. \
+             Stop etcd there, and detach the volume"
         ])
     }
 
@@ -63,7 +63,7 @@ impl ControlPlane<'_> {
             &mapping,
         ];
         Some(text![
-            "terminating {node} would delete {id}. Keep it: ",
+            "terminating {node} would delete {id}. To keep the volume: ",
             Shell::new(Tool::Aws, keep)
         ])
     }
@@ -76,8 +76,8 @@ impl ControlPlane<'_> {
             if group.has_control_plane_role() && !group.is_control_plane(&self.observed.cluster) {
                 let name = printable::value(&group.name);
                 reasons.push(text![
-                    "the group {name} has a role of the control plane, but its name is not one \
-                     that kops gives"
+                    "group {name} has a control-plane role, but does not follow the kops naming \
+                     scheme"
                 ]);
             }
         }
@@ -102,8 +102,8 @@ impl ControlPlane<'_> {
         }
         let zones = join(members_by_zone.into_keys());
         Some(text![
-            "no Auto Scaling group of kops starts a control-plane node for each member in \
-             {zones}. The groups are gone, or Spotinst runs the nodes"
+            "the kops Auto Scaling groups do not launch a control-plane node for every member in \
+             {zones}. The groups are gone, or Spotinst manages the nodes"
         ])
     }
 
@@ -126,8 +126,8 @@ impl ControlPlane<'_> {
             Launch::ImageGone(image) => {
                 let image = printable::value(image);
                 Some(text![
-                    "{name} cannot launch an instance: its image {image} is gone. Give its launch \
-                     template another one"
+                    "{name} cannot launch an instance: its AMI {image} no longer exists. Set a \
+                     different AMI in its launch template"
                 ])
             }
         }
@@ -144,7 +144,7 @@ impl ControlPlane<'_> {
         if !changed.is_empty() {
             let message = format!(
                 "the launch template of {changed} has changed since the nodes started. The new \
-                 nodes get that change"
+                 nodes will use the changed template"
             );
             warnings.push(Warning::new(WarningType::NodesAffected, message));
         }
@@ -192,8 +192,8 @@ fn suspended_processes(group: &Group) -> Option<Text> {
         .collect();
     let consequence = match suspended.as_slice() {
         [] => return None,
-        [REGISTERING_PROCESS] => "add no node to the API's load balancer",
-        _ => "replace no instance",
+        [REGISTERING_PROCESS] => "not register nodes with the API load balancer",
+        _ => "not replace instances",
     };
     let name = &group.name;
     let resume = [
@@ -224,8 +224,8 @@ fn warm_pool(group: &Group) -> Option<Text> {
         "--force-delete",
     ];
     Some(text![
-        "{name} cannot be stopped, because its warm pool would launch instances. Delete the pool, \
-         which kops makes again at its next update: ",
+        "{name} cannot be stopped, because its warm pool would launch instances. Delete the pool \
+         (the next kops update recreates it): ",
         Shell::new(Tool::Aws, delete)
     ])
 }

@@ -64,7 +64,7 @@ impl<'a> ControlPlane<'a> {
             let why = printable::sentence(failure.why.trim_end_matches('.'));
             return Action::wait_with_help(
                 text!["{name} cannot launch a node: {why}"],
-                "Correct that. The group tries again by itself",
+                "Fix the cause. The group retries automatically",
             );
         }
         let runs_etcd_there = |node: &&Instance| {
@@ -72,8 +72,8 @@ impl<'a> ControlPlane<'a> {
         };
         let Some(node) = self.alive_nodes().find(runs_etcd_there) else {
             return Action::wait_with_help(
-                text!["no control-plane node runs in {zone}"],
-                "Check that its Auto Scaling group exists, and that the zone responds",
+                text!["no control-plane node is running in {zone}"],
+                "Check that its Auto Scaling group exists and that the zone is available",
             );
         };
         let node = &node.id;
@@ -87,10 +87,7 @@ impl<'a> ControlPlane<'a> {
         ];
         Action::wait_with_help(
             text!["{node} has not attached {id}"],
-            text![
-                "See how far it has booted: ",
-                Shell::new(Tool::Aws, console)
-            ],
+            text!["Check its boot progress: ", Shell::new(Tool::Aws, console)],
         )
     }
 }

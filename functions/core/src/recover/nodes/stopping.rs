@@ -166,7 +166,7 @@ impl<'a> ControlPlane<'a> {
             .collect();
         let mut help = text![
             why_it_waits(),
-            ". If only its host is bad, you can force its termination"
+            ". If only its host has failed, you can force-terminate it"
         ];
         if !volumes.is_empty() {
             let volumes = join(volumes);

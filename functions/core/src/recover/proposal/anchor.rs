@@ -72,8 +72,8 @@ fn no_room(anchor: &Snapshot, too_many: usize) -> Refusal {
         &keys.to_string(),
     ];
     let message = text![
-        "{id} has too many tags to hold the record of a recovery. Remove {too_many} tags that no \
-         restore needs: ",
+        "{id} has too many tags to hold the recovery record. Remove {too_many} tags that are not \
+         needed for a restore: ",
         Shell::new(Tool::Aws, remove)
     ];
     Refusal::new(RefusalKind::TooManyTags, message)

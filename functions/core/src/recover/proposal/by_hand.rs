@@ -36,7 +36,7 @@ pub(super) fn restore_by_hand(etcd_cluster: &EtcdClusterId, point: Option<Slot>)
         ..etcd_cluster.event(Mode::Plan)
     };
     let name = &etcd_cluster.name;
-    text!["To restore {name} by hand, ", Remedy::send(plan)]
+    text!["To restore {name} manually, ", Remedy::send(plan)]
 }
 
 /// The plan that restores only these members, which must be a quorum. The others join empty

@@ -133,7 +133,7 @@ impl Points<'_> {
                 ..commands::recover(&etcd_cluster.cluster)
             };
             message.push(text![
-                "To restore it anyway, and to repair etcd on the new nodes, ",
+                "To restore it anyway and repair etcd on the new nodes, ",
                 by_its_exact_time
             ]);
         } else {
@@ -218,17 +218,17 @@ impl Points<'_> {
         let etcd_cluster = &self.etcd_cluster;
         let slot = point.slot;
         let names = join(members);
-        let mut advice = text!["In the point of {slot}, the members {names} are a sound quorum. "];
+        let mut advice = text!["In recovery point {slot}, members {names} form a usable quorum. "];
         // `plan` reads no snapshot, and this run writes no verdict.
         if !self.has_verdict_tags(point) {
             advice.push(text![
-                "A plan needs the verdicts of that point, so first ",
+                "That point must be verified before planning, so first ",
                 Remedy::send(verify_event(etcd_cluster, slot)),
                 ". "
             ]);
         }
         advice.push(text![
-            "To restore these members by hand, and to replace the others afterwards, ",
+            "To restore these members manually and replace the others afterwards, ",
             Remedy::send(plan_of_a_quorum(etcd_cluster, slot, members))
         ]);
         advice
@@ -262,8 +262,8 @@ impl Points<'_> {
         };
         let name = self.name();
         let message = text![
-            "{name} has {newer}, from which not every member can start, because snapshots are \
-             incomplete, damaged or of blank volumes, or because voters are missing"
+            "{name} has {newer} from which not every member can start: snapshots are incomplete, \
+             damaged or blank, or voting members are missing"
         ];
         let advice = self
             .advice_for_a_sound_quorum(Some(chosen.slot), at)?

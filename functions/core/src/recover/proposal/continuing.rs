@@ -266,7 +266,8 @@ impl<'a> Search<'a> {
     /// Only the operator may give up a survivor that a probe could still show to be fit.
     fn lacks_probe(&self, volume: &VolumeId) -> Refusal {
         let way_back = probing::way_back(self.proposer.observed, [self.points.name()], None);
-        let why = text!["{volume} may have survived, but has no completed probe"].and(way_back);
+        let why = text!["{volume} may have survived, but has no completed temporary snapshot"]
+            .and(way_back);
         let why = text![why, ". To wait for one, ", Remedy::again()];
         Refusal::new(RefusalKind::SnapshotNotCompleted, why)
     }
@@ -274,10 +275,8 @@ impl<'a> Search<'a> {
     fn nothing_lost(&self, with_data: &[Member]) -> Refusal {
         let etcd_cluster = &self.points.etcd_cluster;
         let names = join(with_data);
-        let mut message = text![
-            "{etcd_cluster} has not lost its quorum: new snapshots show that {names} have etcd's \
-             data"
-        ];
+        let mut message =
+            text!["{etcd_cluster} has not lost quorum: new snapshots show etcd data on {names}"];
         match troubles::remedy(&self.judged.clone().with_sound(with_data)) {
             Some((_, remedy)) => message.push(text![". ", remedy]),
             None => message.push(text![". ", read_a_new_point(etcd_cluster)]),
@@ -300,7 +299,9 @@ impl<'a> Search<'a> {
         for (member, volume) in &self.candidates.volumes {
             let probe = probing::of(observed, &volume.id, now);
             let Some(probe) = probe.filter(|probe| probe.state == SnapshotState::Completed) else {
-                without_probe.push(format!("EC2 has completed no snapshot of member {member}"));
+                without_probe.push(format!(
+                    "EC2 has not completed a snapshot of member {member}"
+                ));
                 continue;
             };
             let snapshot = &probe.id;
@@ -423,16 +424,16 @@ impl<'a> Search<'a> {
         }
         let mut passed_over = Vec::new();
         for sentence in sentences(&found.failed) {
-            passed_over.push(format!("{sentence}, so it counts as lost"));
+            passed_over.push(format!("{sentence}, so it is treated as lost"));
         }
         for member in self.members.iter().filter(|member| !found.uses(member)) {
             let why = match found.left_out.get(member) {
                 Some(why) => why.to_string(),
-                None => "has no sound snapshot".to_owned(),
+                None => "has no usable snapshot".to_owned(),
             };
             passed_over.push(format!(
-                "in the recovery point, member {member} {why}. So it gets no volume, and you must \
-                 replace it afterwards"
+                "in the recovery point, member {member} {why}. It will not get a volume, and you \
+                 must replace it afterwards"
             ));
             continued.left_out.insert(member.clone());
         }
@@ -456,7 +457,7 @@ fn sentences(reasons: &Reasons) -> Vec<String> {
 
 /// `reasons` are those of the newest point.
 fn no_point_fits(reasons: &Reasons) -> String {
-    let none = "no recovery point has enough members that may join it";
+    let none = "no recovery point has enough members that can safely join it";
     match sentences(reasons).first() {
         Some(first) => format!("{none}. In the newest one, {first}"),
         None => none.to_owned(),

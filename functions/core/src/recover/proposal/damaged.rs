@@ -62,8 +62,8 @@ pub(super) fn logs_at_rest<'c>(
         ]
     } else if !running.is_empty() {
         text![
-            "{etcd_cluster} still takes writes, so no node was stopped. A damaged member would \
-             not start again, so restart only the node that a step names.  ",
+            "{etcd_cluster} is still accepting writes, so no node was stopped. A damaged member \
+             would not start again, so restart only the node named in each step. ",
             members.replace_one(&running)
         ]
     } else {
@@ -74,10 +74,10 @@ pub(super) fn logs_at_rest<'c>(
 
 fn lacks_probes(members: &Members<'_>, volume: &VolumeId) -> Refusal {
     let message = text![
-        "two probes of {volume} must show that etcd takes no writes, and EC2 has not completed \
-         them. Do without them only if you know that etcd is down. ",
+        "EC2 has not completed the two temporary snapshots of {volume} needed to confirm that \
+         etcd is not accepting writes. Skip this check only if you know that etcd is down. ",
         members.way_without(&members.damaged()),
-        ". To wait for the probes instead, ",
+        ". To wait for the snapshots instead, ",
         Remedy::again()
     ];
     Refusal::new(RefusalKind::SnapshotNotCompleted, message)

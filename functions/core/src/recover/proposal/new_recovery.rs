@@ -68,7 +68,7 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
             continue;
         }
         let message = format!(
-            "{} has lost its quorum too, and is not restored now",
+            "{} has also lost quorum, but this recovery does not restore it",
             points.name()
         );
         warnings.push(points.etcd_cluster.warning(WarningType::NotFound, message));

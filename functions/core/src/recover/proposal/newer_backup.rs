@@ -81,14 +81,14 @@ pub(super) fn note(
     let message = if restored.continued.is_some() {
         format!(
             "the survivors of {name} had probably fallen behind: etcd-manager's backup {backup} \
-             is {minutes} min newer than their data. At its end, the recovery says how to restore \
-             that backup"
+             is {minutes} min newer than their data. When the recovery finishes, it shows how to \
+             restore that backup"
         )
     } else {
         format!(
             "etcd-manager's backup {backup} of {name} is newer than the recovery point, and would \
-             save {minutes} min of writes. At its end, the recovery says how to restore that \
-             backup"
+             save {minutes} min of writes. When the recovery finishes, it shows how to restore \
+             that backup"
         )
     };
     let message = Text::from(message).and(how_to_keep(&newer, points));

@@ -70,13 +70,13 @@ pub(super) fn refuse_if_data_were_replaced(
     };
     let message = text![
         format!(
-            "the data of {name} were replaced between {} and {}. ",
+            "the data of {name} was replaced between {} and {}. ",
             replacement.before, replacement.after
         ),
         how_to_accept(points, &replacement),
         ". Otherwise ",
         field!(recover.at),
-        " must say which data you want. ",
+        " must specify which data you want. ",
         "For the newest point, ",
         roll_back_to(point.slot),
         ". For the last point before the change, ",
@@ -96,7 +96,7 @@ fn how_to_accept(points: &Points<'_>, replacement: &Replacement) -> Text {
             && !points.has_verdict_tags(point)
         {
             advice.push(text![
-                "That needs the verdicts of {slot}, so first ",
+                "That requires {slot} to be verified, so first ",
                 Remedy::send(verify_event(etcd_cluster, slot)),
                 ". "
             ]);
@@ -167,9 +167,9 @@ pub(super) fn refuse_if_data_were_discarded(
         ..commands::recover(cluster)
     };
     let message = text![
-        "the newest point of {name} has data that the last recovery has discarded, so ",
+        "the newest point of {name} has data that the last recovery discarded, so ",
         field!(recover.at),
-        " must say which data you want. For the discarded data, ",
+        " must specify which data you want. For the discarded data, ",
         recover_to(point.slot.time()),
         ". For the data that the recovery kept, ",
         recover_to(kept),
@@ -224,8 +224,8 @@ pub(super) fn refuse_if_of_a_deleted_cluster(
         ..commands::recover(&etcd_cluster.cluster)
     };
     let message = text![
-        "the point of {slot} is of a deleted cluster, and {etcd_cluster} was made anew since. To \
-         give it the data of the deleted cluster, ",
+        "recovery point {slot} is from a deleted cluster, and {etcd_cluster} has since been \
+         recreated. To restore the deleted cluster's data into it, ",
         replace
     ];
     Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))

@@ -55,13 +55,13 @@ pub(super) fn plan(proposer: &Proposer<'_>, target: &Target<'_>) -> Result<Plann
         Attempt::NoSurvivor if is_damaged => {
             return Err(damaged::cannot_continue(
                 &target.members,
-                "no node would find the volume of a survivor",
+                "no node would find a survivor's volume",
             )
             .into());
         }
         Attempt::NoSurvivor => go_back(proposer, target, None)?,
         Attempt::Fails(why) => {
-            let why = format!("{} cannot continue from a survivor: {why}", points.name());
+            let why = format!("{} cannot be rebuilt from a survivor: {why}", points.name());
             if is_damaged {
                 return Err(damaged::cannot_continue(&target.members, &why).into());
             }
@@ -142,7 +142,7 @@ fn what_happens_otherwise(
         Ok(_) if target.members.quorum() == Quorum::Damaged => text!["the recovery is refused"],
         Ok(planned) => {
             let point = Slot::at(planned.restored.point);
-            text!["it goes back to the recovery point of {point}, and all writes since are lost"]
+            text!["it is rolled back to recovery point {point}, and all later writes are lost"]
         }
         Err(NoProposal::Refused(refusals)) => {
             let messages = refusals.into_iter().map(|refusal| refusal.message);
@@ -154,7 +154,8 @@ fn what_happens_otherwise(
         Err(unread) => return Err(unread),
     };
     let message = text![
-        "only a new snapshot can show whether {name} can continue from a survivor. If it cannot, ",
+        "only a new snapshot can show whether {name} can be rebuilt from a survivor. If it \
+         cannot, ",
         otherwise
     ];
     Ok(etcd_cluster.warning(WarningType::WritesLost, message))
@@ -186,8 +187,8 @@ fn go_back(
     warnings.extend(checked.warnings);
     if let Some(why) = why {
         let message = format!(
-            "{why}. So all members go back to the recovery point, and the survivors' volumes are \
-             retired with their data"
+            "{why}. All members will be rolled back to the recovery point, and the survivors' \
+             volumes will be retired with their data"
         );
         warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     } else if members.quorum() == Quorum::Lost && !members.with_data.is_empty() {
@@ -199,8 +200,8 @@ fn go_back(
     } else if members.quorum() == Quorum::Damaged && !members.survivors().is_empty() {
         let (name, survivors) = (&etcd_cluster.name, join(&members.survivors()));
         let message = text![
-            "this discards the newer data of {name} on member {survivors}. To continue from them \
-             instead, ",
+            "this discards the newer data of {name} on member {survivors}. To rebuild from that \
+             data instead, ",
             commands::recover(&etcd_cluster.cluster)
         ];
         warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
@@ -243,8 +244,8 @@ fn warning_of_survivors(
     survivors: &[VolumeId],
 ) -> Warning {
     let mut message = format!(
-        "{} may still have newer data than the recovery point, on {}. The recovery saves those \
-         data in a snapshot, but does not restore them",
+        "{} may still have newer data than the recovery point, on {}. The recovery saves that \
+         data in a snapshot, but does not restore it",
         etcd_cluster.name,
         join(survivors)
     );
@@ -295,7 +296,7 @@ fn check_restoration(
         return Err(refusal);
     }
     let instead = text![
-        "`recover` has no such flags, only `plan` has. ",
+        "Only `plan` has these flags; `recover` does not. ",
         restore_by_hand(etcd_cluster, Some(slot))
     ];
     Err(refusal.and(Some(instead)))

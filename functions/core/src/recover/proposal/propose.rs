@@ -174,7 +174,7 @@ fn go_on(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProposa
     {
         let message = text![
             outage.message(),
-            ". If the zone is down, this recovery cannot go on. To take it back, ",
+            ". If the zone is down, this recovery cannot continue. To undo it, ",
             commands::go_on(&record.cluster, Way::Back)
         ];
         return Err(Refusal::new(RefusalKind::ZoneImpaired, message).into());
@@ -198,7 +198,7 @@ fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
     let advice_names_the_undo = record.may_keep_api_down() && record.has_old_quorum(volumes);
     if record.way() == Way::Forward && record.can_be_undone(volumes) && !advice_names_the_undo {
         message.push(text![
-            "To take it back, ",
+            "To undo it, ",
             commands::go_on(&record.cluster, Way::Back),
             ". "
         ]);
@@ -227,9 +227,9 @@ fn just_after(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoPr
         return new_recovery(proposer);
     }
     let message = text![
-        "a recovery of this cluster has ended less than an ",
+        "a recovery of this cluster ended less than an ",
         Text::age("hour ago"),
-        ". `etcd-backup status` says whether all is well. If etcd must go back in time once more, ",
+        ". Check the result with `etcd-backup status`. To roll etcd back again, ",
         Remedy::Again(switch(flag::AGAIN))
     ];
     Err(Refusal::new(RefusalKind::AlreadyApplied, message).into())

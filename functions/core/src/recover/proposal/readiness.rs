@@ -130,7 +130,7 @@ pub(super) fn check_readiness(
     let mut response = planned::response(observed, &record, effect, warnings);
     if let Some(unjudged) = &unjudged {
         let volumes = join(unjudged.volumes.values().flatten());
-        let unchecked = format!("whether etcd can continue from {volumes}");
+        let unchecked = format!("whether etcd can be rebuilt from {volumes}");
         response.unchecked.insert(0, unchecked);
     }
     Ok(Proposed::Ready(Box::new(Proposal {
@@ -187,11 +187,10 @@ fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusa
     let mut refusals = stores::refusals(observed, record);
     if lacks_store {
         let message = text![
-            "the location of etcd-manager's store is not known, so the store cannot be checked, \
-             and a wrong file there destroys the restored data. Set the stack's parameter Store. \
-             The command also takes --store, or KOPS_STATE_STORE as for kops, such as \
-             s3://my-kops-state. If you have checked the store yourself, or etcd-manager does \
-             not run, add ",
+            "cannot check etcd-manager's store because its location is unknown. A wrong file \
+             there destroys the restored data. Set the stack's Store parameter. The CLI also \
+             accepts --store, or KOPS_STATE_STORE as kops does, such as s3://my-kops-state. If \
+             you have checked the store yourself, or etcd-manager is not in use, add ",
             switch(field!(recover.skip_store_check))
         ];
         refusals.push(Refusal::new(RefusalKind::StoreNotEtcdManagers, message));
@@ -206,8 +205,8 @@ fn layout_is_not_known_yet(observed: &Observed, record: &Record) -> Option<Refus
     }
     let snapshot = protokube::pending_snapshot(observed, record)?;
     let message = text![
-        "EBS is still copying {snapshot}, which shows whether protokube still runs etcd. If you \
-         know that etcd-manager does not run, add ",
+        "EBS is still copying {snapshot}, which will show whether protokube still runs etcd. If \
+         you know that etcd-manager is not in use, add ",
         switch(field!(recover.skip_store_check)),
         ". Otherwise wait, and ",
         Remedy::again()
@@ -237,8 +236,8 @@ fn with_node_refusals(mut refusals: Vec<Refusal>, control_plane: ControlPlane<'_
             && control_plane.too_few_nodes(&zones).is_some()
         {
             last.push(text![
-                ". That loses the newer data of the survivors. To keep them, let kops make the \
-                 groups again. The blank volumes that it also makes do no harm here: ",
+                ". That loses the survivors' newer data. To keep it, have kops recreate the \
+                 groups. The blank volumes that kops also creates are harmless here: ",
                 commands::kops("update", &record.cluster, &["--yes"]),
                 ". Then ",
                 Remedy::again()

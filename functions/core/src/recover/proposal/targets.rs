@@ -114,7 +114,7 @@ fn refusal_to_end(damaged: &Target<'_>, restored: &[Target<'_>]) -> Refusal {
     };
     let message = text![
         damaged.members.would_not_restart(),
-        ". To go on all the same, ",
+        ". To continue anyway, ",
         only_those
     ];
     Refusal::new(RefusalKind::WritesAtRisk, message)
@@ -196,7 +196,7 @@ fn nothing_lost(proposer: &Proposer<'_>, sound: &[Target<'_>]) -> Result<Refusal
     }
     let names = join(sound.iter().map(|target| target.points.name()));
     let message = text![
-        "{cluster} has all volumes of {names}. If etcd must go back in time, ",
+        "{cluster} has all volumes of {names}. To roll etcd back, ",
         roll_back
     ];
     if request.at.is_some() {
@@ -209,8 +209,8 @@ fn nothing_lost(proposer: &Proposer<'_>, sound: &[Target<'_>]) -> Result<Refusal
     };
     let message = text![
         message,
-        ". If etcd is down, first let `recover` look for damage in a new recovery point. To \
-         take one, ",
+        ". If etcd is down, `recover` first needs a new recovery point to check for damage. To \
+         create one, ",
         Remedy::send(take_a_point)
     ];
     Ok(Refusal::new(RefusalKind::NothingLost, message))
@@ -221,7 +221,7 @@ fn refusal_of_outage(proposer: &Proposer<'_>, outage: &Outage<'_>, all: &[Points
     let has_quorum =
         |points: &Points<'_>| proposer.observed.judge(points.name()).quorum() == Quorum::Works;
     let verdict = if proposer.request.wants_the_newest_data() && all.iter().all(has_quorum) {
-        "etcd still has a quorum, so restore nothing. "
+        "etcd still has quorum, so do not restore. "
     } else {
         ""
     };
@@ -235,7 +235,7 @@ fn refusal_of_outage(proposer: &Proposer<'_>, outage: &Outage<'_>, all: &[Points
         && let Some(plan) = plan_without_zone(proposer, &outage.volume.zone)
     {
         message.push(text![
-            ". To go back in time without that zone, ",
+            ". To roll back without that zone, ",
             Remedy::send(plan)
         ]);
     }

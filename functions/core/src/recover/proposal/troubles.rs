@@ -44,12 +44,12 @@ pub(super) fn remedy(members: &Members<'_>) -> Option<(Need, Text)> {
             .and(Some(read_a_new_point(etcd_cluster)));
         return Some((
             need,
-            text!["{etcd_cluster} has lost only {names}. So ", advice],
+            text!["{etcd_cluster} has lost only {names}, so ", advice],
         ));
     }
     let steps = Text::join(members.steps(need), ". ");
     Some((
         need,
-        text!["{etcd_cluster} has the volumes of a quorum. ", steps],
+        text!["{etcd_cluster} has enough volumes for quorum. ", steps],
     ))
 }

@@ -20,8 +20,8 @@ pub(super) fn undo(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
     let cluster = &proposer.observed.cluster;
     let Some(record) = record_to_undo(proposer) else {
         return Err(nothing_to_undo(text![
-            "{cluster} has no record of a recovery. A record is kept for 30 days. To take back \
-             what `apply` did, use `etcd-backup undo`"
+            "{cluster} has no record of a recovery. Records are kept for 30 days. To undo an \
+             `apply`, use `etcd-backup undo`"
         ]));
     };
     let has_begun = record.way() == Way::Back;
@@ -35,10 +35,10 @@ pub(super) fn undo(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
     }
     match record.contradiction(&proposer.observed.volumes) {
         Some(Contradiction::Overtaken(why)) => Err(nothing_to_undo(text![
-            "the last recovery of {cluster} no longer counts: {why}"
+            "the last recovery of {cluster} has been superseded: {why}"
         ])),
         Some(Contradiction::Gone(why)) if has_begun => Err(nothing_to_undo(text![
-            "the undo cannot go on: {why}. To restore etcd instead, ",
+            "the undo cannot continue: {why}. To restore etcd instead, ",
             commands::recover(cluster)
         ])),
         None if has_begun => check_readiness(proposer, Draft::of(record.clone())),
@@ -84,8 +84,8 @@ fn new_undo(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProp
 fn too_few_old_volumes(observed: &Observed, record: &Record) -> NoProposal {
     if record.continues() {
         return nothing_to_undo(text![
-            "etcd has continued from its survivors, and has a quorum again. An undo could only \
-             lose that quorum. If etcd must go back in time, ",
+            "etcd was rebuilt from its survivors and has quorum again. An undo could only lose \
+             that quorum. To roll etcd back, ",
             Recover {
                 replace: true,
                 again: true,
@@ -101,7 +101,7 @@ fn too_few_old_volumes(observed: &Observed, record: &Record) -> NoProposal {
     if record.intent.replace {
         let nodes_stopped = record.when(Way::Forward, Milestone::Down);
         message.push(text![
-            ". To restore the last point from before the roll-back, ",
+            ". To restore the last point from before the rollback, ",
             record.command_for_another(nodes_stopped)
         ]);
     }
@@ -118,7 +118,7 @@ fn refuse_if_members_were_added(observed: &Observed, record: &Record) -> Result<
             .any(|member| !restored.members.contains_key(member))
         {
             let message = format!(
-                "{name} now has the members {}, but its old volumes know only {}",
+                "{name} now has members {}, but its old volumes list only {}",
                 join(&members),
                 join(restored.members.keys())
             );

@@ -94,7 +94,7 @@ fn refusal_if_only_untagged(points: &Points<'_>, snapshot: &OurSnapshot) -> Opti
 
     let id = &volume.id;
     let mut message = text![
-        "{id} of {member_ref} is not lost: it has only lost its tags. If its data are bad, delete \
+        "{id} of {member_ref} is not lost: it has only lost its tags. If its data is bad, delete \
          it. Otherwise tag it again"
     ];
     let live = observed.live(points.name());
@@ -103,7 +103,7 @@ fn refusal_if_only_untagged(points: &Points<'_>, snapshot: &OurSnapshot) -> Opti
         .find(|live| live.member == member_ref.member.as_str())
     {
         message.push(format!(
-            ", and delete {}, which kops has made in its place",
+            ", and delete {}, which kops created in its place",
             blank.volume.id
         ));
     }

@@ -31,7 +31,7 @@ pub fn ended(observed: &Observed, record: &Record) -> Response {
 #[must_use]
 pub fn repeated(observed: &Observed, record: &Record) -> Response {
     let mut response = ended(observed, record);
-    let message = "this had already ended before you asked, so this run changed nothing";
+    let message = "the operation had already finished, so this run changed nothing";
     response
         .warnings
         .insert(0, Warning::new(WarningType::AlreadyEnded, message));

@@ -69,9 +69,9 @@ fn state_of_the_groups(observed: &Observed, record: &Record) -> Vec<Step> {
     }
     if !running.is_empty() {
         steps.push(Step::new(
-            "The Auto Scaling groups have their original sizes again. New nodes need some \
-             minutes, and each gets its volume when the old node has ended. This run has not \
-             checked that etcd runs again: check `kubectl get nodes`",
+            "The Auto Scaling groups have their original sizes again. New nodes take a few \
+             minutes, and each attaches its volume once the old node has terminated. This run has \
+             not checked that etcd is running: check `kubectl get nodes`",
         ));
     }
     steps
@@ -118,9 +118,8 @@ fn look_into_survivors(observed: &Observed, record: &Record) -> Vec<Step> {
         let outcome = match survivors::revisions(observed, record, &snapshot) {
             Some(Revisions { survivor, point }) if survivor <= point => {
                 steps.push(Step::new(format!(
-                    "Member {member} of {name} had survived, but its database has nothing that \
-                     the recovery point lacks: it is at revision {survivor}, and the point at \
-                     {point}"
+                    "Member {member} of {name} survived, but its database has nothing that the \
+                     recovery point lacks: it is at revision {survivor}, and the point at {point}"
                 )));
                 continue;
             }
@@ -130,8 +129,8 @@ fn look_into_survivors(observed: &Observed, record: &Record) -> Vec<Step> {
             None => ", and may have newer data".to_owned(),
         };
         steps.push(Step::new(text![
-            "Member {member} of {name} had survived{outcome}. Its snapshot is kept for 30 days, \
-             and `export` can save those data. To see the objects in it, ",
+            "Member {member} of {name} survived{outcome}. Its snapshot is kept for 30 days, and \
+             `export` can save that data. To see the objects in it, ",
             Remedy::send(list),
         ]));
     }
@@ -163,7 +162,7 @@ fn update_terraform(observed: &Observed, record: &Record) -> Step {
     let commands = terraform::learns(volumes.into_iter());
     if is_managed {
         return Step::new(text![
-            "Terraform's state still names the previous volumes. ",
+            "The Terraform state still refers to the previous volumes. ",
             commands
         ]);
     }
@@ -206,7 +205,7 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
         );
         steps.push(Step::new(text![
             "Replace member {member} of {name}, which cannot start. Do not repair its files: its \
-             log may no longer fit the logs of the other members. ",
+             log may no longer match the other members' logs. ",
             Text::join(join_empty(members.len(), &remains, &record.cluster), ". "),
         ]));
     }
@@ -227,7 +226,7 @@ fn replace_left_out_members(observed: &Observed, record: &Record) -> Vec<Step> {
         });
         let how = join_empty(members.len(), &remains, &record.cluster);
         steps.push(Step::new(text![
-            "Replace {names} of {name}, which got no volume. ",
+            "Replace {names} of {name}, which did not get a volume. ",
             Text::join(how, ". ")
         ]));
     }

@@ -7,7 +7,7 @@ use crate::model::recovery::record::{FIRST_STAGE, Milestone, Record};
 use crate::recover::run::context::Run;
 
 const STAY_DOWN: &str = "The Kubernetes API is down. The control-plane nodes stay down";
-const NO_QUORUM_YET: &str = "The Kubernetes API is down until etcd has a quorum on the new nodes";
+const NO_QUORUM_YET: &str = "The Kubernetes API is down until etcd has quorum on the new nodes";
 const NORMAL_SIZES: &str = "The Auto Scaling groups have their normal sizes, so the other \
                             control-plane nodes are running, or will start again";
 
@@ -17,14 +17,14 @@ pub(super) fn step(run: Run<'_>, why_down: Option<Text>) -> Option<Step> {
         return None;
     }
     let state = if run.control_plane().is_kept_down() {
-        let ending = why_down.map_or(" until you go on".into(), |why| text![", because ", why]);
+        let ending = why_down.map_or(" until you continue".into(), |why| text![", because ", why]);
         text![STAY_DOWN, ending]
     } else if run.record.has(Milestone::Started) {
         NO_QUORUM_YET.into()
     } else if is_between_stages(run.record) {
         text![
-            "{NORMAL_SIZES}. But only the first stage has its volumes, so etcd may have no quorum \
-             until you go on"
+            "{NORMAL_SIZES}. However, only the first-stage members have their volumes, so etcd \
+             may not have quorum until you continue"
         ]
     } else {
         NORMAL_SIZES.into()

@@ -28,13 +28,13 @@ pub(super) fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec
         let if_deleted = if stored == copy {
             String::new()
         } else {
-            format!("If the backup is gone by then, name your copy, {copy}. ")
+            format!("If the backup is gone by then, specify your copy, {copy}. ")
         };
         let minutes = backup.minutes_after(data_end);
         steps.push(Step::new(text![
-            "Decide now whether etcd-manager shall restore its backup of {name}, which has \
-             {minutes} min more of writes. That drops etcd's leases and all that is written \
-             meanwhile, and cannot be undone. ",
+            "Decide now whether to restore etcd-manager's backup of {name}, which has {minutes} \
+             min of additional writes. That drops etcd's leases and everything written in the \
+             meantime, and cannot be undone. ",
             if_deleted,
             how_to_write_the_command(observed, name, &stored)
         ]));
@@ -42,8 +42,8 @@ pub(super) fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec
     }
     if is_any_offered {
         steps.push(Step::new(text![
-            "If you restore no backup, skip this step and the next. When the commands for all \
-             backups that you want are written, ",
+            "If you are not restoring a backup, skip this step and the next. Once the restore \
+             commands for all the backups you want are written, ",
             after_restore::restart_in_place()
         ]));
         steps.push(after_restore::check_and_take_a_point(&record.cluster));
@@ -62,22 +62,22 @@ fn how_to_write_the_command(observed: &Observed, name: &EtcdCluster, backup: &st
         let version = &spec.etcd_version;
         if restorers::is_older_than_restorers(version) {
             return text![
-                "`export` does not restore a backup of so old an etcd, because that has never \
-                 been tested. You can write the restore command for {backup} yourself (",
+                "`export` does not restore backups of an etcd version this old, because that has \
+                 never been tested. You can write the restore command for {backup} yourself (",
                 links::WITHOUT_THIS_STACK,
-                "), but restart nothing yet"
+                "), but do not restart anything yet"
             ];
         }
         if restorers::condition(version, version).is_some() {
             how.push(text![
-                "Not every etcd-manager can restore this backup. So the plan is refused at first, \
-                 and says what to check before you add ",
+                "Not every etcd-manager can restore this backup, so the plan is refused at first \
+                 and explains what to check before you add ",
                 field!(export.allow_unknown_etcd_manager),
                 ". "
             ]);
         }
     }
-    how.push("If you apply the plan, restart nothing yet. For the plan, ");
+    how.push("If you apply the plan, do not restart anything yet. For the plan, ");
     // `export` does not take the store from `KOPS_STATE_STORE`.
     if let Some(store) = store {
         let setting = Part::Setting {

@@ -74,7 +74,7 @@ fn unchecked(observed: &Observed, record: &Record, effect: NodeEffect) -> Vec<St
         let names = Versions { observed, record }.of_unknown_version();
         if !names.is_empty() {
             unchecked.push(format!(
-                "whether the version of etcd in the store's spec fits the data of {}",
+                "whether the etcd version in the store's spec is compatible with the data of {}",
                 join(names)
             ));
         }
@@ -86,7 +86,7 @@ fn unchecked(observed: &Observed, record: &Record, effect: NodeEffect) -> Vec<St
         }
     }
     if effect == NodeEffect::Replaced {
-        unchecked.push("whether you may resize the Auto Scaling groups".to_owned());
+        unchecked.push("whether you are allowed to resize the Auto Scaling groups".to_owned());
     }
     unchecked
 }
@@ -101,7 +101,7 @@ fn warning_of_stopped_nodes(observed: &Observed, record: &Record) -> Option<Warn
         text!["the control-plane nodes are stopped, so the Kubernetes API is down now"];
     if record.way() == Way::Forward {
         message.push(text![
-            ". To take the recovery back instead, ",
+            ". To undo the recovery instead, ",
             commands::go_on(&record.cluster, Way::Back)
         ]);
     }

@@ -88,12 +88,9 @@ fn after_own_withdrawal(observed: &Observed, record: &Record) -> Vec<Step> {
     };
 
     let mut steps = vec![Step::new(
-        "So the recovery was withdrawn. The members have kept their old volumes",
+        "The recovery was withdrawn. The members have kept their old volumes",
     )];
     steps.extend(follow_up::after_withdrawal(observed, record));
-    steps.push(Step::new(text![
-        "When the cause is corrected, ",
-        begin_anew
-    ]));
+    steps.push(Step::new(text!["After fixing the cause, ", begin_anew]));
     steps
 }

@@ -38,13 +38,13 @@ pub(super) fn earlier_recovery(observed: &Observed, record: &Record) -> Option<W
     Some(warning(match record.way() {
         Way::Forward => text![
             "after this recovery, you can no longer undo the recovery of {time}. The data from \
-             before that recovery are on {old}. To get back to those data, use ",
+             before that recovery is on {old}. To return to that data, use ",
             switch(field!(recover.undo)),
             " now instead"
         ],
         Way::Back => text![
-            "the old volumes are those that the recovery of {time} made. The data from before \
-             that recovery are on {old} (",
+            "the old volumes were created by the recovery of {time}. The data from before that \
+             recovery is on {old} (",
             links::INSPECT_A_VOLUME,
             ")"
         ],
@@ -94,7 +94,7 @@ fn missing_voters(observed: &Observed, record: &Record) -> Option<Warning> {
     (record.way() == Way::Forward).then(|| {
         warning(text![
             "this recovery cannot be undone once the nodes have stopped, because {name} cannot \
-             elect a leader on its present volumes"
+             elect a leader on its current volumes"
         ])
     })
 }
@@ -106,7 +106,7 @@ fn withdrawal_of_a_running_etcd(record: &Record) -> Option<Warning> {
     }
     Some(warning(text![
         "the restored etcd may be running by now, and this undo would stop it. To check whether \
-         it runs, and to keep it, ",
+         it is running and keep it, ",
         commands::recover(&record.cluster)
     ]))
 }

@@ -46,7 +46,7 @@ fn take_back(run: Run<'_>) -> Option<Text> {
         return None;
     }
     let undo = commands::go_on(&observed.cluster, Way::Back);
-    Some(text!["To take the recovery back, ", undo])
+    Some(text!["To undo the recovery, ", undo])
 }
 
 fn go_on_or_begin_anew(run: Run<'_>) -> Option<Text> {
@@ -57,9 +57,9 @@ fn go_on_or_begin_anew(run: Run<'_>) -> Option<Text> {
         let is_store_in_the_way =
             !record.has(Milestone::Started) && !stores::refusals(observed, record).is_empty();
         let purpose = if is_store_in_the_way {
-            "To go on when you have corrected the store, "
+            "To continue after fixing the store, "
         } else {
-            "To go on, from any machine, "
+            "To continue from any machine, "
         };
         let go_on = commands::go_on(&observed.cluster, way_on(run));
         return Some(text![purpose, go_on]);
@@ -67,7 +67,7 @@ fn go_on_or_begin_anew(run: Run<'_>) -> Option<Text> {
     if record.is_stuck(&observed.volumes) {
         return None;
     }
-    Some(text!["To begin anew, ", Remedy::again()])
+    Some(text!["To start over, ", Remedy::again()])
 }
 
 /// What may help if etcd cannot start on the volumes of this run.
@@ -77,19 +77,19 @@ fn restore_other_data(run: Run<'_>) -> Vec<Text> {
     };
     if !run.record.continues() {
         return vec![text![
-            "To restore other data, if etcd cannot start on these volumes, ",
+            "To restore different data if etcd cannot start on these volumes, ",
             recovery
         ]];
     }
     let mut sentences = Vec::new();
     if run.record.intent.etcd.len() > 1 {
         sentences.push(text![
-            "The next command leaves an etcd cluster that has its leader with only a bare quorum. \
-             Afterwards, `etcd-backup status` says how to replace its other members"
+            "If an etcd cluster already has a leader, the next command leaves it with only a bare \
+             quorum. Afterwards, `etcd-backup status` shows how to replace its other members"
         ]);
     }
     sentences.push(text![
-        "To go back to the last recovery point, if etcd cannot continue from its survivors, ",
+        "To roll back to the last recovery point if etcd cannot be rebuilt from its survivors, ",
         recovery
     ]);
     sentences

@@ -27,14 +27,14 @@ pub(super) fn replace_workers(observed: &Observed, record: &Record) -> Vec<Step>
     let unknown = unknown_workers(observed, record, known_until);
     if !unknown.is_empty() {
         steps.push(Step::new(text![
-            "Terminate the nodes that were launched after the time of the restored data. \
-             Kubernetes does not know them, and their Auto Scaling groups replace them: ",
+            "Terminate the nodes that are newer than the restored data. Kubernetes has no record \
+             of them, and their Auto Scaling groups will replace them: ",
             commands::terminate(unknown)
         ]));
     }
     steps.push(Step::new(text![
-        "Replace the worker nodes. They remember etcd revisions that no longer apply, and would \
-         miss changes: ",
+        "Replace the worker nodes. They have cached etcd revisions that no longer apply, and \
+         would miss changes: ",
         roll
     ]));
     steps
@@ -48,7 +48,7 @@ fn if_survivors_were_behind(record: &Record, roll: Shell) -> Option<Step> {
         None => "while the survivors were down".to_owned(),
     };
     Some(Step::new(text![
-        "The worker nodes can stay, unless the Kubernetes API still took writes {when}. In that \
+        "The worker nodes can stay, unless the Kubernetes API accepted writes {when}. In that \
          case they would miss changes, so replace them: ",
         roll
     ]))

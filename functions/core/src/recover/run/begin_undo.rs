@@ -62,7 +62,8 @@ pub(super) fn begin_undo(run: Run<'_>, initiator: Initiator) -> Due {
     } = run;
     if !record.can_be_undone(&observed.volumes) {
         return Err(Action::stop(
-            "etcd runs on the new volumes by now, and too few old volumes are left for an undo",
+            "etcd is already running on the new volumes, and too few old volumes are left for an \
+             undo",
         ));
     }
     let undo = Undo {
@@ -174,7 +175,7 @@ fn check_etcd_cluster(run: Run<'_>, name: &EtcdCluster, old_volumes: &[&OldVolum
     }
     if let Some(pending) = pending {
         return Err(Action::wait(format!(
-            "EBS is copying the probe {}",
+            "EBS is copying temporary snapshot {}",
             pending.id
         )));
     }

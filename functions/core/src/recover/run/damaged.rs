@@ -50,7 +50,7 @@ fn compare(run: Run<'_>, name: &EtcdCluster, restored: &RestoredEtcdCluster) -> 
             .is_none_or(|probe| probe.state != SnapshotState::Completed)
     };
     let another_try = if volumes.keys().any(|member| is_unread(member)) {
-        "EC2 has not completed a probe, so first go on with this recovery once more. "
+        "EC2 has not completed a temporary snapshot, so first try continuing this recovery again. "
     } else {
         ""
     };
@@ -65,8 +65,8 @@ fn compare(run: Run<'_>, name: &EtcdCluster, restored: &RestoredEtcdCluster) -> 
     };
     Err(Action::Stop {
         why: text![
-            "in {name}, {doubt}. No volume was changed. {another_try}A roll-back would lose all \
-             writes since the last sound recovery point. ",
+            "in {name}, {doubt}. No volume was changed. {another_try}A rollback would lose all \
+             writes since the last verified recovery point. ",
             way_without(&observed.cluster, &damaged)
         ],
         probes: probes.values().map(|probe| probe.id.clone()).collect(),
@@ -104,7 +104,7 @@ fn probe<'a, 'm>(
         .find(|probe| probe.state == SnapshotState::Pending)
     {
         return Err(Action::wait(text![
-            "EBS is copying the probe {id} of {volume}"
+            "EBS is copying temporary snapshot {id} of {volume}"
         ]));
     }
     Ok(taken)

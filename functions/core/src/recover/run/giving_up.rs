@@ -75,12 +75,13 @@ fn withdraw(run: Run<'_>) -> Due {
     stop_if_overtaken(run)?;
     if !run.volumes().are_as_found() {
         return Err(Action::stop(
-            "somebody has given a member its new volume, so a node may run restored data",
+            "someone has switched a member to its new volume, so a node may be running on \
+             restored data",
         ));
     }
     if let Some(name) = etcd_cluster_without_quorum(run) {
         return Err(Action::stop(text![
-            "the members of {name} that have their old volumes are too few for a quorum"
+            "too few members of {name} have their old volumes to form a quorum"
         ]));
     }
     begin_undo(run, Initiator::Run)

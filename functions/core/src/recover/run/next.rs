@@ -39,11 +39,11 @@ pub fn next(observed: &Observed, job: &Job, settings: &Settings, now: Timestamp)
 fn without_record(job: &Job, now: Timestamp) -> Next {
     let listing_may_lag = now.duration_since(job.since) <= LAG;
     let action = if listing_may_lag {
-        Action::wait("EC2 does not show the recovery's record yet")
+        Action::wait("EC2 does not show the recovery record yet")
     } else {
         Action::stop(
-            "the recovery's record is gone: somebody has deleted or changed a snapshot of the \
-             recovery point",
+            "the recovery record is gone: someone deleted or changed a snapshot of the recovery \
+             point",
         )
     };
     Next {
@@ -90,11 +90,11 @@ pub(super) fn all_steps(run: Run<'_>, records: &[Record], phase: Phase) -> Due {
     match (run.job.way, record.way()) {
         (Way::Forward, Way::Back) if record.is_undone_automatically() => {
             return Err(Action::stop(
-                "a run has given up, and has begun to undo this recovery",
+                "a run gave up and started to undo this recovery",
             ));
         }
         (Way::Forward, Way::Back) => {
-            return Err(Action::stop("somebody has begun to undo this recovery"));
+            return Err(Action::stop("someone has started to undo this recovery"));
         }
         (Way::Back, Way::Forward) => return begin_undo(run, Initiator::Operator),
         (Way::Forward, Way::Forward) | (Way::Back, Way::Back) => {}
@@ -143,7 +143,7 @@ fn yield_to_the_other(run: Run<'_>, records: &[Record]) -> Due {
         }
     }
     Err(Action::stop(
-        "somebody has begun another recovery of this cluster, so this one was given up",
+        "someone started another recovery of this cluster, so this one was abandoned",
     ))
 }
 

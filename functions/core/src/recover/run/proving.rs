@@ -26,7 +26,7 @@ pub(super) fn prove(run: Run<'_>, phase: Phase) -> Due {
         // on, because it has no second stage that would need the proof.
         if record.way() == Way::Forward {
             return Err(Action::stop(
-                "no quorum can be proven, because snapshots of the recovery point are gone",
+                "quorum cannot be confirmed, because snapshots of the recovery point are gone",
             ));
         }
     }

@@ -37,7 +37,7 @@ fn against_any_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
             Err(why) => {
                 refusals.push(unfit(text![
                     "the store of {name} cannot be read: {why}. Check --store, or the stack's \
-                     parameter Store"
+                     Store parameter"
                 ]));
                 continue;
             }
@@ -79,8 +79,8 @@ fn unfit(message: Text) -> Refusal {
 
 fn waiting_command(ControlFiles { place, bucket, .. }: &ControlFiles, key: &str) -> Refusal {
     let message = text![
-        "a command for etcd-manager waits in {place}. etcd-manager would carry it out when it \
-         starts, and replace all data. Delete it: ",
+        "an etcd-manager command is pending in {place}. etcd-manager would run it on startup and \
+         replace all data. Delete it: ",
         delete_command(bucket, key),
     ];
     Refusal::new(RefusalKind::CommandPending, message)
@@ -89,8 +89,8 @@ fn waiting_command(ControlFiles { place, bucket, .. }: &ControlFiles, key: &str)
 fn missing_marker(ControlFiles { place, .. }: &ControlFiles) -> Refusal {
     unfit(text![
         "{place} lacks `control/etcd-cluster-created`, or that file is empty. etcd-manager would \
-         move all data away, and start an empty etcd. Check --store, or the stack's parameter \
-         Store. If the store is right, write that file (",
+         move all data aside and start an empty etcd. Check --store, or the stack's Store \
+         parameter. If the store is correct, write that file (",
         links::WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER,
         ")"
     ])
@@ -125,10 +125,10 @@ fn other_members(
     } else if observed.has_begun(record) {
         format!("the recovery point has {in_data}. Change")
     } else {
-        format!("the recovery point has {in_data}. Take another point, or change")
+        format!("the recovery point has {in_data}. Choose a different point, or change")
     };
     Some(text![
-        "the spec in {place} has {in_spec} members, and {mismatch} the cluster's spec and let \
-         kops write it to the store"
+        "the spec in {place} has {in_spec} members, but {mismatch} the cluster spec and have kops \
+         write it to the store"
     ])
 }

@@ -115,7 +115,10 @@ impl<'a> Versions<'a> {
             .find(|probe| probe.state == SnapshotState::Pending)
         {
             return Err(Action::wait_with_help(
-                text!["EBS is copying the probe {id}, which shows the version of etcd on {volume}"],
+                text![
+                    "EBS is copying temporary snapshot {id}, which will show the etcd version on \
+                     {volume}"
+                ],
                 text![
                     "If you know that the store's spec is not older than etcd's data, add ",
                     switch(field!(recover.skip_store_check))
@@ -137,7 +140,7 @@ impl<'a> Versions<'a> {
             Data::Point(snapshots) => {
                 let version = self.unfit_version_in(&snapshots, &etcd_cluster)?;
                 if !self.observed.has_begun(self.record) {
-                    other_way = Some(text!["Or take another point"]);
+                    other_way = Some(text!["Or choose a different point"]);
                 }
                 format!("the recovery point has {version}")
             }
@@ -156,9 +159,9 @@ impl<'a> Versions<'a> {
         let place = &etcd_cluster.store.place;
         let in_spec = printable::value(etcd_cluster.version);
         let message = text![
-            "the spec in {place} names etcd {in_spec}, and {data_have}. etcd-manager would move \
-             these data away, and build a new etcd from a dump. Write the version of the data into \
-             the spec (",
+            "the spec in {place} specifies etcd {in_spec}, but {data_have}. etcd-manager would \
+             move this data aside and build a new etcd from a dump. Set the spec to the data's \
+             version (",
             links::AFTER_A_FAILED_UPGRADE_OF_ETCD,
             ")"
         ];
@@ -219,9 +222,9 @@ impl<'a> Versions<'a> {
             };
             let in_spec = printable::value(version);
             let message = text![
-                "the recovery point of {name} has etcd {in_data}, and its store's spec names \
+                "the recovery point of {name} has etcd {in_data}, but its store's spec specifies \
                  {in_spec}. etcd-manager will upgrade the restored data as soon as the members \
-                 run. To stay on {in_data}, follow ",
+                 are running. To stay on {in_data}, follow ",
                 links::AFTER_A_FAILED_UPGRADE_OF_ETCD
             ];
             warnings.push(

@@ -52,14 +52,14 @@ impl Unjudged {
         let minutes = PATIENCE.as_mins();
         if !self.damaged.is_empty() {
             return text![
-                "A damaged member may still run, or have the newest writes. To check that, this \
-                 command takes two probes (temporary snapshots) of each of {volumes} now, and \
-                 waits up to {minutes} minutes for them"
+                "A damaged member may still be running, or have the newest writes. To check, this \
+                 command now takes two temporary snapshots of each of {volumes} and waits up to \
+                 {minutes} minutes for them"
             ];
         }
         let notice = text![
-            "etcd may be able to continue from {volumes}. To judge that, this command takes a \
-             probe (a temporary snapshot) now, and waits up to {minutes} minutes for it"
+            "It may be possible to rebuild etcd from {volumes}. To check, this command now takes \
+             a temporary snapshot and waits up to {minutes} minutes for it"
         ];
         notice.and(self.way_back(observed, self.volumes.keys()))
     }
@@ -110,7 +110,7 @@ pub(crate) fn way_back<'n>(
         ..command_to_go_back(observed, names)?
     };
     Some(text![
-        "To go back to the last recovery point instead, which loses all writes since, ",
+        "To roll back to the last recovery point instead, losing all later writes, ",
         command
     ])
 }
@@ -172,8 +172,8 @@ fn wait_for_probes(unjudged: &Unjudged, observed: &Observed, job: &Job, now: Tim
     read_meanwhile(unjudged, observed)?;
     let way_back = unjudged.way_back(observed, pending.keys().copied());
     Err(Action::wait_with_help(
-        text!["EBS is copying the probe {id} of {volume}"],
-        Text::from("AWS promises no time for that").and(way_back),
+        text!["EBS is copying temporary snapshot {id} of {volume}"],
+        Text::from("AWS does not guarantee how long that takes").and(way_back),
     ))
 }
 
@@ -231,7 +231,9 @@ fn probe_again(
     }
     try_all(to_take)?;
     match awaited {
-        Some(volume) => Err(Action::wait(text!["{volume} needs a second probe"])),
+        Some(volume) => Err(Action::wait(text![
+            "{volume} needs a second temporary snapshot"
+        ])),
         None => Ok(()),
     }
 }

@@ -109,7 +109,7 @@ impl<'a> Volumes<'a> {
             let Some(mut change) = give_back(volume) else {
                 let id = &volume.id;
                 return Err(Action::stop(text![
-                    "the tags that were saved on {id} cannot be read. Write kops' tags by hand, \
+                    "the tags that were saved on {id} cannot be read. Add the kops tags manually, \
                      and remove this tool's tags"
                 ]));
             };

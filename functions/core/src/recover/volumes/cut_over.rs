@@ -98,9 +98,9 @@ impl Volumes<'_> {
                 let id = &volume.id;
                 let member_ref = &member.member_ref;
                 return Err(Action::stop(text![
-                    "{id}, the old volume of {member_ref}, is attached to {node}. An etcd that runs \
+                    "{id}, the old volume of {member_ref}, is attached to {node}. An etcd running \
                      on this volume must not connect to the restored members. Terminate that \
-                     instance at once: ",
+                     instance immediately: ",
                     commands::terminate([node]),
                 ]));
             }

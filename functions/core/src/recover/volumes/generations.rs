@@ -102,14 +102,14 @@ impl<'a> Volumes<'a> {
             let what = if new.volume.is_attached() {
                 format!("attached {id} to {}", join(&new.volume.attached_to))
             } else if new.is_found_by_its_member() {
-                format!("given {id} kops' tags")
+                format!("added kops tags to {id}")
             } else {
                 continue;
             };
             let member_ref = &new.member.member_ref;
             return Some(text![
-                "somebody else has {what}, the new volume of {member_ref}. The volume cannot be \
-                 trusted any more: undo this recovery, and begin another"
+                "someone else has {what}. This new volume of {member_ref} can no longer be \
+                 trusted: undo this recovery and start another"
             ]);
         }
         None

@@ -103,7 +103,7 @@ impl Volumes<'_> {
                 id, zone, state, ..
             } = new.volume;
             if *state == VolumeState::Creating {
-                return Err(Action::wait(text!["EC2 is making {id} in {zone}"]));
+                return Err(Action::wait(text!["EC2 is creating {id} in {zone}"]));
             }
         }
         Ok(())
@@ -121,7 +121,7 @@ impl Volumes<'_> {
         for member in self.record.members() {
             if !planned_volumes.contains_key(member.snapshot) {
                 return Err(format!(
-                    "{} of {} is gone, or no longer counts",
+                    "{} of {} is gone, or is now ignored",
                     member.snapshot, member.member_ref
                 )
                 .into());

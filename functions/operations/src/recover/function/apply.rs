@@ -60,14 +60,15 @@ impl Recover {
             Err(failure) if failure.is_passing() => {
                 Err(NotBegun::Failed(OperationError::outside(text![
                     failure.message,
-                    ". The execution may have started. The same event starts no second one, so send it again"
+                    ". The execution may have started. Send the same event again; it will not \
+                     start a second one"
                 ])))
             }
             Err(failure) => {
                 let command = &confirmed.confirmation.flags;
                 let why = text![
                     failure.message,
-                    ". The command needs no state machine: `{command}`"
+                    ". The CLI works without the state machine: `{command}`"
                 ];
                 Err(recovery.refused(way, Refusal::new(RefusalKind::NotPermitted, why)))
             }

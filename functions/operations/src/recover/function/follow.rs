@@ -11,7 +11,7 @@ use crate::aws::state_machine::{Described, State};
 use crate::{OperationError, Run};
 
 /// Why an aborted execution has stopped.
-pub(super) const ABORTED: &str = "the execution was aborted, or has timed out";
+pub(super) const ABORTED: &str = "the execution was aborted or timed out";
 
 impl Recover {
     pub(super) async fn follow(
@@ -40,13 +40,16 @@ impl Recover {
                         ..response
                     });
                 }
-                Err(_) => Some(text!["the execution has ended, and its page says how"]),
+                Err(_) => Some(text![
+                    "the execution has ended; see its Step Functions page for the result"
+                ]),
             },
             State::Aborted => Some(ABORTED.into()),
             State::Broken(error) => {
                 let error = printable::value(&error);
                 Some(text![
-                    "the execution has failed with `{error}`, and its page has the cause"
+                    "the execution failed with `{error}`; see its Step Functions page for the \
+                     cause"
                 ])
             }
         };
@@ -54,7 +57,7 @@ impl Recover {
         let Ok(Ok(Request::Step(confirmed, step))) = first else {
             return Err(OperationError::invalid(about(
                 field!(recover.follow),
-                "no `apply` for a cluster of this stack has started this execution",
+                "this execution was not started by an `apply` for one of this stack's clusters",
             )));
         };
         let mut recovery = self

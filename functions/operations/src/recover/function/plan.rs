@@ -71,7 +71,7 @@ impl Recover {
                 "is missing, and this account and region has no etcd volumes and no recovery points"
                     .to_owned()
             }
-            several => format!("is missing; name one of {}", printable::list(several)),
+            several => format!("is missing; specify one of {}", printable::list(several)),
         };
         Err(OperationError::invalid(about(field!(recover.cluster), why)))
     }
@@ -142,7 +142,11 @@ impl Recovery<'_> {
             return Ok(());
         };
         if !is_pending.get() {
-            let why = text![why, ". To go on waiting for the probes, ", Remedy::again()];
+            let why = text![
+                why,
+                ". To keep waiting for the temporary snapshots, ",
+                Remedy::again()
+            ];
             return Err(self.refused(
                 Way::Forward,
                 Refusal::new(RefusalKind::SnapshotNotCompleted, why),

@@ -55,7 +55,7 @@ impl Request {
         if let Some(arn) = &event.follow {
             let belongs = [field!(recover.follow), field!(recover.cluster)];
             if let Some(other) = event.present().find(|field| !belongs.contains(field)) {
-                return Err(about(other, "leave it out to follow an execution"));
+                return Err(about(other, "omit it to follow an execution"));
             }
             let Some(name) = function.state_machine.name_in(arn.trim()) else {
                 return Err(about(
@@ -87,7 +87,7 @@ impl Confirmed {
         if asked.request.dry_run {
             return Err(about(
                 field!(recover.dry_run),
-                "only a plan can be a dry run, and this event would carry one out",
+                "only a plan can be a dry run, and this event would apply one",
             ));
         }
         let cluster = whole(field!(recover.cluster), asked.cluster.clone())?;
@@ -133,5 +133,10 @@ pub(super) fn event(confirmation: &Confirmation, known: &Known, step: Option<&St
 }
 
 fn whole<T>(field: FieldName, read: Option<T>) -> Result<T, Text> {
-    read.ok_or_else(|| about(field, "is missing or damaged; copy the whole event under `apply` of a plan, and change nothing"))
+    read.ok_or_else(|| {
+        about(
+            field,
+            "is missing or invalid; copy the whole `apply` event from a plan, unchanged",
+        )
+    })
 }

@@ -41,8 +41,8 @@ impl Operation for Recover {
         let answered = timeout_at(run.deadline.end, work).await;
         answered.unwrap_or_else(|_| {
             Err(OperationError::outside(
-                "AWS has not responded before the function's deadline. It is safe to send the \
-                 same event again",
+                "AWS did not respond before the function's deadline. It is safe to send the same \
+                 event again",
             ))
         })
     }

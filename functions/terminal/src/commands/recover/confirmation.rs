@@ -31,8 +31,8 @@ pub(super) enum Probes {
     Judged,
 }
 
-const PROBES_STAY: &str = "Only probes were taken, which the next recovery uses or deletes. To go \
-                           on waiting for them";
+const PROBES_STAY: &str = "Only temporary snapshots were created, which the next recovery uses or \
+                           deletes. To keep waiting for them";
 
 impl Dialogue<'_> {
     pub(super) async fn hold(mut self, consent: Consent) -> Result<Response, OperationError> {

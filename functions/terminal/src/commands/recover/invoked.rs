@@ -25,7 +25,8 @@ pub(super) async fn recover(
 ) -> Result<Response, OperationError> {
     let Some(plan) = unless_stopped(confirmed_plan(flags, consent, session)).await else {
         return Err(OperationError::outside(text![
-            "you stopped it. At most probes were taken, which the next plan uses or deletes. To go on, ",
+            "you stopped it. At most, temporary snapshots were created, which the next plan uses \
+             or deletes. To continue, ",
             Remedy::again()
         ]));
     };
@@ -151,8 +152,8 @@ async fn send(event: &Event, session: &Session) -> Result<Response, OperationErr
 
 fn may_have_started(mut failure: OperationError) -> OperationError {
     failure.message.push(
-        ". The recovery may have started all the same. Before you start another, look at \
-         `etcd-backup status`, or at the executions in the console of Step Functions",
+        ". The recovery may have started anyway. Before you start another, check `etcd-backup \
+         status` or the executions in the Step Functions console",
     );
     failure
 }

@@ -32,11 +32,11 @@ use crate::settings::{Given, Settings};
 use crate::times::read_time_of;
 use crate::workflows::ctrl_c::unless_stopped;
 
-/// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
+/// Restores a lost etcd or rolls it back, and replaces the control-plane nodes
 #[derive(Debug, Args)]
 #[command(after_help = "\
-If a member has survived, etcd continues from its data. Otherwise etcd gets the
-data of a recovery point.
+If a member has survived, etcd is rebuilt from its data. Otherwise etcd is
+restored from a recovery point.
 
 This command shows what it would do, and asks for confirmation. If it is
 interrupted, run it again, on any machine, and it continues where it stopped.
@@ -44,11 +44,11 @@ It also checks etcd-manager's backup store, whose location it takes from
 --store, from the deployed stack, or from $KOPS_STATE_STORE.
 
 With --invoke, the stack does the work, and Ctrl-C only stops following it.
-That needs its parameter Recover=on.
+This requires the Recover=on stack parameter.
 
 Examples:
   etcd-backup recover                       # The volumes are lost
-  etcd-backup recover --replace --at 19:00  # etcd must go back in time
+  etcd-backup recover --replace --at 19:00  # Roll etcd back
   etcd-backup recover --undo                # The recovery was a mistake")]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(crate) struct Recover {
@@ -71,10 +71,10 @@ pub(crate) struct Recover {
     #[arg(long)]
     replace: bool,
     /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300 MiB/s.
-    /// AWS charges a fee for it. A recovery that has already begun keeps its original rate
+    /// AWS charges a fee for it. A recovery that has already started keeps its original rate
     #[arg(long, value_name = "MIB/S", value_parser = trimmed(initialization_rate), hide_short_help = true)]
     initialization_rate: Option<u32>,
-    /// Begins a new recovery even though the last recovery ended less than an hour ago, stopped
+    /// Starts a new recovery even though the last recovery ended less than an hour ago, stopped
     /// before it had its new volumes, or restored an etcd that does not start
     #[arg(long, hide_short_help = true)]
     again: bool,

@@ -38,7 +38,7 @@ impl Consent {
         }
         let refusal = Refusal::new(
             RefusalKind::NotConfirmed,
-            "nobody can confirm this without a terminal",
+            "cannot ask for confirmation without a terminal",
         );
         Response {
             outcome: Outcome::Refused,
@@ -54,7 +54,7 @@ impl Consent {
         if self == Self::Given {
             return Ok(());
         }
-        let typed = ask("To go on, type the cluster's name: ").await;
+        let typed = ask("To continue, type the cluster's name: ").await;
         if !typed.eq_ignore_ascii_case(&plan.cluster) {
             return Err(Refusal::new(
                 RefusalKind::NotConfirmed,

@@ -26,12 +26,12 @@ pub(super) fn of(response: &Response, asked: &Line, in_full: bool, now: Timestam
 
 fn end_of_dry_run(response: &Response) -> String {
     if response.unchecked.is_empty() {
-        return "All checks have passed. This dry run changed nothing. To do it".to_owned();
+        return "All checks passed. This dry run changed nothing. To proceed".to_owned();
     }
     format!(
-        "This dry run found no obstacle, and changed nothing. It could not check {}. The real run \
-         checks that before it stops a node. To do it",
-        response.unchecked.join(", nor ")
+        "This dry run found no blockers and changed nothing. It could not check {}. The real run \
+         checks that before it stops a node. To proceed",
+        response.unchecked.join(", or ")
     )
 }
 
@@ -53,7 +53,7 @@ fn add_consequences(screen: &mut Screen, response: &Response, now: Timestamp) {
         let volumes = format!("{} of {}{lost}", etcd.volumes, etcd.members);
         let data = etcd
             .new_data(response.way, now)
-            .unwrap_or_else(|| "its present volumes".to_owned());
+            .unwrap_or_else(|| "its current volumes".to_owned());
         [etcd.etcd_cluster.clone(), volumes, data]
     };
     let has_new_volumes = response.began.is_some() || response.way == Way::Back;
@@ -64,7 +64,7 @@ fn add_consequences(screen: &mut Screen, response: &Response, now: Timestamp) {
     };
     screen.table(
         None,
-        ["ETCD", volumes, "GETS THE DATA OF"],
+        ["ETCD", volumes, "DATA SOURCE"],
         response.etcd_clusters.iter().map(row),
     );
 
@@ -87,7 +87,7 @@ fn refused(response: &Response, asked: &Line, now: Timestamp) -> Screen {
     if !response.etcd_clusters.is_empty() {
         add_consequences(&mut screen, response, now);
         screen.command(
-            "Nothing was changed. To do this without being asked",
+            "Nothing was changed. To proceed without confirmation",
             asked.clone().switch(flag::YES),
         );
         return screen;
@@ -97,10 +97,7 @@ fn refused(response: &Response, asked: &Line, now: Timestamp) -> Screen {
         Some(
             RefusalKind::NothingLost | RefusalKind::NothingToUndo | RefusalKind::MemberRollback,
         ) => {
-            screen.otherwise(
-                "To see how things stand",
-                Line::status(Some(&response.cluster)),
-            );
+            screen.otherwise("To check the status", Line::status(Some(&response.cluster)));
         }
         Some(RefusalKind::NoSuchRecoveryPoint) => {
             screen.otherwise("To see the recovery points", Line::new("list"));
@@ -108,7 +105,10 @@ fn refused(response: &Response, asked: &Line, now: Timestamp) -> Screen {
         Some(RefusalKind::NotConfirmed) => {
             screen.otherwise("Nothing was changed. To try again", asked.clone());
         }
-        _ => screen.otherwise("Nothing was changed. When that is corrected", asked.clone()),
+        _ => screen.otherwise(
+            "Nothing was changed. After fixing the problem",
+            asked.clone(),
+        ),
     }
     screen
 }
@@ -117,16 +117,13 @@ fn refused(response: &Response, asked: &Line, now: Timestamp) -> Screen {
 fn not_followed(response: &Response) -> Screen {
     let mut screen = Screen::new(
         Tone::Attention,
-        "The recovery goes on in AWS, but this command no longer follows it. Its end goes to the \
-         stack's alarm topic.",
+        "The recovery continues in AWS, but this command is no longer following it. The result \
+         will be sent to the stack's alarm topic.",
     );
     if let Some(execution) = &response.execution {
-        screen.say(format!("To watch it, or to stop it: {}", execution.link));
+        screen.say(format!("To watch or stop it: {}", execution.link));
     }
-    screen.command(
-        "To see how things stand",
-        Line::status(Some(&response.cluster)),
-    );
+    screen.command("To check the status", Line::status(Some(&response.cluster)));
     screen
 }
 
@@ -153,16 +150,16 @@ fn ended(response: &Response, in_full: bool, now: Timestamp) -> Screen {
         add_proof(&mut screen, response, now);
     }
     screen.warn(&response.warnings);
-    screen.steps("What is left to do", &response.next_steps, in_full);
+    screen.steps("Next steps", &response.next_steps, in_full);
 
     let status = Line::status(Some(&response.cluster));
     if response.is_success() {
-        screen.otherwise("To see how things stand", status);
+        screen.otherwise("To check the status", status);
     } else {
         let first = text![
-            "First make sure that all members run (",
+            "First make sure that all members are running (",
             links::ETCDCTL_ON_A_MASTER,
-            "), and replace one that cannot start (",
+            "), and replace any that cannot start (",
             links::ONE_OF_THREE_MEMBERS_IS_LOST,
             "). To see their volumes"
         ];
@@ -188,7 +185,7 @@ fn add_proof(screen: &mut Screen, response: &Response, now: Timestamp) {
     };
     screen.table(
         None,
-        ["ETCD", "DATA", "PROVEN", "NOT PROVEN"],
+        ["ETCD", "DATA", "UP", "UNKNOWN"],
         response.etcd_clusters.iter().map(row),
     );
 
