@@ -122,7 +122,7 @@ impl DeletionResponse {
     pub fn in_words(&self) -> String {
         let (names, cluster) = (join(self.last_points.keys()), &self.cluster);
         let later = if self.has_new_cluster {
-            " The present volumes are those of a new cluster."
+            " The current volumes belong to a new cluster."
         } else {
             ""
         };

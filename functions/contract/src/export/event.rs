@@ -9,9 +9,9 @@ event! {
         /// What to do: `export`, `list`, `restore` or `apply`.
         mode: Mode = Described("`export`; `list` if the event is `{}`"),
         /// The name of the kops cluster.
-        cluster: String = Described("required, except with `snapshot` or in the mode `list`"),
+        cluster: String = Described("required, except with `snapshot` or in `list` mode"),
         /// The name of the etcd cluster, such as `main`, `events` or `cilium`.
-        etcd_cluster: String = Described("required, except with `snapshot` or in the mode `list`"),
+        etcd_cluster: String = Described("required, except with `snapshot` or in `list` mode"),
         /// The time of the recovery point to export, or `latest` for the point with [the newest
         /// data](objects.md#which-snapshot-is-read). The point need not be complete, because an
         /// export contains the database of only one member.

@@ -106,8 +106,8 @@ fn refuse_during_a_restore(state: &EtcdClusterState<'_>) -> Result<(), Refusal> 
     }
     let etcd_cluster = &state.etcd_cluster;
     let message = text![
-        "{etcd_cluster} is being restored, so it does not count as deleted. To see how to finish \
-         or undo that, ",
+        "{etcd_cluster} is being restored, so it cannot be marked as deleted. To see how to \
+         finish or undo the restore, ",
         Remedy::send(etcd_cluster.event(Mode::List))
     ];
     Err(Refusal::new(RefusalKind::RestoreInProgress, message))

@@ -89,7 +89,7 @@ pub fn plan(former: &[Snapshot], listing: &Listing, scope: &Scope) -> MigrationP
                 changes.insert(snapshot.id.clone(), change);
             }
             Err(why) if may_be_in_scope(&doubtful, scope) => {
-                let message = text![format!("{} is left out: ", snapshot.id), why];
+                let message = text![format!("{} is skipped: ", snapshot.id), why];
                 warnings.push(Warning {
                     message,
                     ..doubtful.warning()
@@ -150,7 +150,7 @@ fn take_over(
     }
     let slot = point.slot;
     let left_out = |what: &str, why: &str| {
-        let message = format!("{what} of {slot} of {etcd_cluster} is left out: {why}");
+        let message = format!("{what} at {slot} for {etcd_cluster} is skipped: {why}");
         etcd_cluster.warning(WarningType::SnapshotDoubtful, message)
     };
     let genuine = match history.genuine(point) {
@@ -166,7 +166,7 @@ fn take_over(
     }
     for snapshot in &point.snapshots {
         if changes.contains_key(&snapshot.id) {
-            let why = "the snapshots of another run already make a complete recovery point";
+            let why = "snapshots from another run already form a complete recovery point";
             warnings.push(left_out(snapshot.id.as_str(), why));
         }
     }
@@ -209,9 +209,9 @@ fn pin_the_newest_sound(newest_first: &mut [FormerPoint], former: &[Snapshot]) -
                 .insert(tags::KEEP.to_owned(), "true".to_owned());
         }
         let message = format!(
-            "{}: `verify` has to read the recovery points anew. The point of {} is the newest \
-             that version 0.1 found sound, so it gets the tag `{}`, and no run deletes it. Remove \
-             the tag when a newer point is `ok`",
+            "{}: the recovery points must be verified again. Point {} is the newest that version \
+             0.1 verified, so it is tagged `{}` to protect it from pruning. Remove the tag when a \
+             newer point is `ok`",
             point.etcd_cluster,
             point.slot,
             tags::KEEP

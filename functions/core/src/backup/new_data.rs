@@ -102,7 +102,7 @@ fn nothing_to_accept(state: &EtcdClusterState<'_>) -> Refusal {
         ]);
     }
     message.push(text![
-        "To take a point with the present data, ",
+        "To back up the current data, ",
         back_up_and_verify(etcd_cluster)
     ]);
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)

@@ -108,7 +108,7 @@ impl Request {
         let slot = settings.period.slot(time);
         let by_hand = false;
         if slot.time() > now && !fits(slot, by_hand, now) {
-            return Err(format!("{time} lies in the future").into());
+            return Err(format!("{time} is in the future").into());
         }
         let scope = Scope {
             clusters: clusters.clone(),
@@ -195,7 +195,7 @@ fn scope_without_a_backup(
     ];
     for (field, value) in switches {
         if field != instead && value == Some(true) {
-            return Err(conflict(field, instead, "makes no backup"));
+            return Err(conflict(field, instead, "takes no backup"));
         }
     }
     clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())

@@ -52,8 +52,8 @@ fn doubtful_snapshots(doubtful: &[Doubtful]) -> Vec<Warning> {
     for snapshot in doubtful.iter().take(MOST_DOUBTFUL) {
         let message = text![
             snapshot.message(),
-            ". CloudTrail shows who made or changed it: look for CreateSnapshot, CreateTags and \
-             DeleteTags"
+            ". CloudTrail shows who created or changed it: look for CreateSnapshot, CreateTags \
+             and DeleteTags"
         ];
         warnings.push(Warning {
             message,
@@ -62,7 +62,7 @@ fn doubtful_snapshots(doubtful: &[Doubtful]) -> Vec<Warning> {
     }
     if doubtful.len() > MOST_DOUBTFUL {
         let more = doubtful.len() - MOST_DOUBTFUL;
-        let message = format!("there are more doubtful snapshots: {more}");
+        let message = format!("additional untrusted snapshots: {more}");
         warnings.push(Warning::new(WarningType::SnapshotDoubtful, message));
     }
     warnings
@@ -76,7 +76,7 @@ fn failed_snapshot(snapshot: &OurSnapshot) -> Warning {
         state_message,
         ..
     } = snapshot;
-    let why = printable::sentence(state_message.as_deref().unwrap_or("EC2 does not say why"));
+    let why = printable::sentence(state_message.as_deref().unwrap_or("EC2 gave no reason"));
     let message = format!(
         "snapshot {id} ({member_ref}, {slot}) failed: {why}. It counts towards EC2's limit on \
          concurrent snapshots of a volume: if EC2 refuses new ones, delete it"
@@ -95,13 +95,12 @@ pub(super) fn not_found(
     for missing in scope.missing(&found) {
         let (what, tag) = match &missing.etcd_cluster {
             Some(_) => (
-                "volumes of an etcd cluster",
+                "volumes for etcd cluster",
                 format!("{}<name>", tags::ETCD_PREFIX),
             ),
-            None => ("etcd volumes of a cluster", tags::CLUSTER.to_owned()),
+            None => ("etcd volumes for cluster", tags::CLUSTER.to_owned()),
         };
-        let message =
-            text!["there are no {what} {missing}. Give the name that the tag `{tag}` has"];
+        let message = text!["there are no {what} {missing}. Use the name from the `{tag}` tag"];
         let message = message.and(existing.alike(&missing));
         warnings.push(missing.warning(WarningType::NotFound, message));
     }
@@ -110,7 +109,7 @@ pub(super) fn not_found(
 
 pub(super) fn nothing_to_back_up() -> Warning {
     let message = format!(
-        "no volume has both the tag `{}` and a tag `{}<name>`: there is nothing to back up",
+        "no volume has both a `{}` tag and a `{}<name>` tag: there is nothing to back up",
         tags::CLUSTER,
         tags::ETCD_PREFIX
     );
@@ -119,10 +118,10 @@ pub(super) fn nothing_to_back_up() -> Warning {
 
 pub(super) fn paused_by_doubtful_snapshots(etcd_cluster: &EtcdClusterId) -> Warning {
     let message = format!(
-        "{etcd_cluster}: nothing is pruned, because snapshots that do not count may still be real \
-         backups of this etcd cluster. Undo the changes that the warnings name. If a migration \
-         stopped half-way, repeat it. Delete a snapshot only if you know that it is no backup of \
-         yours"
+        "{etcd_cluster}: nothing is pruned, because ignored snapshots may still be real backups \
+         of this etcd cluster. Revert the changes listed in the warnings. If a migration was \
+         interrupted, run it again. Delete a snapshot only if you are sure that it is not one of \
+         your backups"
     );
     etcd_cluster.warning(WarningType::PruningPaused, message)
 }
@@ -142,8 +141,8 @@ pub(super) fn replaced_volume(
         member: member.member.clone()?,
     };
     let mut message = Text::from(format!(
-        "{member_ref}: volume {before} was replaced by {present}. kops makes a blank volume when it \
-         finds none, so check that the new one has etcd's data. The recovery point {point} is \
+        "{member_ref}: volume {before} was replaced by {present}. kops creates a blank volume \
+         when it finds none, so check that the new one has etcd's data. Recovery point {point} is \
          kept for 30 days"
     ));
     if let Some(lost) = &state.lost
@@ -186,8 +185,8 @@ pub(super) fn stalled(state: &EtcdClusterState<'_>) -> Vec<Warning> {
 
 pub(super) fn paused_by_fewer_members(etcd_cluster: &EtcdClusterId) -> Warning {
     let message = text![
-        "{etcd_cluster} has fewer volumes than before, so nothing is pruned for 7 days. To end \
-         that now, ",
+        "{etcd_cluster} has fewer volumes than before, so nothing is pruned for 7 days. To resume \
+         pruning now, ",
         accept_members(&etcd_cluster.cluster)
     ];
     etcd_cluster.warning(WarningType::PruningPaused, message)
@@ -196,8 +195,8 @@ pub(super) fn paused_by_fewer_members(etcd_cluster: &EtcdClusterId) -> Warning {
 /// The run was asked to pin its point, but another run has taken this snapshot.
 pub(super) fn not_pinned(member_ref: &MemberRef, snapshot: &SnapshotId) -> Warning {
     let message = format!(
-        "snapshot {snapshot} of this slot already existed and is not pinned. To pin it, add the \
-         tag `{}`",
+        "snapshot {snapshot} already existed for this slot and is not pinned. To pin it, add the \
+         `{}` tag",
         tags::KEEP
     );
     member_ref.warning(WarningType::SnapshotNotPinned, message)

@@ -47,7 +47,7 @@ pub fn judge(
             text![
                 "{snapshot} is degraded: ",
                 why,
-                ". Take another member or point, or set ",
+                ". Choose another member or point, or set ",
                 field!(export.allow_degraded)
             ],
         )),
@@ -56,7 +56,7 @@ pub fn judge(
             text![
                 "{snapshot} cannot be read: ",
                 why,
-                ". Take another member or point"
+                ". Choose another member or point"
             ],
         )),
         Verdict::Corrupt => Err(Refusal::new(
@@ -64,7 +64,7 @@ pub fn judge(
             text![
                 "{snapshot} is corrupt: ",
                 why,
-                ". Take another member or point"
+                ". Choose another member or point"
             ],
         )),
     }

@@ -89,24 +89,24 @@ pub(super) fn next_steps(
         && behind > 0
     {
         steps.push(Step::new(format!(
-            "The member's log is ahead of its database (entries: {behind}), and the backup lacks \
-             the writes that are only in the log. A restore of volumes includes them"
+            "The member's WAL is ahead of its database (entries: {behind}), so the backup is \
+             missing those writes. A volume restore includes them"
         )));
     }
     let plan = text![
-        "To plan its restore by etcd-manager, ",
+        "To plan restoring it with etcd-manager, ",
         Remedy::send(restore_event(&request))
     ];
     let by_hand = text![
         "on a control-plane node (",
         links::WITHOUT_THIS_STACK,
-        "): etcd-manager-ctl --backup-store={store} restore-backup {backup}. That command checks \
-         nothing: if the backup has been damaged since, it destroys a healthy etcd cluster"
+        "): etcd-manager-ctl --backup-store={store} restore-backup {backup}. That command runs no \
+         checks: if the backup has since been damaged, it destroys a healthy etcd cluster"
     ];
     if restorers::is_older_than_restorers(etcd_version) {
         steps.push(Step::new(text![
-            "This tool does not make etcd-manager restore a backup of etcd {etcd_version}, because \
-             that has never been tested. To do it yourself, run ",
+            "This tool does not ask etcd-manager to restore a backup of etcd {etcd_version}, \
+             because that has never been tested. To do it yourself, run ",
             by_hand
         ]));
     } else {

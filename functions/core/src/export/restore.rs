@@ -113,8 +113,8 @@ pub fn plan_restore(
             fingerprint,
         }) => {
             let message = format!(
-                "{etcd_cluster} goes back to revision {revision}, and anything written after that \
-                 is lost"
+                "{etcd_cluster} will be rolled back to revision {revision}, and all later writes \
+                 will be lost"
             );
             plan.warn(WarningType::WritesLost, message);
             if let Some(spec) = spec {
@@ -168,8 +168,8 @@ fn required_spec(spec: Result<Option<Spec<'_>>, UnreadableStore>) -> Result<Spec
         Err(why) => format!("the store's `control/etcd-cluster-spec` cannot be read: {why}."),
     };
     let message = format!(
-        "{why} Every restore command needs this file. `kops update cluster --yes` and a start of \
-         etcd-manager write it"
+        "{why} Every restore command needs this file. To create it, run `kops update cluster \
+         --yes` and start etcd-manager"
     );
     Err(Refusal::new(RefusalKind::StoreNotEtcdManagers, message))
 }
@@ -190,7 +190,7 @@ fn unsound_backup(request: &RestoreRequest, why: &str) -> Refusal {
     let backup = &request.backup;
     let message = text![
         "{backup}: {why}. If etcd-manager tried to restore it, it would move the live etcd \
-         cluster's data away before it noticed. Take another backup. To see them, ",
+         cluster's data away before it noticed. Choose another backup. To list them, ",
         Remedy::send(list_event(&request.etcd_cluster))
     ];
     Refusal::new(RefusalKind::UnsoundBackup, message)

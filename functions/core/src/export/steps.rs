@@ -12,7 +12,7 @@ use crate::model::store::after_restore::restart_in_place;
 pub(super) const WHAT_IS_LOST: &str = "etcd-manager restores the backup key by key into a new \
                                        etcd cluster. Leases are lost, so keys that had a lease \
                                        never expire. All revisions change: replace all nodes \
-                                       afterwards, as after any roll-back";
+                                       afterwards, as after any rollback";
 
 /// The event that plans a restore of a backup.
 pub(super) fn restore_event(request: &RestoreRequest) -> Event {
@@ -36,8 +36,8 @@ pub(super) fn restart_step(etcd_cluster: &EtcdClusterId) -> Step {
         restart_in_place()
     ])
     .with(format!(
-        "etcd-manager reads the command when it starts, or while {} has no quorum. With a small \
-         database, the restore ends within a minute after that",
+        "etcd-manager reads the command when it starts, or while {} has no quorum. A small \
+         database is then restored within a minute",
         etcd_cluster.name
     ))
 }

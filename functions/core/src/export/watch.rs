@@ -119,7 +119,7 @@ pub fn watch(
         if time.duration_since(newest_point) >= MISSED_FOR {
             let message = format!(
                 "{etcd_cluster}: there has been no recovery point since {newest_point}. The etcd \
-                 cluster counts as deleted, so its store is not watched"
+                 cluster is considered deleted, so its store is not monitored"
             );
             result
                 .warnings
@@ -215,7 +215,7 @@ fn day(time: Timestamp) -> usize {
 /// size of earlier ones may be of a new, empty etcd cluster.
 fn missing_or_shrunk(newest_first: &[&Backup]) -> Option<String> {
     let Some((newest, earlier)) = newest_first.split_first() else {
-        return Some("the store has no backup that etcd-manager made".to_owned());
+        return Some("the store has no backup created by etcd-manager".to_owned());
     };
     let mut sizes: Vec<u64> = earlier
         .iter()
@@ -228,8 +228,8 @@ fn missing_or_shrunk(newest_first: &[&Backup]) -> Option<String> {
         return None;
     }
     Some(format!(
-        "{} has {} bytes, but earlier backups had about {median}. Was the etcd cluster created \
-         anew, or was much data deleted?",
+        "{} is {} bytes, but earlier backups were about {median}. Was the etcd cluster recreated, \
+         or was a lot of data deleted?",
         printable::value(&newest.name),
         newest.bytes
     ))

@@ -39,7 +39,7 @@ impl Notice {
                 cause: cause(detail),
             }),
             (event, result) => Err(format!(
-                "detail: `{event}` with `{result}` is not the notification of a snapshot"
+                "detail: `{event}` with `{result}` is not a snapshot notification"
             )
             .into()),
         }

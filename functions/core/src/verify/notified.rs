@@ -35,27 +35,24 @@ pub(super) enum NothingToDo {
         other: SnapshotId,
         member_ref: String,
     },
-    #[error("{}: has failed since, or is in the Recycle Bin or the archive tier", .0.join(", "))]
+    #[error("{}: has since failed, or is in the Recycle Bin or the archive tier", .0.join(", "))]
     Unreadable(Vec<String>),
-    #[error("{0}, {1}, is not read now: {2}")]
+    #[error("{0}, {1}, is skipped: {2}")]
     NotNow(Slot, EtcdClusterId, NotDue),
 }
 
 /// Why a recovery point is not read now.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NotDue {
-    #[error("it is read when all its snapshots are complete; still pending: {}", .0.join(", "))]
+    #[error("it will be verified when all its snapshots are complete; still pending: {}", .0.join(", "))]
     Pending(Vec<String>),
-    #[error("another run has been reading it since {0}")]
+    #[error("another run has been verifying it since {0}")]
     BeingRead(Timestamp),
     #[error("`VERIFY=off` only reports failed snapshots")]
     Off,
-    #[error(
-        "`verify` reads one recovery point every {hours} hours, and this time it reads the point \
-         of {due}"
-    )]
+    #[error("one recovery point is verified every {hours} hours, and this time it is {due}")]
     OtherIsDue { hours: i64, due: Slot },
-    #[error("`verify` reads one recovery point every {hours} hours, and none is complete yet")]
+    #[error("one recovery point is verified every {hours} hours, and none is complete yet")]
     NoneIsDue { hours: i64 },
     #[error("it already has a verdict")]
     HasVerdict,
@@ -253,7 +250,7 @@ pub(super) fn backup_failed(
     }
     let why = cause
         .or(failed.state_message.as_deref())
-        .unwrap_or("EC2 does not say why");
+        .unwrap_or("EC2 gave no reason");
     let error = format!("snapshot {id} failed: {}", printable::sentence(why));
     let failure = format!("slot {slot}: {member_ref}: {error}");
     Ok(BackupFailedDetail::new(

@@ -32,7 +32,7 @@ use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 const UNREAD_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// Why a run that nobody started by hand reads nothing.
-const OFF: &str = "`VERIFY` is `off`: snapshots are read only by hand";
+const OFF: &str = "`VERIFY` is `off`: snapshots are verified only on request";
 
 /// Decides a run that was started by hand or by schedule. A request by hand that cannot be done is
 /// refused.
@@ -99,7 +99,7 @@ fn plan_snapshot(
 fn why_not_ours(snapshot: &Snapshot) -> Text {
     let id = &snapshot.id;
     match provenance(snapshot) {
-        Provenance::Doubtful(doubtful) => text!["{id} is doubtful: ", doubtful.doubt.message()],
+        Provenance::Doubtful(doubtful) => text!["{id} is untrusted: ", doubtful.doubt.message()],
         Provenance::Copy => text!["{id} is a copy"],
         Provenance::Ours(_) | Provenance::Foreign => {
             text!["{id} is not this tool's own snapshot: `backup` did not take it in this account"]

@@ -140,13 +140,13 @@ impl Unexamined {
             .collect();
         let causes = printable::first_of(&causes, MOST_CAUSES, "; ");
         let advice = if self.needs_correction {
-            "Correct that first: until then neither the hourly sweep nor another try can read them"
+            "Fix that first: until then, neither the hourly sweep nor a retry can verify them"
         } else {
-            "Try again, or leave it to the next sweep"
+            "Try again, or wait for the next sweep"
         };
         let count = self.recent.len();
         Some(format!(
-            "{count} of {planned} snapshots were not examined: {causes}. {advice}"
+            "{count} of {planned} snapshots were not verified: {causes}. {advice}"
         ))
     }
 }
@@ -266,7 +266,7 @@ impl<'a> Attempt<'a> {
             slot,
             ..
         } = self.examination;
-        let message = format!("{snapshot} ({member_ref}, {slot}) was not examined: {why}");
+        let message = format!("{snapshot} ({member_ref}, {slot}) was not verified: {why}");
         Some(member_ref.warning(WarningType::NotExamined, message))
     }
 
@@ -287,8 +287,8 @@ impl<'a> Attempt<'a> {
         } = self.examination;
         let message = if self.examination.keeps_corrupt(findings) {
             text![
-                "{snapshot} was found corrupt before and stays marked so. Only an examination \
-                 with ",
+                "{snapshot} was found corrupt before and stays marked as corrupt. Only verifying \
+                 it with ",
                 field!(verify.deep),
                 " can change that"
             ]

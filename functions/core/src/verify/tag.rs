@@ -28,10 +28,10 @@ const DIED: &str = "the function ran out of memory or time twice while reading i
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Untaggable {
     /// EC2 does not list it.
-    #[error("{0} is not there any more")]
+    #[error("{0} no longer exists")]
     Gone(SnapshotId),
     /// Somebody has changed its other tags.
-    #[error("{0} no longer counts as taken by `backup`")]
+    #[error("{0} is no longer recognised as taken by `backup`")]
     NotOurs(SnapshotId),
 }
 

@@ -35,7 +35,7 @@ pub async fn trusted(profile: &Profile) -> Result<TrustStore, InvalidInput> {
     };
     let usable: Vec<&str> = file.split_inclusive(END).filter(is_usable).collect();
     if usable.is_empty() {
-        return Err(format!("{setting}: {path} has no certificate in PEM").into());
+        return Err(format!("{setting}: {path} contains no PEM certificate").into());
     }
     Ok(TrustStore::default().with_pem_certificate(usable.join("\n")))
 }

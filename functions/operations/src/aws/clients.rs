@@ -53,7 +53,7 @@ pub async fn load_for(
     trusted: TrustStore,
 ) -> Result<SdkConfig, Text> {
     let http = patient_http(trusted)
-        .map_err(|error| format!("No connection can be made: {}", causes(error.as_ref())))?;
+        .map_err(|error| format!("Cannot connect: {}", causes(error.as_ref())))?;
     let config = ProviderConfig::without_region().with_http_client(http.clone());
     // The SDK's own chain would ask the instance without any HTTP client.
     let of_profile = profile.name().into_iter().fold(
@@ -79,7 +79,8 @@ pub async fn load_for(
     }
     let loaded = credentials::fetch(settings.load().await, profile).await?;
     if loaded.region().is_none() {
-        let why = "No region is known: add --region, or set AWS_REGION or the profile's region";
+        let why =
+            "No region is configured: add --region, or set AWS_REGION or the profile's region";
         return Err(why.into());
     }
     Ok(loaded)

@@ -69,25 +69,25 @@ async fn unusable(error: &CredentialsError, profile: &Profile) -> Text {
     );
     if matches!(error, CredentialsError::InvalidConfiguration(_)) {
         return text![
-            "etcd-backup cannot read your AWS configuration ({why}). If the AWS CLI can, put the \
-             credentials into your shell, and give --region instead of --profile. The AWS CLI \
-             prints the lines for your shell: ",
+            "etcd-backup cannot read your AWS configuration ({why}). If the AWS CLI can, export \
+             the credentials in your shell, and use --region instead of --profile. To print the \
+             export commands: ",
             export
         ];
     }
     if !profile.needs_mfa().await {
         return text![
-            "The AWS credentials cannot be used: {why}. If your session has ended, sign in again: \
-             `aws sso login` or `aws login`"
+            "The AWS credentials cannot be used: {why}. If your session has expired, sign in \
+             again: `aws sso login` or `aws login`"
         ];
     }
     // The exported variables have no region. `AWS_PROFILE` still gives that, and unlike --profile
     // it leaves the credentials to the environment.
     let name = quoted(profile.name().unwrap_or("default"));
     text![
-        "The profile {name} needs an MFA code, and etcd-backup cannot ask for one ({why}). Put the \
-         profile's credentials into your shell, and use AWS_PROFILE={name} instead of --profile. \
-         The AWS CLI asks for the code, and prints the lines for your shell: ",
+        "The profile {name} needs an MFA code, and etcd-backup cannot ask for one ({why}). Export \
+         the profile's credentials in your shell, and use AWS_PROFILE={name} instead of \
+         --profile. The AWS CLI asks for the code and prints the export commands: ",
         export
     ]
 }

@@ -43,11 +43,13 @@ const UNTIL_WRITABLE: Duration = Duration::from_mins(2);
 const UNTIL_READABLE: Duration = Duration::from_secs(15);
 
 const TO_READ_WITH_THE_KEY: &str = "the caller needs `kms:DescribeKey` and `kms:Decrypt` for the \
-     snapshot's KMS key. Add that key to the stack's parameter `KmsKeyArns`, or allow both actions \
-     to your own role. The key's policy must allow them too";
+                                    snapshot's KMS key. Add that key to the `KmsKeyArns` stack \
+                                    parameter, or grant both actions to your own role. The key \
+                                    policy must also allow them";
 const TO_WRITE_WITH_THE_KEY: &str = "the caller needs `kms:DescribeKey`, `kms:CreateGrant`, \
-     `kms:Decrypt`, `kms:GenerateDataKey*` and `kms:ReEncrypt*` for the snapshot's KMS key. Allow \
-     them to your role. The key's policy must allow them too";
+                                     `kms:Decrypt`, `kms:GenerateDataKey*` and `kms:ReEncrypt*` \
+                                     for the snapshot's KMS key. Grant them to your role. The key \
+                                     policy must also allow them";
 
 /// The client for the EBS direct APIs.
 #[derive(Debug, Clone)]

@@ -81,11 +81,7 @@ impl AwsError {
     fn answered(call: &str, response: &str, meaning: Meaning, remedy: Option<Text>) -> Self {
         let mut message = about(call, response);
         if let Some(remedy) = remedy {
-            message = text![
-                message,
-                "; trying again cannot help until this is corrected: ",
-                remedy
-            ];
+            message = text![message, "; fix this before retrying: ", remedy];
         }
         Self { meaning, message }
     }

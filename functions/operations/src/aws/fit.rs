@@ -69,8 +69,8 @@ fn noted(result: &Value, left_out: usize) -> Value {
     let mut result = result.clone();
     if let Some(warnings) = result["warnings"].as_array_mut() {
         let message = format!(
-            "the result was too long: {left_out} entries of its lists were left out. Name one \
-             cluster and one etcd cluster for a shorter one"
+            "the result was too long: {left_out} list entries were omitted. Specify one cluster \
+             and one etcd cluster to shorten it"
         );
         warnings.push(json!(Warning::new(WarningType::AnswerIncomplete, message)));
     }
@@ -142,8 +142,8 @@ mod tests {
         assert!(bytes(&json) <= 64_000);
         let left = json["pruned"].as_array().unwrap().len();
         let note = json!({"type": "AnswerIncomplete", "message": format!(
-            "the result was too long: {} entries of its lists were left out. Name one cluster and \
-             one etcd cluster for a shorter one",
+            "the result was too long: {} list entries were omitted. Specify one cluster and one \
+             etcd cluster to shorten it",
             50_000 - left
         )});
         assert!(left > 0);

@@ -158,8 +158,8 @@ fn not_invoked(name: &str, error: &SdkError<InvokeError>) -> AwsError {
         failure.message = absent(name).into();
     } else if failure.meaning == Meaning::Unknown {
         failure.message = text![
-            "{failure}. If the connection was lost, {name} has kept running: `etcd-backup list` \
-             warns of anything that it left unfinished"
+            "{failure}. If the connection was lost, {name} kept running: `etcd-backup list` warns \
+             of anything that it left unfinished"
         ];
     }
     failure
@@ -170,15 +170,15 @@ fn not_invoked(name: &str, error: &SdkError<InvokeError>) -> AwsError {
 fn absent(name: &str) -> String {
     let optional = match name.rsplit('-').next() {
         Some("objects") => {
-            "a stack has it only with the parameter Objects=on. Set that, or leave out --invoke. \
+            "it is deployed only with the Objects=on stack parameter. Set that, or omit --invoke. \
              Otherwise "
         }
         Some("recover") => {
-            "a stack has it only with the parameter Recover=on. Set that, or leave out --invoke. \
+            "it is deployed only with the Recover=on stack parameter. Set that, or omit --invoke. \
              Otherwise "
         }
         Some("export") => {
-            "a stack has it only with the parameter Store. Set that, or leave out --invoke. \
+            "it is deployed only with the Store stack parameter. Set that, or omit --invoke. \
              Otherwise "
         }
         _ => "",

@@ -205,7 +205,7 @@ impl S3 {
         let late = |_| {
             AwsError::late(
                 "GetObject",
-                &format!("{place} did not come within {} s", ATTEMPT.as_secs()),
+                &format!("{place} was not downloaded within {} s", ATTEMPT.as_secs()),
             )
         };
         let bytes = timeout(ATTEMPT, body.collect()).await.map_err(late)?;

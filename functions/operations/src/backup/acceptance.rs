@@ -23,9 +23,9 @@ pub(super) async fn accept(
     let marked = timeout_at(run.deadline.stop_waiting, mark_points(ec2, acceptance)).await;
     if let Err(failure) = marked.unwrap_or_else(|_| Err(AwsError::no_response("CreateTags"))) {
         return Err(OperationError::outside(text![
-            "the confirmation is not completely recorded: ",
+            "the confirmation was not fully recorded: ",
             failure.message,
-            ". When that is corrected, ",
+            ". After fixing that, ",
             Remedy::again()
         ]));
     }

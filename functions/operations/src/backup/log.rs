@@ -17,7 +17,7 @@ pub(crate) fn run(request: &Request, report: &Report, took: Duration) {
             .iter()
             .filter(|member| member.action == Action::Failed)
         {
-            error!("No sound snapshot: {}", cause(point, member).as_str());
+            error!("No usable snapshot: {}", cause(point, member).as_str());
         }
     }
     if let Some(failure) = &report.failure {

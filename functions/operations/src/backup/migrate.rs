@@ -48,7 +48,7 @@ pub(crate) async fn migrate(
     let all = waiting.len();
     for point in waiting {
         if Instant::now() >= deadline.stop_starting {
-            failures.push("the time of this invocation is over".to_owned());
+            failures.push("this invocation ran out of time".to_owned());
             break;
         }
         match timeout_at(deadline.stop_waiting, take_over(&point, ec2)).await {
@@ -80,7 +80,7 @@ pub(crate) async fn migrate(
             result.recovery_points.len()
         ),
         Remedy::again(),
-        ". The first reason: {why}",
+        ". First error: {why}",
     ];
     Err(
         OperationError::failed(FailureKind::MigrationIncomplete, sentence)

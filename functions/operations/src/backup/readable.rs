@@ -129,7 +129,7 @@ impl NewPoint {
             .find(|snapshot| snapshot.state == SnapshotState::Error)?;
         let why = match &failed.state_message {
             Some(message) => printable::sentence(message).to_string(),
-            None => "EC2 does not say why".to_owned(),
+            None => "EC2 gave no reason".to_owned(),
         };
         Some(format!("{} has failed ({why}). Try again", failed.id).into())
     }
@@ -153,10 +153,7 @@ impl NewPoint {
         let slot = self.slot;
         OperationError::failed(
             FailureKind::ObjectsNotRead,
-            text![
-                "the fresh recovery point of {slot} cannot be read: ",
-                why.into()
-            ],
+            text!["the new recovery point {slot} cannot be read: ", why.into()],
         )
     }
 }

@@ -154,7 +154,7 @@ async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Listi
             Ok(Ok(observed)) => return Ok(observed),
             Ok(Err(failure)) if failure.is_passing() && pause(&mut backoff, tried_until).await => {
                 sink.progress(Progress::Waiting(&format!(
-                    "the volumes and snapshots are listed again: {failure}"
+                    "listing the volumes and snapshots again: {failure}"
                 )));
             }
             Ok(Err(failure)) if failure.is_passing() => {

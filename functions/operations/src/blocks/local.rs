@@ -59,8 +59,8 @@ impl LocalFile {
 /// Adds to an error of the temporary file what the operator can do about it.
 fn no_room(error: &io::Error) -> io::Error {
     io::Error::other(format!(
-        "the database cannot be copied to {}: {error}. In a terminal, set TMPDIR to a folder that \
-         has room for it",
+        "the database cannot be copied to {}: {error}. In a terminal, set TMPDIR to a directory \
+         with enough free space",
         env::temp_dir().display()
     ))
 }
@@ -69,7 +69,7 @@ impl Write for LocalFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if self.size + bytes.len() as u64 > Self::LARGEST {
             return Err(io::Error::other(format!(
-                "it has more than {} GiB, the most that is read",
+                "it exceeds the size limit of {} GiB",
                 Self::LARGEST >> 30
             )));
         }

@@ -123,8 +123,7 @@ impl SnapshotBlocks {
         let list = || patience.call(late, || Box::pin(ebs.list(snapshot, MOST_BLOCKS)));
         let list = kept.list.get_or_try_init(list).await?.clone();
         if list.tokens.len() > MOST_BLOCKS {
-            let why =
-                format!("it has more than {MOST_BLOCKS} blocks, too many for a volume of etcd");
+            let why = format!("it has more than {MOST_BLOCKS} blocks, too many for an etcd volume");
             return Err(Unreadable::for_good(why));
         }
         let most = (memory / list.block_size).max(FEWEST_KEPT);
@@ -292,7 +291,7 @@ impl SnapshotBlocks {
         let mut state = self.state();
         // A missing block would be read as zeros.
         if !list.tokens.keys().eq(state.list.tokens.keys()) {
-            return Err(passing("EBS lists other blocks than before"));
+            return Err(passing("the EBS block list has changed"));
         }
         state.list = list;
         state.generation = generation + 1;
@@ -325,7 +324,7 @@ impl Blocks for SnapshotBlocks {
         let end = offset.checked_add(into.len() as u64);
         if end.is_none_or(|end| end > self.0.volume_size) {
             let why = format!(
-                "{offset} and {} bytes lie beyond the volume's end",
+                "a read at offset {offset} of {} bytes goes past the end of the volume",
                 into.len()
             );
             return Err(Unreadable::for_good(why));

@@ -66,7 +66,7 @@ impl Export {
                 Err(ExportError::Refused(refusal)) if speaks_of_one_member(&refusal) => refusal,
                 other => return other,
             };
-            let message = text!["passed over: ", &refusal.message];
+            let message = text!["skipped: ", &refusal.message];
             passed_over.push(best.member_ref.warning(WarningType::SnapshotNotOk, message));
             chooser.refuse(&best, refusal.clone());
             let first_refusal = first_refusal.get_or_insert(refusal);

@@ -153,8 +153,8 @@ fn command_exists(place: &s3::ObjectAddress) -> Refusal {
 
 fn already_applied() -> Refusal {
     let message = text![
-        "this plan was applied before. Check whether etcd-manager has restored the backup. If it \
-         has not, or if you want to restore it once more, ",
+        "this plan was already applied. Check whether etcd-manager has restored the backup. If it \
+         has not, or if you want to restore it again, ",
         Remedy::plan_again(),
     ];
     Refusal::new(RefusalKind::AlreadyApplied, message)

@@ -67,8 +67,8 @@ async fn abort(s3: &S3, upload: &Upload, deadline: Deadline) {
     let aborted = aborted.unwrap_or_else(|_| Err(AwsError::no_response("AbortMultipartUpload")));
     if let Err(failure) = aborted {
         warn!(
-            "the parts that were already sent could not be deleted: {failure}; a lifecycle rule \
-             of the bucket can delete them"
+            "the uploaded parts could not be deleted: {failure}; a bucket lifecycle rule can \
+             delete them"
         );
     }
 }

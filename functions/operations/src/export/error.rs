@@ -84,13 +84,12 @@ impl From<ExportError> for OperationError {
     fn from(error: ExportError) -> Self {
         let message = match error {
             ExportError::Refused(refusal) => return refusal.into(),
-            ExportError::Failed(why) => text![
-                "{why}; no backup and no command was written. ",
-                Remedy::again()
-            ],
+            ExportError::Failed(why) => {
+                text!["{why}; no backup or command was written. ", Remedy::again()]
+            }
             ExportError::Denied(why) => {
                 text![
-                    "{why}; no backup and no command was written. Correct that first, then ",
+                    "{why}; no backup or command was written. Fix that first, then ",
                     Remedy::again()
                 ]
             }
@@ -104,7 +103,7 @@ impl From<ExportError> for OperationError {
             ExportError::CommandUnknown { why, place } => text![
                 "{why}; it is not known whether the command {place} was written. Do not apply \
                  this plan again. Check whether that file exists, and whether etcd-manager has \
-                 restored the backup. If neither is so, ",
+                 restored the backup. If neither is true, ",
                 Remedy::plan_again(),
             ],
             ExportError::NotCommanded(why) => {

@@ -57,5 +57,5 @@ impl Write for Parts {
 
 /// The error if nobody takes the parts any more.
 fn abandoned() -> io::Error {
-    io::Error::other("the upload has ended before the db did")
+    io::Error::other("the upload ended before the whole database was sent")
 }

@@ -66,7 +66,7 @@ impl Export {
         let deadline = run.deadline;
         run.sink.progress(match request {
             Request::Restore(_) | Request::Apply { .. } => {
-                Progress::Doing("Reading the whole backup, to check it")
+                Progress::Doing("Checking the whole backup")
             }
             _ => Progress::LISTING,
         });
@@ -115,8 +115,8 @@ impl Export {
         let mut listed = export::list(observed, &stores, scope, limit, time::now());
         if let Err(failure) = found {
             let message = text![
-                "the list lacks the stores of etcd clusters that have no recovery point, because \
-                 the bucket could not be searched: {failure}. To see such a store, name it with ",
+                "the list omits the stores of etcd clusters that have no recovery point, because \
+                 the bucket could not be searched: {failure}. To see such a store, specify ",
                 field!(export.cluster),
                 " and ",
                 field!(export.etcd_cluster)
@@ -132,7 +132,7 @@ impl Export {
                 listed.warnings.extend(uncounted);
             }
             Err(failure) => {
-                let message = format!("snapshots that do not count could not be listed: {failure}");
+                let message = format!("ignored snapshots could not be listed: {failure}");
                 listed
                     .warnings
                     .push(Warning::new(WarningType::AnswerIncomplete, message));

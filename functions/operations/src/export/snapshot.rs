@@ -132,9 +132,9 @@ fn check_revision(copied: &Copied, findings: &Findings) -> Result<(), ExportErro
 /// soon.
 fn unreadable_spec(candidate: &Candidate, why: &Malformed) -> Warning {
     let message = format!(
-        "the store's `control/etcd-cluster-spec` cannot be read: {why}. To restore this backup, \
-         etcd-manager needs that file. `kops update cluster --yes` and a start of etcd-manager \
-         write it"
+        "the store's `control/etcd-cluster-spec` cannot be read: {why}. etcd-manager needs that \
+         file to restore this backup. To create it, run `kops update cluster --yes` and start \
+         etcd-manager"
     );
     let etcd_cluster = &candidate.member_ref.etcd_cluster;
     etcd_cluster.warning(WarningType::EtcdManagerNeeds, message)
@@ -172,8 +172,8 @@ fn check_time_left(db_bytes: u64, deadline: Deadline) -> Result<(), Refusal> {
     }
     let message = format!(
         "copying a db of {db_bytes} bytes may take {} s, but only {} s are left. If other members \
-         were read before, export this snapshot alone. Otherwise give the function a longer \
-         time-out (900 s at most)",
+         were read first, export this snapshot alone. Otherwise increase the function's timeout \
+         (900 s at most)",
         needed.as_secs(),
         left.as_secs()
     );
@@ -188,8 +188,8 @@ fn version_label(
 ) -> Result<String, Refusal> {
     let Some(db_version) = &found.etcd_version else {
         let message = format!(
-            "{} was taken in the first seconds of a new etcd cluster: its db does not name a \
-             version of etcd yet, and a backup needs one. Take a later point",
+            "{} was taken in the first seconds of a new etcd cluster: its db has no etcd version \
+             yet, and a backup needs one. Choose a later point",
             candidate.snapshot
         );
         return Err(Refusal::new(RefusalKind::UnsupportedSnapshot, message));
@@ -202,12 +202,12 @@ fn version_label(
         return Ok(label);
     }
     let why = match spec {
-        Ok(_) => format!("the store has no `control/etcd-cluster-spec` of {db_version}"),
+        Ok(_) => format!("the store has no `control/etcd-cluster-spec` for {db_version}"),
         Err(why) => format!("the store's `control/etcd-cluster-spec` cannot be read: {why}"),
     };
     let mut message = format!(
-        "it is not known which version of etcd {db_version} etcd-manager uses: {why}. `kops \
-         update cluster --yes` and a start of etcd-manager write that file"
+        "cannot determine which version of etcd {db_version} etcd-manager uses: {why}. To create \
+         that file, run `kops update cluster --yes` and start etcd-manager"
     );
     if is_older_than_restorers(db_version) {
         message.push_str(

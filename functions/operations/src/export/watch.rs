@@ -129,8 +129,8 @@ async fn check_contents(
             Ok(Some(Soundness::Unsound(why))) => {
                 checked.unsound += 1;
                 let message = format!(
-                    "{etcd_cluster}: etcd-manager could not restore its newest backup {backup}: \
-                     {why}"
+                    "{etcd_cluster}: etcd-manager would fail to restore its newest backup \
+                     {backup}: {why}"
                 );
                 checked
                     .warnings
@@ -147,8 +147,8 @@ async fn check_contents(
     }
     if !out_of_time.is_empty() {
         let message = format!(
-            "there was no time to read the newest backup of {}. Tomorrow the check begins with \
-             another etcd cluster",
+            "there was no time to read the newest backup of {}. Tomorrow's check starts with a \
+             different etcd cluster",
             printable::list(&out_of_time)
         );
         checked

@@ -46,7 +46,7 @@ async fn respond(
             );
             return Ok(batch.0.iter().map(|message| message.id.clone()).collect());
         }
-        Err(failure) => return Err(failed(format!("nothing was examined: {failure}"))),
+        Err(failure) => return Err(failed(format!("nothing was verified: {failure}"))),
     };
     let plan = batch.plan(&observed, &running.verify.config.settings, time::now());
     for why in &plan.passed_over {

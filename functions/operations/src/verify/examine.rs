@@ -67,7 +67,7 @@ async fn mark_and_read(
         ..
     } = &*examination;
     run.sink.progress(Progress::Doing(&format!(
-        "Reading {snapshot} of {member_ref}"
+        "Verifying {snapshot} of {member_ref}"
     )));
     marks::mark_as_begun(verify, examination, until).await;
     let outcome = read(verify, examination, until).await;

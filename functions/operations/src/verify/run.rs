@@ -187,9 +187,9 @@ fn are_examined_together(first: &Examination, second: &Examination) -> bool {
 /// The error if the snapshots could not be listed.
 fn not_observed(failure: &AwsError) -> OperationError {
     let advice = if failure.is_passing() {
-        "; try again, or leave it to the next sweep"
+        "; try again, or wait for the next sweep"
     } else {
         ""
     };
-    failed(format!("nothing was examined: {failure}{advice}"))
+    failed(format!("nothing was verified: {failure}{advice}"))
 }

@@ -31,7 +31,7 @@ const POINT_COLUMNS: [&str; 5] = ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE", "W
 /// The most etcd clusters that are named with one reason for a failure.
 const MOST_NAMED: usize = 3;
 
-const RARE: &str = "Pruning, and rare cases";
+const RARE: &str = "Pruning and advanced options";
 
 /// Takes a recovery point now: a snapshot of each etcd volume
 #[derive(Debug, Args)]
@@ -43,7 +43,7 @@ Examples:
 pub(crate) struct Backup {
     #[command(flatten)]
     only: Only,
-    /// Pins the recovery point: it stays until you remove the tag etcd-backup/keep
+    /// Pins the recovery point: it stays until you remove the etcd-backup/keep tag
     #[arg(long)]
     keep: Option<bool>,
     /// Shows what a backup would do, and changes nothing
@@ -52,23 +52,23 @@ pub(crate) struct Backup {
     /// Exits with 1 if the dry run finds a problem
     #[arg(long)]
     exit_code: bool,
-    /// Also deletes old recovery points. It needs --invoke or --dry-run
+    /// Also deletes old recovery points. Requires --invoke or --dry-run
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     prune: Option<bool>,
-    /// Deletes old recovery points, and takes no snapshot. It needs --invoke or --dry-run
+    /// Deletes old recovery points, and takes no snapshot. Requires --invoke or --dry-run
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     only_prune: Option<bool>,
     /// Confirms that you removed members from an etcd cluster on purpose
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     accept_members: Option<bool>,
-    /// Confirms that you deleted the cluster on purpose, and takes no backup. It needs --cluster
+    /// Confirms that you deleted the cluster on purpose, and takes no backup. Requires --cluster
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     accept_deletion: Option<bool>,
-    /// Confirms that etcd's data was replaced on purpose, and takes no backup. It needs --cluster
+    /// Confirms that etcd's data was replaced on purpose, and takes no backup. Requires --cluster
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     accept_data: Option<bool>,
 
-    /// Migrates the recovery points that version 0.1 took, and takes no backup
+    /// Migrates recovery points from version 0.1, and takes no backup
     #[arg(long, help_heading = RARE, hide_short_help = true)]
     migrate: Option<bool>,
     #[command(flatten)]
@@ -120,8 +120,8 @@ impl Command for Backup {
         let event = event.or(parse_event(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         if session.related.asked.stack == Stack::Always && !session.options.invoke {
-            let why = "only the deployed function deletes snapshots, according to its own \
-                       settings: add --invoke. To see first what it would delete, ";
+            let why = "only the deployed function deletes snapshots, using its own settings: add \
+                       --invoke. To preview what it would delete, ";
             return Err(OperationError::invalid(text![
                 why,
                 Remedy::Again(switch(field!(backup.dry_run)))
@@ -266,7 +266,7 @@ fn pruned_points(screen: &mut Screen, result: &BackupResult, now: Timestamp) {
     if let Some(points) = result.pruned_later {
         let points = count(points, "more recovery point");
         screen.say(format!(
-            "No rule keeps {points} either, which later runs delete"
+            "Later runs will delete {points} that no rule keeps"
         ));
     }
 }
@@ -294,8 +294,8 @@ fn next_command(screen: &mut Screen, result: &BackupResult, for_real: Line, sess
         let purpose = "EBS copies the snapshots in the background. To see when they are complete";
         screen.command(purpose, status);
     } else if for_real.stack == Stack::Always && !session.options.invoke {
-        let purpose = "Only a deployed stack deletes snapshots, according to its own settings. To \
-                       see what it would delete";
+        let purpose = "Only a deployed stack deletes snapshots, using its own settings. To see \
+                       what it would delete";
         screen.command(purpose, for_real.switch(field!(backup.dry_run)));
     } else {
         screen.command("To do it", for_real);
@@ -326,7 +326,7 @@ pub(crate) fn failed(result: &BackupResult, why: &Text, asked: &Line) -> Screen 
     );
     let status = status_after(asked);
     if failed == 0 {
-        screen.otherwise("To see how things stand", status);
+        screen.otherwise("To check the status", status);
     } else {
         if let Some(event) = why.parts().find_map(accepts_deletion) {
             screen.otherwise("If you deleted it on purpose", Line::of(event.clone()));
@@ -440,7 +440,7 @@ fn with_next_command(mut screen: Screen, outcome: Outcome, for_real: Line) -> Sc
     if outcome == Outcome::Planned {
         screen.command("To do it", for_real);
     } else {
-        screen.command("To see how things stand", status_after(&for_real));
+        screen.command("To check the status", status_after(&for_real));
     }
     screen
 }

@@ -46,10 +46,10 @@ pub(crate) struct Export {
     which: Which,
     #[command(flatten)]
     when: When,
-    /// The backup to restore, as --mode list names it
+    /// The backup to restore, as shown by --mode list
     #[arg(long, value_name = "NAME", value_parser = any_text(), conflicts_with = "at")]
     backup: Option<String>,
-    /// The member whose database is exported [default: the member with the newest sound data]
+    /// The member whose database is exported [default: the member with the newest intact data]
     #[arg(long, value_name = "NAME", value_parser = trimmed(Member::parse), hide_short_help = true)]
     member: Option<Member>,
     /// Exports this EBS snapshot instead of a recovery point
@@ -226,7 +226,7 @@ fn restore(result: &RestoreResponse, asked: &Line, in_full: bool) -> Screen {
         ),
         None if is_written => Screen::new(
             Tone::Attention,
-            format!("The command is written: etcd-manager will restore {what}"),
+            format!("Command written: etcd-manager will restore {what}"),
         ),
         None => Screen::new(
             Tone::Good,
@@ -239,7 +239,7 @@ fn restore(result: &RestoreResponse, asked: &Line, in_full: bool) -> Screen {
         Some(first) => way_on(&mut screen, first.kind, asked),
         None if is_written => {
             screen.steps("Next steps", next_steps, in_full);
-            screen.command("To see how things stand", Line::status(Some(cluster)));
+            screen.command("To check the status", Line::status(Some(cluster)));
         }
         None => restored::steps(&mut screen, next_steps, Some(Remedy::WriteCommand), in_full),
     }
@@ -281,7 +281,7 @@ fn listed(result: &ListResult) -> Screen {
             backup: Some(newest.backup.clone()),
             ..Event::default()
         });
-        screen.otherwise("To see what a restore by etcd-manager would do", plan);
+        screen.otherwise("To preview a restore by etcd-manager", plan);
     }
     screen
 }

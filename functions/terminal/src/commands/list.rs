@@ -186,7 +186,7 @@ fn add_points(
     );
     for point in points {
         if let Some(flaw) = &point.flaw {
-            screen.say(format!("The flaw of {}: {flaw}", point.recovery_point));
+            screen.say(format!("Problem with {}: {flaw}", point.recovery_point));
         }
     }
 }
@@ -243,7 +243,7 @@ fn add_next_step(screen: &mut Screen, result: &ListResult, session: &Session) {
         ..Recover::default()
     };
     screen.otherwise(
-        "To see what going back to the newest point would do (this changes nothing)",
+        "To preview a rollback to the newest point (this changes nothing)",
         Line::recover(&roll_back).switch(flag::DRY_RUN),
     );
 }
@@ -257,10 +257,7 @@ pub(super) fn plan_of(screen: &mut Screen, cluster: &str, etcd_cluster: &str, po
         replace: Some(true),
         ..Event::default()
     });
-    screen.otherwise(
-        "To see what a restore would do (this changes nothing)",
-        plan,
-    );
+    screen.otherwise("To preview a restore (this changes nothing)", plan);
 }
 
 fn notes(point: &ListedPoint) -> String {

@@ -23,7 +23,7 @@ use crate::screen::{Screen, Tone, moment_text};
 use crate::session::{ResponseWithJson, Session};
 use crate::settings::{Given, Settings};
 
-/// Reads the etcd in a recovery point, and says whether it can be restored
+/// Verifies that a recovery point can be restored
 #[derive(Debug, Args)]
 #[command(after_help = "\
 If the stack is deployed, add --invoke, so that its alarms learn the verdicts.
@@ -39,7 +39,7 @@ pub(crate) struct Verify {
     /// Verifies only this EBS snapshot
     #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
     snapshot: Option<SnapshotId>,
-    /// Reads every page of the database and every record of the log
+    /// Reads every page of the database and every record of the WAL
     #[arg(long)]
     deep: Option<bool>,
     /// Exits with 1 unless every verdict is ok
@@ -90,9 +90,9 @@ impl Command for Verify {
             Response::Point(point) => screen(point, names_point),
             Response::Nothing(nothing) => Screen::new(
                 Tone::Attention,
-                text!["Nothing was read: ", &*nothing.reason],
+                text!["Nothing was verified: ", &*nothing.reason],
             ),
-            Response::Sweep(_) => Screen::new(Tone::Attention, "Nothing was read"),
+            Response::Sweep(_) => Screen::new(Tone::Attention, "Nothing was verified"),
         };
         Ok(Shown::Result {
             screen,
@@ -125,7 +125,7 @@ fn screen(point: &VerifyResult, names_point: bool) -> Screen {
     } else if names_point {
         plan_of(&mut screen, cluster, etcd_cluster, *recovery_point);
     } else {
-        screen.command("To see how things stand", Line::status(Some(cluster)));
+        screen.command("To check the status", Line::status(Some(cluster)));
     }
     screen
 }
@@ -159,14 +159,14 @@ fn headline(point: &VerifyResult) -> Screen {
         _ if point.members_contradict() => Screen::new(
             Tone::Bad,
             text![
-                "Not sound: the members of {from} would not form a working etcd at ",
+                "Unusable: the members of {from} would not form a working etcd at ",
                 at
             ],
         ),
         Verdict::Unsupported => Screen::new(
             Tone::Attention,
             text![
-                "Unreadable: nobody knows whether {from} can be restored to ",
+                "Unreadable: cannot tell whether {from} can be restored to ",
                 at
             ],
         ),
@@ -178,7 +178,10 @@ fn headline(point: &VerifyResult) -> Screen {
                 ", but has damage"
             ],
         ),
-        Verdict::Ok => Screen::new(Tone::Good, text!["Sound: {from} can be restored to ", at]),
+        Verdict::Ok => Screen::new(
+            Tone::Good,
+            text!["Verified: {from} can be restored to ", at],
+        ),
     }
 }
 

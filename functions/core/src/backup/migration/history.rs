@@ -128,7 +128,7 @@ impl<'a> History<'a> {
             return Some(why);
         }
         if point.state() == PointState::Partial {
-            return Some("not every member has a snapshot that counts".to_owned());
+            return Some("not every member has a usable snapshot".to_owned());
         }
         None
     }
@@ -144,7 +144,7 @@ impl<'a> History<'a> {
         } = snapshot;
         if self.slots.get(snapshot.request.as_str()) != Some(slot) {
             return Some(format!(
-                "the tag `{}` of {id} contradicts the other snapshots of its run",
+                "the `{}` tag on {id} does not match the other snapshots from the same run",
                 tags::RECOVERY_POINT
             ));
         }
@@ -157,7 +157,7 @@ impl<'a> History<'a> {
         }
         if self.zones.get(&volume.id) != Some(&&volume.zone) {
             return Some(format!(
-                "the tag `{}` of {id} names a zone that {} is not in",
+                "the `{}` tag on {id} names a zone that {} is not in",
                 tags::VOLUME,
                 volume.id
             ));
@@ -207,9 +207,9 @@ impl<'a> History<'a> {
                     continue;
                 }
                 let message = format!(
-                    "{member_ref} has snapshots of {volume} since {first}, and of another volume \
-                     before. If nobody replaced its volume then, somebody has forged the newer \
-                     snapshots: do not restore them"
+                    "{member_ref} has snapshots of {volume} since {first}, and of a different \
+                     volume before that. Unless its volume was replaced at that time, the newer \
+                     snapshots are forged: do not restore them"
                 );
                 warnings.push(member_ref.warning(WarningType::VolumeReplaced, message));
             }

@@ -39,7 +39,7 @@ pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, Text> {
     let over = (tags::count(after.tags.keys()) + 1).saturating_sub(tags::MOST);
     if over > 0 {
         return Err(text![
-            "it would have too many tags while it is retagged. Remove {over} of its custom tags"
+            "it would have too many tags during retagging. Remove {over} of its custom tags"
         ]);
     }
     after.tags.retain(|key, _| !remove.contains(key));

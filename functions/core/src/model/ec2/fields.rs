@@ -57,7 +57,7 @@ pub(crate) fn limit(limit: Option<u32>) -> Result<usize, Text> {
     match limit.unwrap_or(defaults::LIMIT) {
         0 => Err(about(
             field!(restore.limit),
-            "0 lists nothing; give a whole number from 1",
+            "0 lists nothing; specify 1 or more",
         )),
         limit => Ok(limit as usize),
     }

@@ -47,7 +47,7 @@ pub(crate) fn advice(scope: &Scope, existing: &BTreeSet<EtcdClusterId>) -> Optio
         text![
             "The tags spell the name differently: ",
             nearest,
-            ". If the wrong name comes from the stack's parameter Clusters, correct it there",
+            ". If the wrong name comes from the Clusters stack parameter, correct it there",
         ]
     } else {
         text!["A similar name exists. If you meant that, ", nearest]

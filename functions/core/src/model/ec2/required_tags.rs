@@ -26,11 +26,11 @@ pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
         check(key, value).map_err(invalid)?;
         if tags.keys().any(|other| tags::are_alike(other, key)) {
             return Err(invalid(
-                "repeats another key; IAM does not distinguish small and capital letters in keys",
+                "repeats another key; IAM treats keys as case-insensitive",
             ));
         }
         if tags.len() == MOST_TAGS {
-            return Err(invalid("is one too many: at most 40 tags fit"));
+            return Err(invalid("exceeds the limit of 40 tags"));
         }
         tags.insert(key.to_owned(), value.to_owned());
     }
@@ -70,7 +70,7 @@ fn check(key: &str, value: &str) -> Result<(), &'static str> {
     } else if key.to_lowercase().starts_with(tags::AWS_PREFIX) {
         Err("is reserved for AWS: its key begins with `aws:`")
     } else if tags::is_kops(key) || tags::gives_rights(key) {
-        Err("has a key by which kops finds its volumes")
+        Err("has a key that kops uses to find its volumes")
     } else if tags::is_like_ours(key) {
         Err("is reserved for this tool: its key begins with `etcd-backup/`")
     } else {
@@ -91,7 +91,7 @@ pub(crate) fn custom_tags_beside(required: &Tags, mut custom_tags: Tags) -> Tags
 /// A tag that cannot be required.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{}` {why}; give `key=value`, and separate several by commas",
+    "`{}` {why}; use comma-separated `key=value` pairs",
     printable::value(tag)
 )]
 pub struct InvalidTag {
@@ -144,19 +144,19 @@ mod tests {
             (long_value.as_str(), "more than 256"),
             ("aws:createdBy=x", "reserved for AWS"),
             ("AWS:createdBy=x", "reserved for AWS"),
-            ("Name=x", "has a key by which kops finds"),
+            ("Name=x", "has a key that kops uses"),
             (
                 "KubernetesCluster=k8s.example.com",
-                "has a key by which kops finds",
+                "has a key that kops uses",
             ),
             (
                 "kubernetescluster=k8s.example.com",
-                "has a key by which kops finds",
+                "has a key that kops uses",
             ),
-            ("k8s.io/role/master=1", "has a key by which kops finds"),
+            ("k8s.io/role/master=1", "has a key that kops uses"),
             (
                 "Kubernetes.io/cluster/k8s.example.com=owned",
-                "has a key by which kops finds",
+                "has a key that kops uses",
             ),
             ("etcd-backup/keep=true", "reserved for this tool"),
             ("Etcd-Backup/keep=true", "reserved for this tool"),
@@ -165,7 +165,7 @@ mod tests {
         ] {
             let error = parse(text).expect_err(text).to_string();
             assert!(
-                error.contains(why) && error.ends_with("separate several by commas"),
+                error.contains(why) && error.ends_with("`key=value` pairs"),
                 "{text}: {error}"
             );
         }

@@ -183,8 +183,8 @@ pub(crate) fn failed(volume: &Volume) -> String {
     let state = format!("its volume {} is `{}`", volume.id, volume.state);
     match &volume.kms_key {
         Some(key) => format!(
-            "{state} (maybe the KMS key {key} is disabled, or the function's role or EC2 may not \
-             use it)"
+            "{state} (the KMS key {key} may be disabled, or the function's role or EC2 may lack \
+             access to it)"
         ),
         None => state,
     }

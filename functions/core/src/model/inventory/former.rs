@@ -20,12 +20,12 @@ pub(crate) fn take_them_over() -> Text {
     text![
         "Migrate them (",
         links::UPGRADE_FROM_0_1,
-        "). To see first what that changes, ",
+        "). To preview the changes, ",
         Remedy::send(Event {
             dry_run: Some(true),
             ..migrate.clone()
         }),
-        ". To do it, ",
+        ". To apply them, ",
         Remedy::send(migrate),
     ]
 }
@@ -69,7 +69,8 @@ fn advice(etcd_cluster: &EtcdClusterId, slots: &BTreeSet<Slot>) -> Text {
         None => String::new(),
     };
     text![
-        "{etcd_cluster}: recovery points of version 0.1 do not count yet: {count}{newest}. ",
+        "{etcd_cluster}: recovery points from version 0.1 are ignored until migrated: \
+         {count}{newest}. ",
         take_them_over(),
     ]
 }

@@ -81,20 +81,20 @@ impl MemberProblem {
             Self::MembersShrunk => text![
                 "no volume's tag lists this member any more, but recent recovery points include \
                  it (MembersShrunk). If the tags were changed by mistake, correct them. If the \
-                 member was removed on purpose, back up by hand with ",
+                 member was removed on purpose, run a manual backup with ",
                 switch(field!(backup.accept_members)),
-                "; otherwise this error ends 7 days after the member's last recovery point",
+                "; otherwise this error clears 7 days after the member's last recovery point",
             ],
             Self::ListedByLeftOver { volumes } => text![
-                "etcd has removed this member, but the left-over volumes {volumes} still list it. \
-                 Delete those too, and then back up by hand with ",
+                "etcd has removed this member, but the leftover volumes {volumes} still list it. \
+                 Delete those too, then run a manual backup with ",
                 switch(field!(backup.accept_members))
             ],
             Self::BeingRestored { volume, restore } => {
                 let restore = printable::value(restore);
                 text![
-                    "restore {restore} is making volume {volume} for this member and has not \
-                     finished. The warnings say how to continue or undo it"
+                    "restore {restore} is creating volume {volume} for this member and has not \
+                     finished. See the warnings for how to continue or undo it"
                 ]
             }
             Self::VolumesGone => {
@@ -107,8 +107,8 @@ impl MemberProblem {
                 let key = tags::CLUSTER;
                 let tag = format!("Key={key},Value={cluster}");
                 text![
-                    "volume {volume} has kops' tags of this member, but lacks `{key}`, by which \
-                     this tool finds volumes. Add it: ",
+                    "volume {volume} has this member's kops tags, but is missing `{key}`, which \
+                     this tool uses to find volumes. Add it: ",
                     Shell::new(
                         Tool::Aws,
                         [
@@ -130,16 +130,16 @@ impl MemberProblem {
             }
             Self::OtherTime => {
                 text![
-                    "it was too late for a snapshot of this slot, so none was taken. A scheduled \
-                     backup may be 6 hours late, one by hand 15 minutes. Do not repeat it: the \
-                     next run backs up the next slot"
+                    "it was too late to take a snapshot for this slot. A scheduled backup can be \
+                     up to 6 hours late, and a manual one 15 minutes. Do not retry: the next run \
+                     backs up the next slot"
                 ]
             }
             Self::TooManyTags { over } => {
                 text![
-                    "the snapshot cannot hold all required tags: together, kops' tags of the \
-                     volume, this tool's own tags and those of `SNAPSHOT_TAGS` are {over} too \
-                     many. Remove some from the stack's parameter SnapshotTags, or from the volume"
+                    "the snapshot cannot hold all required tags: the volume's kops tags, this \
+                     tool's tags and `SNAPSHOT_TAGS` together exceed the limit by {over}. Remove \
+                     some from the SnapshotTags stack parameter, or from the volume"
                 ]
             }
             Self::SharedMember { volumes } => {

@@ -241,7 +241,7 @@ impl PrunePlan {
             }
             if !has_stopped && self.deletions.is_empty() {
                 self.stuck = Some(format!(
-                    "the recovery point of {} alone has {} snapshots to delete, more than \
+                    "recovery point {} alone has {} snapshots to delete, more than \
                      MAX_PRUNE={max_prune}. Raise MAX_PRUNE",
                     point.slot,
                     due.len()

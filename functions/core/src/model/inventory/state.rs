@@ -282,7 +282,7 @@ impl<'a> EtcdClusterState<'a> {
             return None;
         }
         let remedy = text![
-            "Until you delete them, they get snapshots. When you have deleted all, ",
+            "They are backed up until you delete them. After deleting them all, ",
             accept_members(&self.etcd_cluster.cluster)
         ];
         self.judged

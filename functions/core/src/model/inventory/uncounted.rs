@@ -224,7 +224,7 @@ impl Uncounted {
             .flat_map(Group::all)
             .filter(|entry| !entry.other.is_some_and(|other| other.is_copy));
         Self {
-            told: text!["There are snapshots that do not count. ", summaries],
+            told: text!["Some snapshots are ignored. ", summaries],
             newest: of_volumes.map(|entry| entry.started).max(),
         }
     }
@@ -235,7 +235,7 @@ impl Reason {
         match self {
             Self::Former => "Taken by version 0.1",
             Self::KopsTags => "With kops' own tags",
-            Self::Doubtful => "Doubtful",
+            Self::Doubtful => "Untrusted",
             Self::Copy => "Copies",
             Self::Foreign => "Taken by others",
         }
@@ -263,7 +263,7 @@ impl<'a> Group<'a> {
         let what = reason.what();
         let count = self.all().count();
         text![
-            "{what}: {count}, the newest is {snapshot} of {started}. ",
+            "{what}: {count}, the newest is {snapshot} from {started}. ",
             self.remedy()
         ]
     }
@@ -291,11 +291,11 @@ impl<'a> Group<'a> {
         match reason {
             Reason::Former => take_them_over(),
             Reason::KopsTags => text![
-                "Perhaps a policy copies the volumes' tags to snapshots: stop it. But a cluster's \
-                 control-plane nodes can forge such snapshots, so first check who took them (",
+                "If a policy copies volume tags to snapshots, disable it. A cluster's \
+                 control-plane nodes can also forge such snapshots, so first check who took them (",
                 links::SNAPSHOTS_WITH_KOPS_TAGS,
-                "). If `backup` took them, this command makes the newest one count again (if you \
-                 have the guard rails, use a role that `Trusted` names): ",
+                "). If `backup` took them, this command makes the newest one usable again (if you \
+                 use the guardrails, run it with a role listed in `Trusted`): ",
                 self.without_kops_tags(),
             ],
             Reason::Doubtful => {
@@ -305,13 +305,14 @@ impl<'a> Group<'a> {
                 text![why, "If you trust that snapshot anyway, ", plan]
             }
             Reason::Copy => text![
-                "For copies from another region, you must also name zones of this region, such as ",
+                "For copies from another region, you must also specify zones in this region, such \
+                 as ",
                 zones,
                 ". To restore from copies, ",
                 plan,
             ],
             Reason::Foreign => text![
-                "For a restore, you must also name the volumes' zones, such as ",
+                "For a restore, you must also specify the volumes' zones, such as ",
                 zones,
                 ". To restore from snapshots that `backup` did not take in this account, ",
                 ForeignSnapshots::Account.setting(),

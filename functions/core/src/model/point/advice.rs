@@ -25,7 +25,7 @@ pub(crate) fn ways_out(
         members: Some(members.iter().map(ToString::to_string).collect()),
         ..etcd_cluster.event(Mode::Plan)
     };
-    let mut ways = vec![Text::from("Take another point")];
+    let mut ways = vec![Text::from("Choose another point")];
     if !quorum.is_empty() {
         let mut event = plan(quorum);
         event.others = Some("empty".to_owned());
@@ -43,9 +43,9 @@ pub(crate) fn ways_out(
             ..plan(std::slice::from_ref(best))
         };
         ways.push(text![
-            "Or make an etcd from {best}'s snapshot alone (",
+            "Or rebuild etcd from {best}'s snapshot alone (",
             links::MAKE_AN_ETCD_FROM_ONE_MEMBER,
-            "). For its volume, ",
+            "). To create its volume, ",
             Remedy::send(event),
         ]);
     }
@@ -72,8 +72,8 @@ pub(crate) fn restore_unsupported(etcd_cluster: &EtcdClusterId, slot: Slot, repl
         ..etcd_cluster.event(Mode::Plan)
     };
     text![
-        "This tool cannot read the etcd in {slot}, so it knows no safe order for the members. To \
-         restore that point with all members at once, ",
+        "This tool cannot read the etcd data in {slot}, so it cannot determine a safe start \
+         order. To restore that point with all members at once, ",
         Remedy::send(event)
     ]
 }

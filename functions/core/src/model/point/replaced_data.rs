@@ -277,12 +277,12 @@ impl Replacement {
             ..
         } = self;
         let mut message = text![
-            "the data of {etcd_cluster} were replaced between {before} and {after}, although no \
-             restore made new volumes: {what}. "
+            "the data of {etcd_cluster} was replaced between {before} and {after}, although no \
+             restore created new volumes: {what}. "
         ];
         if self.is_on_new_volumes {
             message.push(text![
-                "If you made the cluster anew, ",
+                "If you recreated the cluster, ",
                 accept_deletion(&etcd_cluster.cluster, None),
                 ". "
             ]);
@@ -290,14 +290,14 @@ impl Replacement {
         message.push(text![
             "If you wanted etcd-manager to restore a backup, ",
             accept_data(etcd_cluster),
-            ". Otherwise data are lost: follow ",
+            ". Otherwise data has been lost: follow ",
             links::ETCD_IS_EMPTY_OR_HAS_OLD_DATA
         ]);
         if let Some(&unread) = self.unread.first() {
             return text![
                 message,
-                ". A point after {before} may still have the old data, and the hourly sweep reads \
-                 those. After that, a list names the point to restore. To read the last of them \
+                ". Points after {before} may still have the old data. Once the hourly sweep has \
+                 verified them, the list shows which point to restore. To verify the last of them \
                  now, ",
                 Remedy::send(verify_event(etcd_cluster, unread))
             ];
@@ -504,7 +504,7 @@ mod tests {
             (at(1).slot.time(), at(4).slot.time())
         );
         for said in [
-            "the data of main of k8s.example.com were replaced",
+            "the data of main of k8s.example.com was replaced",
             "between 2026-11-23T01:00:00Z and 2026-11-23T04:00:00Z,",
             ": cluster id c2 instead of c1, revision 12 instead of 500.",
             r#""recovery_point": "2026-11-23T01:00:00Z", "replace": true}"#,

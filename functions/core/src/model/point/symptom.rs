@@ -59,16 +59,19 @@ impl fmt::Display for Symptom {
             Self::Full { .. } => f.write_str("its volume is full"),
             Self::Unstartable { point } => write!(
                 f,
-                "etcd-manager cannot start it, because the file `state` or its keys are empty or \
-                 damaged, as its snapshot of {point} shows"
+                "etcd-manager cannot start it, because its `state` file or keys are empty or \
+                 damaged in its snapshot from {point}"
             ),
             Self::DatabaseFull => f.write_str("its database is full (NOSPACE)"),
             Self::Damaged { point } => {
-                write!(f, "its volume is damaged, as its snapshot of {point} shows")
+                write!(
+                    f,
+                    "its volume is damaged, according to its snapshot from {point}"
+                )
             }
             Self::Stalled { from, to } => write!(
                 f,
-                "its log stood still from {from} to {to}, while the logs of the other members grew"
+                "its log did not advance from {from} to {to}, while the other members' logs did"
             ),
         }
     }

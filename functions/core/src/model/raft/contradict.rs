@@ -30,7 +30,7 @@ fn contradicts_itself(position: &Position) -> Option<String> {
     } = position;
     if commit > &last.index {
         return Some(format!(
-            " knows {commit} to be committed, but its own log ends at {}",
+            " has commit index {commit}, but its own log ends at {}",
             last.index
         ));
     }
@@ -69,8 +69,7 @@ fn different_cluster_ids(members: &BTreeMap<Member, Position>) -> Option<String>
         }
     }
     Some(format!(
-        "the members have different cluster ids: {}. Was one of them created anew, on a blank \
-         volume?",
+        "the members have different cluster ids: {}. Was one of them recreated on a blank volume?",
         listed.join(", ")
     ))
 }
@@ -144,9 +143,9 @@ fn revisions(members: &BTreeMap<Member, Position>) -> Vec<String> {
             && !behind.can_lead_to(*ahead)
         {
             found.push(format!(
-                "the databases of {first} and {second} are not from one history: {first} has \
-                 revision {} at index {}, {second} has revision {} at index {}, but an entry \
-                 raises the revision by at most one",
+                "the databases of {first} and {second} have diverged: {first} has revision {} at \
+                 index {}, {second} has revision {} at index {}, but an entry raises the revision \
+                 by at most one",
                 behind.revision, behind.index, ahead.revision, ahead.index
             ));
         }

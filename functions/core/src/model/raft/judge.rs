@@ -92,8 +92,8 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> SetJudgem
     if let Some(unsure) = not_held(longest, &all) {
         let longest = longest.member;
         return SetJudgement::Contradicts(vec![format!(
-            "{unsure}, though {longest} has the longest log. So no order of starting the members \
-             is safe"
+            "{unsure}, though {longest} has the longest log. There is no safe order in which to \
+             start the members"
         )]);
     }
     let (able, unable): (Vec<Peer<'_>>, Vec<Peer<'_>>) =

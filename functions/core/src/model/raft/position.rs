@@ -70,7 +70,7 @@ pub struct Voters {
 
 /// The text is neither `<term>.<index>` nor `<count>:<eight hex digits>`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("not as `verify` writes it")]
+#[error("not in the format that `verify` writes")]
 pub struct InvalidPosition;
 
 impl Voters {

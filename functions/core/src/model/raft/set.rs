@@ -94,13 +94,13 @@ pub enum PositionUnknown {
     #[error("has no completed snapshot")]
     NoSnapshot,
     /// Nobody has read it, or the reading did not find its position.
-    #[error("has not been read by `verify` ({0})")]
+    #[error("has not been verified ({0})")]
     Unread(SnapshotId),
     /// `verify` gave this verdict: there is no restorable etcd.
     #[error("was found {0}")]
     Found(Verdict),
     /// The run only looked at another member.
-    #[error("was not looked at")]
+    #[error("was not checked")]
     NotLookedAt,
 }
 

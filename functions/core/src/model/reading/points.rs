@@ -261,7 +261,7 @@ impl ReadablePoints {
         let point = &self.newest_first[place].snapshots;
         if let Some(flaw) = point.flaw() {
             let message = text![
-                format!("{}: {flaw}. Name a ", point.slot),
+                format!("{}: {flaw}. Specify a ", point.slot),
                 field!(export.snapshot),
                 " instead"
             ];
@@ -274,7 +274,7 @@ impl ReadablePoints {
         let place = self.dates().position(|date| date.slot == slot);
         place.ok_or_else(|| {
             let message = format!(
-                "{} has no recovery point of {slot} in this account and region",
+                "{} has no recovery point {slot} in this account and region",
                 self.etcd_cluster
             );
             Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
@@ -315,8 +315,8 @@ fn doubt_without_a_quorum(
     }
     let (slot, member) = (members.point.slot, &best.snapshot.member_ref.member);
     Some(text![
-        "the data are those of member {member} in {slot}. If its etcd had stopped, they are older \
-         than that time. Too few members can be read to check that: ",
+        "the data comes from member {member} in {slot}. If its etcd had stopped, the data is \
+         older than that. Too few members are readable to check this: ",
         Text::join(reasons, "; ")
     ])
 }

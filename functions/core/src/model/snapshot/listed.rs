@@ -68,8 +68,8 @@ impl Snapshot {
         let not_completed = match self.state {
             SnapshotState::Completed if self.archived => {
                 let message = format!(
-                    "{id} lies in the archive tier: restore it to the standard tier first (24 to \
-                     72 hours)"
+                    "{id} is in the archive tier: restore it to the standard tier first (24 to 72 \
+                     hours)"
                 );
                 return Some(Refusal::new(RefusalKind::SnapshotArchived, message));
             }
@@ -79,14 +79,14 @@ impl Snapshot {
                 let why = self
                     .state_message
                     .as_deref()
-                    .unwrap_or("EC2 does not say why");
+                    .unwrap_or("EC2 gave no reason");
                 format!(
                     "{id} failed ({}): take another snapshot",
                     printable::sentence(why)
                 )
             }
             SnapshotState::Other => {
-                format!("{id} is neither pending nor completed. Maybe it is in the Recycle Bin")
+                format!("{id} is neither pending nor completed. It may be in the Recycle Bin")
             }
         };
         Some(Refusal::new(

@@ -65,9 +65,9 @@ fn cannot_start(etcd_cluster: &EtcdClusterId, snapshots: &Affected) -> Text {
     let members = snapshots.members();
     let name = &etcd_cluster.name;
     text![
-        "etcd-manager cannot start {members} of {name} from {snapshots}, because the file `state` \
-         or the keys are empty or damaged. If the other members are a quorum, they start first, \
-         and you replace each such member afterwards. Otherwise repair these files on the new \
+        "etcd-manager cannot start {members} of {name} from {snapshots}, because the `state` file \
+         or the keys are empty or damaged. If the other members form a quorum, they start first; \
+         replace each affected member afterwards. Otherwise repair these files on the new \
          control-plane node (",
         links::ETCD_MANAGER_DOES_NOT_START_ETCD,
         ")"

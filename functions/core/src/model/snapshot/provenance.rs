@@ -104,12 +104,15 @@ impl Doubt {
             ],
             Self::Unmarked(unmarked) => text!["{unmarked}"],
             Self::OtherDescription => text!["its description is not one that this tool writes"],
-            Self::Former => text!["version 0.1 took it. Migrate it: ", links::UPGRADE_FROM_0_1],
+            Self::Former => text![
+                "it was taken by version 0.1. Migrate it: ",
+                links::UPGRADE_FROM_0_1
+            ],
             Self::FormerChanged => text![
                 format!(
-                    "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write \
-                     the tag again, as its volume or the other snapshots of the recovery point \
-                     have it; then migrate the snapshot: ",
+                    "it was taken by version 0.1, but its `{}` or `{}` tag was removed. Copy the \
+                     tag from its volume or from the recovery point's other snapshots, then \
+                     migrate the snapshot: ",
                     tags::CLUSTER,
                     tags::RECOVERY_POINT
                 ),
@@ -117,12 +120,12 @@ impl Doubt {
             ],
             Self::Changed => text!["its tags were changed after it was taken"],
             Self::OtherVolume => text![format!(
-                "its tag `{}` contradicts the volume that EC2 names. If the volume was resized \
-                 while the snapshot was taken, delete the snapshot",
+                "its `{}` tag does not match the volume that EC2 reports. If the volume was \
+                 resized while the snapshot was taken, delete the snapshot",
                 tags::VOLUME
             )],
             Self::OtherTime => text![format!(
-                "its tag `{}` contradicts the time at which EC2 took it",
+                "its `{}` tag does not match the time when EC2 took it",
                 tags::RECOVERY_POINT
             )],
         }
@@ -135,7 +138,7 @@ impl Doubtful {
     pub fn message(&self) -> Text {
         let snapshot = &self.snapshot;
         text![
-            "snapshot {snapshot} is doubtful, so it does not count and is not deleted: ",
+            "snapshot {snapshot} is untrusted, so it is ignored and is not deleted: ",
             self.doubt.message()
         ]
     }
@@ -352,8 +355,8 @@ mod tests {
         }
         let volume = VolumeId::parse("vol-b").expect("an id");
         // An honest snapshot may be doubtful too.
-        let resized = "contradicts the volume that EC2 names. If the volume was resized while the \
-                       snapshot was taken, delete the snapshot";
+        let resized = "does not match the volume that EC2 reports. If the volume was resized \
+                       while the snapshot was taken, delete the snapshot";
         for (changed, why) in [
             (
                 ours().tagged("etcd-backup/tags/2", ""),
@@ -380,7 +383,7 @@ mod tests {
             ),
             (
                 ours().started_at("2026-11-22T02:00:00Z"),
-                "contradicts the time at which EC2 took it",
+                "does not match the time when EC2 took it",
             ),
         ] {
             assert_doubtful(&changed, why, true);

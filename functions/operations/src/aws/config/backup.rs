@@ -90,7 +90,10 @@ fn call_rate(text: &str) -> Result<CallRate, InvalidInput> {
     {
         return Ok(CallRate { bucket, refill });
     }
-    Err(format!("`{text}` is not a burst and a rate of calls a second, such as 100/5").into())
+    Err(
+        format!("`{text}` is not a burst size and a rate in calls per second, such as 100/5")
+            .into(),
+    )
 }
 
 #[cfg(test)]

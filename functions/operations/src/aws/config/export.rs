@@ -43,7 +43,7 @@ impl Configuration for ExportConfig {
         let exports = read.word(variable::EXPORT, EXPORTS);
         let region = read.optional(
             variable::STORE_REGION,
-            "a region's name, such as eu-central-1",
+            "a region name, such as eu-central-1",
             |c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-',
         );
         let kms_key = read.optional(

@@ -212,7 +212,7 @@ fn clusters(text: &str) -> Result<ClusterSet, InvalidInput> {
     let names: Result<BTreeSet<Cluster>, _> = names.collect();
     names
         .map(ClusterSet::Named)
-        .map_err(|error| format!("{error}; give `*` or names separated by commas").into())
+        .map_err(|error| format!("{error}; use `*` or comma-separated names").into())
 }
 
 /// A whole number from 1 to `most`, without a sign.
@@ -251,7 +251,7 @@ fn event_bus(text: String) -> Result<Option<String>, InvalidInput> {
         Ok(Some(text))
     } else {
         Err(
-            format!("`{text}` is not an event bus's name or ARN; an empty value sends no events")
+            format!("`{text}` is not an event bus name or ARN; an empty value sends no events")
                 .into(),
         )
     }

@@ -39,9 +39,7 @@ impl Ec2 {
         refusal.and(
             match listed.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots"))) {
                 Ok((snapshots, _)) => Existing::of(&snapshots).instead(etcd_cluster),
-                Err(failure) => Some(text![
-                    "The search for snapshots that do not count has failed: {failure}"
-                ]),
+                Err(failure) => Some(text!["The search for ignored snapshots failed: {failure}"]),
             },
         )
     }

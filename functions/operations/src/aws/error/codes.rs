@@ -47,7 +47,7 @@ pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Op
             Meaning::Wrong,
             Some(text![
                 Remedy::plan_again(),
-                ", because an earlier try with this `id` asked for another volume"
+                ", because an earlier attempt with this `id` requested a different volume"
             ]),
         ),
         "InvalidZone.NotFound"
@@ -55,7 +55,7 @@ pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Op
         | "VolumeTypeNotAvailableInZone"
         | "UnknownVolumeType" => {
             let other = text![
-                "EC2 has no volumes of that type in that zone. Choose another ",
+                "EC2 does not offer that volume type in that zone. Choose another ",
                 field!(restore.zone),
                 " or ",
                 field!(restore.volume_type),
@@ -64,10 +64,9 @@ pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Op
         }
         "SnapshotLimitExceeded" => {
             let make_room = text![
-                "the region has reached its quota of snapshots. Request a higher one: `aws \
+                "the region has reached its snapshot quota. Request an increase: `aws \
                  service-quotas request-service-quota-increase --service-code ebs --quota-code \
-                 L-309BACF6 --desired-value <number>`. Or, to delete what the policy no longer \
-                 keeps, ",
+                 L-309BACF6 --desired-value <number>`. Or, to prune expired recovery points, ",
                 Remedy::send(backup::Event {
                     only_prune: Some(true),
                     ..backup::Event::default()
@@ -166,32 +165,32 @@ fn passing(code: &str) -> Option<Meaning> {
 fn denied(call: &str) -> &'static str {
     match call {
         "CreateSnapshot" => {
-            "a policy denies it: the caller's role, a permissions boundary, a policy of the \
-             organisation or the KMS key's policy. Allow it there. If a policy requires tags, \
-             list them in the stack's parameter `SnapshotTags`"
+            "a policy denies it: the caller's role, a permissions boundary, an organisation \
+             policy or the KMS key policy. Allow it there. If a policy requires tags, list them \
+             in the `SnapshotTags` stack parameter"
         }
         "CreateVolume" => {
-            "a policy denies it: the caller's role, a permissions boundary, a policy of the \
-             organisation or the KMS key's policy. Allow it there. If a policy requires tags, \
-             list them in the stack's parameter `VolumeTags`"
+            "a policy denies it: the caller's role, a permissions boundary, an organisation \
+             policy or the KMS key policy. Allow it there. If a policy requires tags, list them \
+             in the `VolumeTags` stack parameter"
         }
         "UpdateAutoScalingGroup" => {
-            "a policy denies it: the caller's role, a permissions boundary or a policy of the \
-             organisation. Allow `autoscaling:UpdateAutoScalingGroup` there"
+            "a policy denies it: the caller's role, a permissions boundary or an organisation \
+             policy. Allow `autoscaling:UpdateAutoScalingGroup` there"
         }
         _ => {
-            "a policy denies it: the caller's role, a permissions boundary, a policy of the \
-             organisation or the KMS key's policy. Allow it there"
+            "a policy denies it: the caller's role, a permissions boundary, an organisation \
+             policy or the KMS key policy. Allow it there"
         }
     }
 }
 
 const OTHER_REGION: &str =
-    "the bucket is in another region. Name that in the stack's parameter `StoreRegion`";
+    "the bucket is in another region. Set the `StoreRegion` stack parameter to that region";
 
-const TAG_POLICY: &str = "a tag policy of the organisation refuses a tag. Change the volume's \
-                          tag, or the policy. If the stack's parameter `SnapshotTags` or \
-                          `VolumeTags` lists the tag, change its value there";
+const TAG_POLICY: &str = "an organisation tag policy rejects a tag. Change the volume's tag, or \
+                          the policy. If the tag comes from the `SnapshotTags` or `VolumeTags` \
+                          stack parameter, change its value there";
 
 /// What helps if a call was refused for good, and somebody must act outside of this project.
 fn remedy(code: &str) -> Option<&'static str> {
@@ -201,7 +200,7 @@ fn remedy(code: &str) -> Option<&'static str> {
         | "ResourceLimitExceeded"
         | "ServiceQuotaExceededException" => {
             "the account has reached a quota. `aws service-quotas list-service-quotas \
-             --service-code ebs` shows the quotas with their codes. Request a higher one: `aws \
+             --service-code ebs` shows the quotas with their codes. Request an increase: `aws \
              service-quotas request-service-quota-increase --service-code ebs --quota-code <code> \
              --desired-value <number>`"
         }
@@ -252,8 +251,8 @@ fn remedy(code: &str) -> Option<&'static str> {
         | "UnsupportedOperation"
         | "ValidationError"
         | "ValidationException" => {
-            "AWS rejected the request. Correct the value that the message names. If it names \
-             none, this is a bug of this tool: please report it"
+            "AWS rejected the request. Correct the value named in the message. If there is none, \
+             this is a bug in this tool: please report it"
         }
         _ => return None,
     })

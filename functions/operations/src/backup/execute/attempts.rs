@@ -198,11 +198,11 @@ impl<'a> Attempts<'a> {
     fn not_started(&self) -> MemberOutcome {
         let why = match &self.last_refusal {
             Some(failure) if failure.meaning == Meaning::VolumeAtLimit => format!(
-                "{failure}; the volume stayed at its limit, and a retry tries again. Failed \
-                 snapshots count towards this limit: delete those that the warnings name"
+                "{failure}; the volume stayed at its limit, so the snapshot is left for a retry. \
+                 Failed snapshots count towards this limit: delete those listed in the warnings"
             ),
             Some(failure) => {
-                format!("{failure}; the backup waited in vain, and a retry takes the snapshot")
+                format!("{failure}; the backup timed out waiting, and a retry takes the snapshot")
             }
             None if self.paced.pending.met_limit() => {
                 let why = "EC2 allows an account only 100 pending snapshots";
@@ -227,7 +227,8 @@ async fn reconcile(
     ec2: &Ec2,
     deadline: Deadline,
 ) -> MemberOutcome {
-    tracing::warn!(volume = %new.volume, "EC2's response was lost, so the function looks for the snapshot: {lost}");
+    tracing::warn!(volume = %new.volume, "EC2's response was lost; checking whether the snapshot \
+                                          exists: {lost}");
     let until = Instant::now() + LOOKED_FOR;
     let mut backoff = ec2_backoff();
     loop {
@@ -241,7 +242,7 @@ async fn reconcile(
             Err(_) => "there was no time to look for the snapshot before the deadline".to_owned(),
         };
         if Instant::now() >= until || !pause(&mut backoff, deadline).await {
-            return MemberOutcome::Failed(text!["{lost}; {why_not}; a retry looks again"]);
+            return MemberOutcome::Failed(text!["{lost}; {why_not}; a retry checks again"]);
         }
     }
 }

@@ -126,9 +126,9 @@ fn custom_tags_warning(member_ref: &MemberRef, denied: &AwsError) -> Warning {
         member,
     } = member_ref;
     let message = format!(
-        "{etcd_cluster}: member {member}: a policy refused the volume's custom tags, so its \
-         snapshot lacks them. They are saved in this tool's own tags on the snapshot, and a \
-         restore gives them back: {denied}"
+        "{etcd_cluster}: member {member}: a policy rejected the volume's custom tags, so its \
+         snapshot was taken without them. They are saved in this tool's own tags on the snapshot, \
+         and a restore reapplies them: {denied}"
     );
     member_ref.warning(WarningType::LabelsRefused, message)
 }

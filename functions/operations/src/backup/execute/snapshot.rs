@@ -49,7 +49,7 @@ pub(super) async fn take(
     // the pace, because EC2 counts the refused call too.
     let allowed = timeout_at(deadline.stop_starting, paced.snapshots.repeat()).await;
     if allowed.is_err() {
-        let why = "a policy refused the volume's custom tags, and there was no time to take the \
+        let why = "a policy rejected the volume's custom tags, and there was no time to take the \
                    snapshot without them; a retry takes the snapshot";
         return MemberOutcome::Failed(why.into()).into();
     }

@@ -13,12 +13,12 @@ use super::printed::with_year_first;
 pub enum NotATime {
     /// It has none of the known forms.
     #[error(
-        "is no time such as `2026-12-25 19:00`, `2026-12-25T19:00Z`, `19:00`, `yesterday 14:00` \
-         or `2h ago`"
+        "is not a time such as `2026-12-25 19:00`, `2026-12-25T19:00Z`, `19:00`, `yesterday \
+         14:00` or `2h ago`"
     )]
     Unknown,
     /// Its day and month could be swapped.
-    #[error("could mean two days. Write the year first, as in `2026-12-25 19:00`")]
+    #[error("is an ambiguous date. Write the year first, as in `2026-12-25 19:00`")]
     DayOrMonth,
     /// It has no time of day.
     #[error("is a whole day. Add a time, as in `2026-12-25 19:00` or `yesterday 23:59`")]
@@ -30,7 +30,9 @@ pub enum NotATime {
     )]
     Skipped,
     /// The clocks were put back over it.
-    #[error("came twice in your time zone, because the clocks were put back. Write `{0}` or `{1}`")]
+    #[error(
+        "occurred twice in your time zone, because the clocks were put back. Write `{0}` or `{1}`"
+    )]
     Twice(Timestamp, Timestamp),
     /// It has no offset, and the caller's zone is not known.
     #[error(

@@ -34,7 +34,7 @@ pub enum InvalidPolicy {
     #[error("`{0}` needs a whole number from 0 to {max}; 0 switches the rule off", max = u32::MAX)]
     BadCount(String),
     /// A span that cannot be read.
-    #[error("`{0}` needs a span of years, months, days and hours such as 7d or 1y2m3d4h")]
+    #[error("`{0}` needs a duration in years, months, days and hours, such as 7d or 1y2m3d4h")]
     BadSpan(String),
     /// The same word twice.
     #[error("`{0}` is given twice")]

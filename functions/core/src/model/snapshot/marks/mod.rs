@@ -89,7 +89,7 @@ fn read_mark<T>(
 
 /// The tag that is missing or unreadable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("its tag `{0}` is missing or cannot be read")]
+#[error("its `{0}` tag is missing or cannot be read")]
 pub struct Unmarked(pub &'static str);
 
 /// A digest of an etcd cluster's name. A description has no room for the longest names.
