@@ -13,7 +13,7 @@ pub(super) fn unobserved(failure: AwsError) -> OperationError {
     let correction = if failure.is_passing() {
         ""
     } else {
-        "correct that first, then "
+        "fix that first, then "
     };
     let message = text![
         "nothing was changed: ",

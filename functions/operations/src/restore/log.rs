@@ -30,7 +30,7 @@ pub(crate) fn result(result: &RestoreResult) {
         left = planned,
         accepted = result.acceptance.as_ref().map(Acceptance::is_ok),
         warnings = result.warnings.len(),
-        "{} of {}: {done} steps done, {already} found done, {planned} left",
+        "{} of {}: {done} steps done, {already} already done, {planned} left",
         result.etcd_cluster,
         result.cluster
     );

@@ -144,7 +144,7 @@ pub(crate) async fn for_list(ec2: &Ec2) -> Result<ForList, OperationError> {
         }
         Err(failure) => {
             let message = format!(
-                "the volumes could not be listed, so losses and unfinished restores are not \
+                "the volumes could not be listed, so lost volumes and unfinished restores are not \
                  shown: {failure}"
             );
             observed
@@ -198,8 +198,8 @@ async fn around(
             return Err(unobserved(failure));
         }
         Err(failure) => observed.warnings.push(incomplete(format!(
-            "EBS's default for encryption could not be read, so the plan assumes that it is off: \
-             {failure}"
+            "the EBS encryption by default setting could not be read, so the plan assumes that it \
+             is off: {failure}"
         ))),
     }
     Ok(observed)

@@ -62,7 +62,7 @@ impl Operation for Restore {
         if changes_something && self.config.modes == Modes::ReadOnly {
             return Err(about(
                 field!(restore.mode),
-                "the plan function changes nothing; send this to restore",
+                "the `plan` function is read-only; send this to the `restore` function",
             ));
         }
         let fresh = RestoreId::new(time::now(), fastrand::u32(..));

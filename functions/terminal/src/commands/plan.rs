@@ -25,34 +25,33 @@ use crate::settings::{Given, Settings};
 /// The heading in the help.
 const SOME: &str = "Restoring only some members, or from other snapshots";
 
-/// Shows what a restore would do, and changes nothing
+/// Shows what a restore would do, without changing anything
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
   etcd-backup plan --save plan.json                       # The volumes are lost
-  etcd-backup plan --at 19:00 --replace --save plan.json  # Go back in time
+  etcd-backup plan --at 19:00 --replace --save plan.json  # Roll back
   etcd-backup plan --members a --cut-over=false           # A volume to inspect")]
 pub(crate) struct Plan {
     #[command(flatten)]
     which: Which,
     #[command(flatten)]
     when: When,
-    /// Uses the newest recovery point that `verify` found ok
+    /// Uses the newest recovery point with an `ok` verdict
     #[arg(long, hide_short_help = true, conflicts_with = "at")]
     verified: Option<bool>,
-    /// Replaces the volumes that the members have now. The old volumes are kept, so that you can
-    /// undo the restore
+    /// Replaces the members' current volumes. The old volumes are kept, so that you can undo the
+    /// restore
     #[arg(long)]
     replace: Option<bool>,
     /// Exits with 1 if the plan is refused
     #[arg(long)]
     exit_code: bool,
-    /// With --invoke: sends the plan to the function `restore` instead of `plan`. The function
-    /// `restore` also asks EC2 whether an IAM policy or a policy of your AWS organisation would
-    /// deny the restore
+    /// With --invoke: sends the plan to the `restore` function instead of `plan`. That function
+    /// also asks EC2 whether an IAM policy or an AWS Organizations policy would deny the restore
     #[arg(long, hide_short_help = true)]
     check_policies: bool,
-    /// Only shows the state of the unfinished restore that has this id
+    /// Only shows the state of the unfinished restore with this id
     #[arg(long, value_parser = trimmed(RestoreId::parse), hide_short_help = true)]
     id: Option<RestoreId>,
     /// Restores only these members
@@ -60,21 +59,21 @@ pub(crate) struct Plan {
     #[arg(value_parser = trimmed(Member::parse))]
     #[arg(help_heading = SOME, hide_short_help = true)]
     members: Option<Vec<Member>>,
-    /// Also takes the volumes of the members that are not in --members out of use. You then replace
-    /// those members with blank ones. The members in --members must be enough for a quorum
+    /// Also retires (untags) the volumes of members not in --members. You then replace those
+    /// members with blank ones. The members in --members must form a quorum
     #[arg(long, value_name = "empty", value_parser = any_text(), help_heading = SOME)]
     #[arg(hide_short_help = true)]
     others: Option<String>,
     /// --cut-over=false only creates volumes that you can mount and inspect. The members keep their
-    /// present volumes
+    /// current volumes
     #[arg(long, value_name = "false", help_heading = SOME, hide_short_help = true)]
     cut_over: Option<bool>,
     /// Restores a single member from this EBS snapshot, which another tool may have taken
     #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse))]
     #[arg(help_heading = SOME, hide_short_help = true)]
     snapshot: Option<SnapshotId>,
-    /// With --snapshot: the member, if the snapshot's tags do not name it. Give the whole value of
-    /// kops' etcd tag, such as a/a,b,c
+    /// With --snapshot: the member, if the snapshot's tags do not name it. Specify the full value
+    /// of kops' etcd tag, such as a/a,b,c
     #[arg(long, value_name = "TAG", value_parser = any_text(), help_heading = SOME)]
     #[arg(hide_short_help = true)]
     member: Option<String>,
@@ -89,8 +88,8 @@ pub(crate) struct Plan {
     #[arg(value_parser = pair(SnapshotId::parse))]
     #[arg(conflicts_with = "at", help_heading = SOME, hide_short_help = true)]
     snapshots: Option<Vec<(Member, SnapshotId)>>,
-    /// With --snapshots: the availability zone of each member, if the snapshots' tags name no zone
-    /// of this region
+    /// With --snapshots: the availability zone of each member, if the snapshots' tags do not name a
+    /// zone in this region
     #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',')]
     #[arg(value_parser = pair(Zone::parse))]
     #[arg(help_heading = SOME, hide_short_help = true)]
@@ -106,9 +105,7 @@ pub(crate) struct Plan {
 }
 
 #[derive(Debug, Args)]
-#[command(
-    next_help_heading = "Settings of the new volumes (by default, those of the original volumes)"
-)]
+#[command(next_help_heading = "New volume settings (default: same as the original volumes)")]
 struct NewVolumes {
     /// The EBS type of the new volumes, such as gp3 or io2
     #[arg(long, value_name = "TYPE", value_parser = any_text(), hide_short_help = true)]

@@ -28,7 +28,7 @@ pub struct Expected {
 /// What protokube and etcd-manager do if they find several volumes of a member.
 const PICKS_ANY: &str = "ambiguous, it may pick any of them";
 /// What kops does then.
-const KOPS_STOPS: &str = "it stops with the error `found multiple Volumes with name`";
+const KOPS_STOPS: &str = "it fails with the error `found multiple Volumes with name`";
 
 /// Applies the filters of the cluster's programs to the volumes that EC2 lists.
 #[must_use]
@@ -188,8 +188,8 @@ impl Search<'_> {
             "is not encrypted"
         };
         Some(format!(
-            "it stops with `Field cannot be changed: Encrypted`, unless the cluster's spec has \
-             been changed: {} {encryption}, unlike the volume that it replaces",
+            "it fails with `Field cannot be changed: Encrypted` unless the cluster spec has been \
+             updated: {} {encryption}, unlike the volume that it replaces",
             volume.id
         ))
     }
@@ -205,7 +205,7 @@ impl Search<'_> {
             return None;
         }
         Some(format!(
-            "its role may not attach {}, which lacks kops' tags",
+            "its role is not allowed to attach {}, which lacks kops' tags",
             volume.id
         ))
     }

@@ -10,9 +10,9 @@ use crate::model::ec2::ids::EtcdClusterId;
 pub(crate) fn larger_in_spec(etcd_cluster: &EtcdClusterId, size: u32) -> Step {
     let EtcdClusterId { cluster, name } = etcd_cluster;
     Step::new(text![
-        "Set `volumeSize: {size}` for each member of `{name}` in the cluster's spec \
+        "Set `volumeSize: {size}` for each member of `{name}` in the cluster spec \
          (`etcdClusters`, `etcdMembers`): ",
         commands::kops("edit", cluster, &[]),
     ])
-    .with("Otherwise `kops update cluster` fails, because it tries to make the volumes smaller")
+    .with("Otherwise `kops update cluster` tries to shrink the volumes and fails")
 }

@@ -74,15 +74,15 @@ impl<'s> ChangedMembers<'s> {
         let members = without_master.join(", ");
         let cluster = &self.sources.etcd_cluster.cluster;
         let step = Step::new(text![
-            "First give these members a control-plane node, if they have none: {members}. Then \
-             make a new plan. To give them nodes, add the members to the cluster's spec \
+            "First give these members a control-plane node if they have none: {members}. Then \
+             create a new plan. To give them nodes, add the members to the cluster spec \
              (`etcdClusters`, `etcdMembers`), each with a control-plane instance group in its \
              zone: ",
             commands::kops("edit", cluster, &[]),
             ", ",
             commands::kops("update", cluster, &["--yes"]),
         ]);
-        Some(step.with("Otherwise nobody mounts their volumes, and etcd may have no quorum"))
+        Some(step.with("Otherwise no node mounts their volumes, and etcd may not reach quorum"))
     }
 
     /// A master mounts the volume of its zone, whatever the member's name is. So the master of an
@@ -97,7 +97,7 @@ impl<'s> ChangedMembers<'s> {
         let EtcdClusterId { cluster, name } = &self.sources.etcd_cluster;
         let expected = join(&self.sources.expected);
         let step = Step::new(text![
-            "Before kops runs again, the cluster's spec must list these members of `{name}`: \
+            "Before kops runs again, the cluster spec must list these members of `{name}`: \
              {expected} (`etcdClusters`, `etcdMembers`): ",
             commands::kops("edit", cluster, &[]),
         ]);
@@ -105,8 +105,8 @@ impl<'s> ChangedMembers<'s> {
             return step;
         }
         step.with(format!(
-            "If you keep {} in the spec, kops makes blank volumes for them, and etcd-manager adds \
-             them as new members",
+            "If you keep {} in the spec, kops creates blank volumes for them, and etcd-manager \
+             adds them as new members",
             join(self.unknown.keys())
         ))
     }
@@ -116,7 +116,7 @@ impl<'s> ChangedMembers<'s> {
         let etcd_cluster = &self.sources.etcd_cluster;
         let today: Vec<String> = self.lists.iter().map(join).collect();
         let mut message = Text::from(format!(
-            "{etcd_cluster} changes its members from {} to {}. ",
+            "the members of {etcd_cluster} will change from {} to {}. ",
             today.join(" or "),
             join(&self.sources.expected)
         ));

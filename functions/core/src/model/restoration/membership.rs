@@ -62,7 +62,7 @@ pub(crate) fn omitted_members(volumes: &[Volume], sources: &Sources<'_>) -> Opti
         .left_over
         .retain(|(member, _)| !sources.expected.contains(member));
     let consequence =
-        "The restore omits them, and retires their volumes, so that no node attaches one";
+        "The restore skips them and retires their volumes so that no node attaches one";
     roster.left_over_warning(&sources.etcd_cluster, consequence)
 }
 
@@ -94,17 +94,17 @@ fn only_some_go_back(sources: &Sources<'_>) -> Text {
     let restored: BTreeSet<&Member> = sources.restored().collect();
     text![
         format!(
-            "{} has the members {}, and only {} would go back in time. A member that forgets \
-             writes it has acknowledged can break the etcd cluster. If the others are alive, \
-             restore nothing: ",
+            "{} has members {}, but only {} would be rolled back. A member that loses \
+             acknowledged writes can break the etcd cluster. If the others are running, do not \
+             restore: ",
             sources.etcd_cluster,
             join(&sources.expected),
             join(restored)
         ),
         links::ONE_OF_THREE_MEMBERS_IS_LOST,
-        ". If the restored members are a quorum, ",
+        ". If the restored members form a quorum, ",
         valued(field!(restore.others), "empty"),
-        " replaces the other members by blank ones",
+        " replaces the other members with blank ones",
     ]
 }
 
@@ -120,8 +120,8 @@ fn former_members_come_back(volumes: &[Volume], sources: &Sources<'_>) -> Option
         !roster.is_left_over(&volume.id) && lists_other_members(volume, sources)
     })?;
     Some(Text::from(format!(
-        "{etcd_cluster} had the members {} at this point, but the tags of its live volumes (for \
-         example {}) list {}. The restore would bring the former members back, and retire the \
+        "{etcd_cluster} had members {} at this recovery point, but the tags on its live volumes \
+         (for example {}) list {}. The restore would bring back the former members and retire the \
          volumes of all others",
         join(&sources.expected),
         example.id,
@@ -141,8 +141,8 @@ pub(crate) fn left_live(volumes: &[Volume], sources: &Sources<'_>) -> Vec<Refusa
     for (volume, name) in live(volumes, etcd_cluster) {
         if Member::parse(name).is_err() {
             let message = format!(
-                "a control-plane node would use {} for {etcd_cluster}, but its etcd tag names no \
-                 member: `{}`. Correct or remove that tag",
+                "a control-plane node would use {} for {etcd_cluster}, but its etcd tag has no \
+                 valid member name: `{}`. Fix or remove that tag",
                 volume.id,
                 printable::value(name)
             );
@@ -155,9 +155,9 @@ pub(crate) fn left_live(volumes: &[Volume], sources: &Sources<'_>) -> Vec<Refusa
         let disagrees = lists_other_members(volume, sources) || !is_among(expected, name);
         if !is_retired && disagrees {
             let message = format!(
-                "{} of member {name} would stay live, and it does not list the members that the \
-                 restored volumes list: {}. Restore the whole etcd cluster, or take a recovery \
-                 point with today's members",
+                "{} of member {name} would stay live, but its member list differs from that of \
+                 the restored volumes: {}. Restore the whole etcd cluster, or choose a recovery \
+                 point with the current members",
                 volume.id,
                 join(expected)
             );

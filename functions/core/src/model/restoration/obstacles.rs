@@ -33,7 +33,7 @@ pub(crate) fn other_restores(
         let sorted: OwnAndDoubtful = snapshots.iter().collect();
         let message = text![
             format!(
-                "restore {} is making {} for {member_ref}: ",
+                "restore {} is creating {} for {member_ref}: ",
                 printable::value(other_id),
                 volume.id
             ),
@@ -54,8 +54,8 @@ pub(crate) fn lacks_cluster_tag(old: &Volume, member_ref: &MemberRef) -> Option<
         return None;
     }
     let message = format!(
-        "etcd-manager would use {} for {member_ref}, but the volume lacks the tag `{}`, without \
-         which the stack's role may not change it. Add that tag, or remove the volume's etcd tag",
+        "etcd-manager would use {} for {member_ref}, but the stack's role cannot modify the \
+         volume because it lacks the `{}` tag. Add that tag, or remove the volume's etcd tag",
         old.id,
         tags::CLUSTER
     );
@@ -98,10 +98,10 @@ pub(crate) fn too_many_tags(
     let remedy = if planned_volume.new.required.is_empty() {
         String::new()
     } else {
-        format!(". Remove {excess} tags from the stack's parameter VolumeTags")
+        format!(". Remove {excess} tags from the VolumeTags stack parameter")
     };
     let message = format!(
-        "the new volume of {} would need {} tags, even without custom tags, and EC2 allows \
+        "the new volume of {} would need {} tags even without custom tags, but EC2 allows \
          {}{remedy}",
         planned_volume.member_ref,
         tags::MOST + excess,

@@ -178,7 +178,7 @@ fn volume_name(member_ref: &MemberRef) -> Result<String, Refusal> {
         .volume_name(member_ref.member.as_str());
     if name.chars().count() > tags::MOST_VALUE {
         let why = format!(
-            "this name is too long for kops. The `Name` of its volume would be longer than {}: \
+            "this name is too long for kops. The volume's `Name` tag would exceed {} characters: \
              {name}",
             tags::MOST_VALUE
         );

@@ -25,9 +25,9 @@ pub(crate) fn enlargement_if_full(
     let old = largest_backed_up(sources);
     let size = largest_live(sources, volumes).max(old.saturating_mul(2));
     let message = text![
-        "the volume of {full} was full, and etcd would not start from a new one of the same size. \
-         So the new volumes get {size} GiB instead of {old}, and kops will want `volumeSize: \
-         {size}`. You can choose another ",
+        "the volume of {full} was full, so etcd would not start on a new one of the same size. \
+         The new volumes will be {size} GiB instead of {old}, and kops will need `volumeSize: \
+         {size}`. To override this, set ",
         field!(restore.size),
     ];
     Some(Enlargement {
@@ -49,8 +49,8 @@ pub(crate) fn larger_than_the_spec(
         return None;
     }
     let message = format!(
-        "the new volumes get {size} GiB instead of {known}. kops will want `volumeSize: {size}` \
-         for each member of `{}` in the cluster's spec, or `kops update cluster` fails",
+        "the new volumes will be {size} GiB instead of {known}. Set `volumeSize: {size}` for each \
+         member of `{}` in the cluster spec, or `kops update cluster` will fail",
         sources.etcd_cluster.name
     );
     Some(

@@ -147,9 +147,9 @@ impl<'a> Sources<'a> {
                 continue;
             }
             let message = format!(
-                "when {} was taken, its volume had only the members {}, and the others have {}. \
-                 The new volume lists all these members. If the snapshots were not taken at the \
-                 same time, choose other snapshots",
+                "when {} was taken, its volume listed only members {}, while the others list {}. \
+                 The new volume will list all of them. If the snapshots were not taken at the \
+                 same time, choose different ones",
                 source.snapshot.id,
                 join(&source.membership.members),
                 join(&self.expected)

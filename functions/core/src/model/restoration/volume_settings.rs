@@ -112,7 +112,7 @@ fn iops(
         // Versions up to 0.5 did not record them, and left the choice to EC2.
         None if volume_type == "io2a" && inherited.is_some() => Ok(None),
         None => {
-            let why = format!("is missing, and a {volume_type} volume needs it");
+            let why = format!("is required for a {volume_type} volume");
             Err(about(field!(restore.iops), why))
         }
     }
@@ -146,7 +146,7 @@ fn check_size(settings: &VolumeSettings, old_size: u32, snapshot: &Snapshot) -> 
         return Ok(());
     }
     let why = format!(
-        "{size_gib} GiB is not accepted. A {volume_type} volume from {} can have {least} to \
+        "{size_gib} GiB is out of range. A {volume_type} volume from {} can have {least} to \
          {most} GiB",
         snapshot.id
     );
@@ -168,7 +168,7 @@ fn check_iops(settings: &VolumeSettings) -> Result<(), Text> {
         return Ok(());
     }
     let why = format!(
-        "{iops} is not accepted. A {volume_type} volume of {size_gib} GiB can have {} to {} IOPS",
+        "{iops} is out of range. A {volume_type} volume of {size_gib} GiB can have {} to {} IOPS",
         accepted.start(),
         accepted.end()
     );
@@ -185,7 +185,7 @@ fn check_throughput(settings: &VolumeSettings) -> Result<(), Text> {
         return Ok(());
     }
     let why = format!(
-        "{throughput} MiB/s is not accepted. A {} volume with {iops} IOPS can have {} to {} MiB/s",
+        "{throughput} MiB/s is out of range. A {} volume with {iops} IOPS can have {} to {} MiB/s",
         settings.volume_type,
         accepted.start(),
         accepted.end()

@@ -21,7 +21,7 @@ pub struct RestoreId(String);
 
 /// The text is not an id that a plan gave.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` is not an id that a plan gave, such as `20261123T021500.041Z-1a2b3c4d`")]
+#[error("`{0}` is not a restore id from a plan, such as `20261123T021500.041Z-1a2b3c4d`")]
 pub struct InvalidRestoreId(String);
 
 impl RestoreId {
@@ -142,7 +142,7 @@ mod tests {
             "20261323T021500.041Z-1a2b3c4d",
         ] {
             let error = RestoreId::parse(bad).expect_err(bad).to_string();
-            assert!(error.contains("is not an id that a plan gave"), "{error}");
+            assert!(error.contains("is not a restore id from a plan"), "{error}");
         }
     }
 

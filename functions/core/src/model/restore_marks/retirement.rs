@@ -68,7 +68,7 @@ impl TagChange {
 pub(crate) enum TagsError {
     /// At some step there would be this many tags too many.
     #[error(
-        "for a while it would need {needed} tags, and EC2 allows {most}. First remove {over} of \
+        "it would temporarily need {needed} tags, but EC2 allows {most}. First remove {over} of \
          its custom tags",
         needed = tags::MOST + .0,
         most = tags::MOST,
@@ -77,7 +77,7 @@ pub(crate) enum TagsError {
     TooManyTags(usize),
     /// Somebody has changed the tags that an interrupted retirement saved.
     #[error(
-        "its tags `{}<n>` cannot be read: were they changed? Write kops' tags by hand",
+        "its `{}<n>` tags cannot be read and may have been modified. Add kops' tags manually",
         tags::WAS_PREFIX
     )]
     Unreadable,

@@ -52,9 +52,9 @@ impl NextEvents {
             ];
         };
         text![
-            "its first stage is applied, and {waiting} waits for the second. To undo it, ",
+            "its first stage is applied, and {waiting} is waiting for the second. To undo it, ",
             undo,
-            ". To go on, when the members of the first stage are healthy, ",
+            ". To continue once the first-stage members are healthy, ",
             Remedy::send(then),
         ]
     }
@@ -98,7 +98,7 @@ impl UnderWay {
     pub fn warning(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> Warning {
         let message = text![
             format!(
-                "{}: the restore {} is not finished: ",
+                "{}: restore {} is not finished: ",
                 self.etcd_cluster,
                 printable::value(&self.id)
             ),

@@ -22,10 +22,10 @@ pub(crate) fn check_and_take_a_point(cluster: &Cluster) -> Step {
         ..backup::Event::default()
     };
     Step::new(text![
-        "Wait until etcd-manager has removed each `_command.json` from the folder `control/` of \
-         its store. A command that stays there would discard newer writes at a later restart. \
-         Check that `etcdctl member list` shows every member. Two minutes later, to take a \
-         recovery point of the restored data, ",
+        "Wait until etcd-manager has removed every `_command.json` from the `control/` folder of \
+         its store. A leftover command would discard newer writes at a later restart. Check that \
+         `etcdctl member list` shows every member. Two minutes later, to back up the restored \
+         data, ",
         Remedy::send(event)
     ])
 }

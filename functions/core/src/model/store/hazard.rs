@@ -47,19 +47,19 @@ pub(crate) fn warnings(
 fn advice(hazard: Hazard<'_>, Place { url, bucket }: &Place) -> Text {
     match hazard {
         Hazard::WaitingCommand { key } => text![
-            "{url} has a restore command that waits. The next restart of a control-plane node can \
-             make etcd-manager replace all data with a backup. If somebody is restoring that \
-             backup right now, keep the command, and finish the restore (",
+            "{url} has a pending restore command. The next time a control-plane node restarts, \
+             etcd-manager may replace all data with a backup. If someone is restoring that backup \
+             right now, keep the command and finish the restore (",
             links::RESTORE_A_BACKUP,
             "). Otherwise delete the command: ",
             delete_command(bucket, key)
         ],
         Hazard::MissingMarker => text![
             "{url} lacks `control/etcd-cluster-created`, or that file is empty. Without it, \
-             etcd-manager moves all data away, and starts an empty etcd. Unless the cluster is \
-             just being created, write that file before a control-plane node starts (",
+             etcd-manager moves all data aside and starts an empty etcd. Unless the cluster is \
+             still being created, write that file before a control-plane node starts (",
             links::WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER,
-            "). Make sure that no lifecycle rule of the bucket deletes it"
+            "). Make sure that no bucket lifecycle rule deletes it"
         ],
     }
 }

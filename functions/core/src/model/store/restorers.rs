@@ -37,11 +37,11 @@ const RESTORERS: [Restorer; 4] = [
     Restorer {
         etcd: MinorVersion { major: 3, minor: 4 },
         uses: None,
-        etcd_manager: "with an etcd 3.4",
+        etcd_manager: "with etcd 3.4",
         kops: "up to 1.35",
         tool: "etcdctl",
         is_shown_by_spec: true,
-        shows: "an image of etcd 3.4",
+        shows: "an etcd 3.4 image",
     },
     // Before and after kubernetes-sigs/etcd-manager#64, `RestoreV3Snapshot`
     // (pkg/etcd/etcdprocess.go) calls `etcdctl` for these. kops copies that one for every version
@@ -52,7 +52,7 @@ const RESTORERS: [Restorer; 4] = [
         etcd: MinorVersion { major: 3, minor: 5 },
         uses: Some("3.5.30"),
         etcd_manager: "with etcd 3.5.30",
-        kops: "of any version, unless the cluster's spec names an image of etcd",
+        kops: "of any version, unless the cluster spec sets an etcd image",
         tool: "etcdctl",
         is_shown_by_spec: true,
         shows: "images of more than one version of etcd, or none at all",
@@ -66,7 +66,7 @@ const RESTORERS: [Restorer; 4] = [
         etcd: MinorVersion { major: 3, minor: 6 },
         uses: Some("3.6.11"),
         etcd_manager: "v3.0.20260512 or newer",
-        kops: "from 1.34.3 on, but not 1.35.0",
+        kops: "1.34.3 or later, except 1.35.0",
         tool: "etcdutl",
         is_shown_by_spec: false,
         shows: "etcd-manager with the tag v3.0.20260512 or newer, images of more than one version \
@@ -78,11 +78,11 @@ const RESTORERS: [Restorer; 4] = [
     Restorer {
         etcd: MinorVersion { major: 3, minor: 7 },
         uses: None,
-        etcd_manager: "with exactly this etcd",
-        kops: "from 1.37.0 on",
+        etcd_manager: "with this exact etcd version",
+        kops: "1.37.0 or later",
         tool: "etcdutl",
         is_shown_by_spec: true,
-        shows: "an image of exactly this etcd",
+        shows: "an image of this exact etcd version",
     },
 ];
 
@@ -125,7 +125,8 @@ pub fn unrestorable(label: &str, db: Option<&str>) -> Option<String> {
         && db.minor() > version.minor()
     {
         return Some(format!(
-            "it is labelled {shown}, but its data is of etcd {db}, which an older etcd cannot read"
+            "it is labelled {shown}, but its data is from etcd {db}, which an older etcd cannot \
+             read"
         ));
     }
     let Some(restorer) = restorer(version.minor()) else {
@@ -172,8 +173,8 @@ pub(crate) fn condition(label: &str, spec: &str) -> Option<Condition> {
     }
     let needs = format!(
         "Only etcd-manager {etcd_manager} (kops {kops}) can restore a backup of etcd {backup}, \
-         with the tool `{tool}`. Any other etcd-manager moves the live etcd cluster's data away, \
-         fails, and then makes a blank etcd every ten seconds"
+         using `{tool}`. Any other etcd-manager moves the live etcd data aside, fails, and then \
+         creates a blank etcd every ten seconds"
     );
     Some(Condition { needs, shows })
 }
@@ -229,12 +230,12 @@ mod tests {
             (
                 "3.6.12",
                 Some("3.7"),
-                "labelled 3.6.12, but its data is of etcd 3.7",
+                "labelled 3.6.12, but its data is from etcd 3.7",
             ),
             (
                 "3.5.30",
                 Some("3.6"),
-                "labelled 3.5.30, but its data is of etcd 3.6",
+                "labelled 3.5.30, but its data is from etcd 3.6",
             ),
             ("3.7", Some("3.7"), "only with a patch level"),
             ("2.2.1", None, "no current etcd-manager"),
@@ -275,43 +276,35 @@ mod tests {
                 "3.5.9",
                 "3.5.9",
                 Some(
-                    "with etcd 3.5.30 (kops of any version, unless the cluster's spec names an \
-                     image of etcd)",
+                    "with etcd 3.5.30 (kops of any version, unless the cluster spec sets an etcd \
+                     image)",
                 ),
             ),
-            (
-                "3.5",
-                "",
-                Some("a backup of etcd 3.5, with the tool `etcdctl`"),
-            ),
+            ("3.5", "", Some("a backup of etcd 3.5, using `etcdctl`")),
             (
                 "3.6.6",
                 "3.6.6",
-                Some("etcd-manager v3.0.20260512 or newer (kops from 1.34.3 on, but not 1.35.0)"),
+                Some("etcd-manager v3.0.20260512 or newer (kops 1.34.3 or later, except 1.35.0)"),
             ),
             (
                 "3.6.12",
                 "3.6.16",
-                Some("a backup of etcd 3.6, with the tool `etcdutl`"),
+                Some("a backup of etcd 3.6, using `etcdutl`"),
             ), // an old containerd
             // An upgrade that has not reached all masters.
             ("3.6.12", "3.7.3", Some("v3.0.20260512")),
             ("3.7.1", "3.7.1", None),
             // kubernetes/kops#18525: with an image in the spec, this is the only etcd.
-            ("3.7.1", "3.7.3", Some("with exactly this etcd")),
+            ("3.7.1", "3.7.3", Some("with this exact etcd version")),
             (
                 "v3.7.3",
                 "3.7.1",
-                Some("with exactly this etcd (kops from 1.37.0 on)"),
+                Some("with this exact etcd version (kops 1.37.0 or later)"),
             ),
             ("3.7.1", "3.6.12", Some("a backup of etcd 3.7")),
             ("3.8.0", "3.7.1", Some("a backup of etcd 3.8")),
             ("3.4.13", "3.4.13", None),
-            (
-                "3.4.13",
-                "3.5.31",
-                Some("with an etcd 3.4 (kops up to 1.35)"),
-            ),
+            ("3.4.13", "3.5.31", Some("with etcd 3.4 (kops up to 1.35)")),
         ] {
             let found = condition(label, spec).map(|condition| condition.needs);
             match needs {

@@ -58,7 +58,7 @@ fn usable(member: &Member, volume: &Volume) -> StepDecision {
 
 /// A new volume is gone. If it had a KMS key, the message names that as the likely reason.
 fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> StepDecision {
-    let why = format!("member {member}: its volume {id} has vanished");
+    let why = format!("member {member}: its volume {id} has disappeared");
     let planned = plan
         .members
         .iter()
@@ -66,7 +66,7 @@ fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> StepDecision 
     let key = planned.and_then(|planned| planned.new.settings.kms_key.as_ref());
     StepDecision::Withdraw(match key {
         Some(key) => {
-            format!("{why}: EC2 deletes a new volume if it may not use its KMS key ({key})")
+            format!("{why}: EC2 deletes a new volume if access to its KMS key is denied ({key})")
         }
         None => why,
     })

@@ -121,8 +121,8 @@ impl Replacement<'_> {
     ) -> Result<TagChange, Text> {
         if volume.is_attached() && !restore.allow_attached {
             return Err(format!(
-                "{} has been attached since the plan: detach it, or make a new plan that allows \
-                 attached volumes",
+                "{} was attached after the plan was created: detach it, or create a new plan that \
+                 allows attached volumes",
                 volume.id
             )
             .into());

@@ -31,8 +31,8 @@ fn unforeseen_key(plan: &MemberPlan, volume: &Volume) -> Option<Warning> {
         return None;
     }
     let message = format!(
-        "member {}: EC2 has encrypted {} with the key {key}, which is not that of the old volume. \
-         kops cannot change a volume's key: if the cluster's spec has `kmsKeyId` for this member, \
+        "member {}: EC2 encrypted {} with the key {key}, which differs from the old volume's. \
+         kops cannot change a volume's key: if the cluster spec has `kmsKeyId` for this member, \
          set it to this key (`kops edit cluster`)",
         plan.member_ref.member, volume.id
     );

@@ -53,8 +53,8 @@ impl StepDecision {
     /// The member's new volume is retired.
     pub(super) fn undone(member: &Member, id: &VolumeId) -> Self {
         Self::Over(format!(
-            "member {member}: somebody undid this restore while it ran (volume {id}): undo it \
-             once more"
+            "member {member}: someone undid this restore while it was running (volume {id}): undo \
+             it again"
         ))
     }
 }
@@ -153,7 +153,7 @@ impl Check<'_> {
 
         let mut step_check = StepDecision::Clear;
         for (rival, volume) in rivals(self.volumes, member_ref, Some(&self.restore.id)) {
-            let why = format!("restore {rival} is making {} for {member_ref}", volume.id);
+            let why = format!("restore {rival} is creating {} for {member_ref}", volume.id);
             let is_tie = own_is_tagged == is_tagged(volume);
             // Ids sort by the time of planning.
             let rival_wins = if is_tie {
@@ -164,7 +164,7 @@ impl Check<'_> {
             if rival_wins {
                 return StepDecision::Withdraw(why);
             }
-            let why = format!("{why} and has not withdrawn yet");
+            let why = format!("{why} and has not backed out yet");
             step_check = step_check.or_worse(if is_tie {
                 StepDecision::WaitForRival(why)
             } else {
@@ -214,7 +214,7 @@ impl Check<'_> {
             rivals(self.volumes, member_ref, Some(&self.restore.id)).next()
         {
             return StepDecision::Withdraw(format!(
-                "restore {rival} is making {} for {member_ref}",
+                "restore {rival} is creating {} for {member_ref}",
                 volume.id
             ));
         }
@@ -222,8 +222,8 @@ impl Check<'_> {
             let is_old = plan.old.contains(&volume.id) || plan.retired.contains(&volume.id);
             if volume.snapshot.is_some() && !is_old {
                 return StepDecision::Withdraw(format!(
-                    "{member_ref} must be replaced by a blank member, but {} now has its tags, and \
-                     old data",
+                    "{member_ref} must be replaced with a blank member, but {} now has its tags \
+                     and contains old data",
                     volume.id
                 ));
             }
@@ -243,8 +243,7 @@ impl Check<'_> {
             let was_just_retired = self.phase == ApplyPhase::Retired && old.contains(&volume.id);
             if volume.is_attached() && (was_just_retired || retired.contains(&volume.id)) {
                 return StepDecision::Wait(format!(
-                    "{}, which is retired, is attached ({}): detach it, or take its control-plane \
-                     node down",
+                    "retired volume {} is attached ({}): detach it, or stop its control-plane node",
                     volume.id,
                     join(&volume.attached_to)
                 ));
@@ -273,7 +272,7 @@ impl Check<'_> {
             let had_tags_removed = claims(&volume.tags, member_ref) || volume.is_retired();
             if had_tags_removed && !discovery(&volume.tags).is_empty() {
                 return StepDecision::Wait(format!(
-                    "EC2 still shows tags of {} that were removed",
+                    "EC2 still shows tags that were removed from {}",
                     volume.id
                 ));
             }
@@ -290,7 +289,8 @@ impl Check<'_> {
         let restore = self.restore;
         let withdraw = |volume: &VolumeId, member: &str| {
             StepDecision::Withdraw(format!(
-                "{volume} has old data of member {}, which the restored etcd does not know",
+                "{volume} contains old data from member {}, which is not in the restored etcd \
+                 cluster",
                 printable::value(member)
             ))
         };

@@ -76,7 +76,7 @@ pub(super) fn check_may_make_volumes(
     let age = situation.now.duration_since(request.id.planned());
     if phase == Phase::MakingVolumes && age > PLAN_HOLDS {
         let why = text![
-            format!("the plan {} is more than a day old; ", request.id),
+            format!("plan {} is more than a day old; ", request.id),
             Remedy::plan_again()
         ];
         return Err(Refusal::invalid(about(field!(restore.id), why)));
@@ -105,8 +105,8 @@ fn new_volume_is_gone(members: &[MemberPlan]) -> Option<Refusal> {
         ),
         Remedy::plan_again(),
         format!(
-            ". If the volume of {} was lost, do not restore that member alone, because it would \
-             go back in time: replace the member (",
+            ". If the volume of {} was lost, do not restore that member alone, because that would \
+             roll it back: replace the member (",
             gone.member_ref.member
         ),
         links::ONE_OF_THREE_MEMBERS_IS_LOST,
@@ -140,7 +140,7 @@ pub(super) fn with_way_back(
     let message = text![
         refusal.message,
         format!(
-            ". But the restore {} has already begun. To undo it, ",
+            ". However, restore {} has already started. To undo it, ",
             request.id
         ),
         Remedy::send(undo),

@@ -96,9 +96,9 @@ fn newer_data_of_survivors(situation: &Situation<'_>) -> Option<Warning> {
     }
     let survivors = join(&survivors);
     let message = text![
-        "what has survived of {etcd_cluster} (member {survivors}) probably has newer data than any \
-         snapshot, and this restore does not use them. A recovery lets etcd 3 continue from them if \
-         they are sound, and otherwise saves them in a snapshot. For that, ",
+        "the surviving data of {etcd_cluster} (member {survivors}) is probably newer than any \
+         snapshot, but this restore does not use it. A recovery rebuilds etcd 3 from that data if \
+         it is intact, and otherwise saves it in a snapshot. To recover, ",
         commands::recover(&etcd_cluster.cluster)
     ];
     Some(etcd_cluster.warning(WarningType::WritesLost, message))
@@ -123,9 +123,9 @@ fn blank_volumes(situation: &Situation<'_>) -> Vec<Warning> {
     blank.worded(etcd_cluster, WarningType::VolumeReplaced, |(), volumes| {
         let was = volumes.agreeing("was", "were");
         text![
-            "{volumes} {was} made blank after the backup, as kops does when it finds no volume. \
-             An etcd that has started on a blank volume is a new etcd cluster. Stop all members \
-             of that cluster before a restored member starts"
+            "{volumes} {was} created blank after the backup, which kops does when a volume is \
+             missing. Starting etcd on a blank volume creates a new etcd cluster. Stop all \
+             members of that cluster before a restored member starts"
         ]
     })
 }
@@ -143,11 +143,11 @@ fn retired_while_attached(situation: &Situation<'_>, plans: &MemberPlans) -> Vec
             continue;
         };
         let what_to_do = if left_behind.has(volume) {
-            "If the zone is down, nobody can stop that etcd, and it may come back with newer \
-             data. Follow the steps, which keep it away from the restored members"
+            "If the zone is down, that etcd cannot be stopped and may come back with newer data. \
+             Follow the steps to isolate it from the restored members"
         } else {
             "Stop that etcd before a restored member starts. Otherwise a member with newer data \
-             connects to one that went back in time"
+             will connect to one that was rolled back"
         };
         let subject = format!("{} (on {})", volume.id, join(&volume.attached_to));
         attached.add(what_to_do, &member_ref.member, subject);
@@ -159,8 +159,8 @@ fn retired_while_attached(situation: &Situation<'_>, plans: &MemberPlans) -> Vec
         text![
             "allowed by ",
             field!(restore.allow_attached),
-            ": {volumes} {is} still attached. An etcd keeps running when the tags of its volume \
-             are removed. {what_to_do}",
+            ": {volumes} {is} still attached. Removing a volume's tags does not stop the etcd \
+             running on it. {what_to_do}",
         ]
     })
 }

@@ -56,7 +56,7 @@ pub(super) fn refusals(situation: &Situation<'_>, members: &[MemberPlan]) -> Vec
 fn no_volume_waits(id: &RestoreId, member: &MemberPlan) -> Refusal {
     let member_ref = &member.member_ref;
     let why = text![
-        "the restore {id} has no volume waiting for {member_ref}. Replace the member; or ",
+        "restore {id} has no volume waiting for {member_ref}. Replace the member; or ",
         Remedy::Undo,
         ", and ",
         Remedy::plan_again(),
@@ -76,10 +76,9 @@ fn retired_but_attached(situation: &Situation<'_>) -> Vec<Refusal> {
         }
         let message = text![
             format!(
-                "this restore has retired {}, but it is still `{}` ({}). An etcd that runs on it \
-                 has newer data than the recovery point, and must not connect to the restored \
-                 members. Set its control-plane node's Auto Scaling group to 0, or detach the \
-                 volume, and ",
+                "this restore retired {}, but it is still `{}` ({}). Any etcd running on it has \
+                 newer data than the recovery point and must not connect to the restored members. \
+                 Set its control-plane node's Auto Scaling group to 0, or detach the volume, and ",
                 volume.id,
                 volume.state,
                 join(&volume.attached_to)
@@ -87,7 +86,7 @@ fn retired_but_attached(situation: &Situation<'_>) -> Vec<Refusal> {
             Remedy::again(),
             "; or set ",
             field!(restore.allow_attached),
-            " if no etcd runs on it",
+            " if etcd is not running on it",
         ];
         refusals.push(Refusal::new(RefusalKind::VolumeAttached, message));
     }
@@ -99,7 +98,7 @@ fn why_not_running(situation: &Situation<'_>, member: &MemberPlan) -> Option<Str
     let member_ref = &member.member_ref;
     if member.state != MemberState::Live {
         return Some(format!(
-            "{member_ref} has no volume of this restore yet: apply the first stage"
+            "{member_ref} has no volume from this restore yet: apply the first stage"
         ));
     }
     let made = member.made.as_ref()?;
@@ -111,7 +110,7 @@ fn why_not_running(situation: &Situation<'_>, member: &MemberPlan) -> Option<Str
         return None;
     }
     Some(format!(
-        "{made} of {member_ref} has not been attached for {} s",
+        "{made} of {member_ref} has not yet been attached for {} s",
         UP_FOR.as_secs()
     ))
 }
@@ -119,7 +118,7 @@ fn why_not_running(situation: &Situation<'_>, member: &MemberPlan) -> Option<Str
 fn first_stage_is_not_up(reasons: &[String]) -> Refusal {
     let reasons = reasons.join("; ");
     let message = text![
-        "the members of the first stage must run and be healthy before the others may join: \
+        "the first-stage members must be running and healthy before the others can join: \
          {reasons}. Start their control-plane nodes, wait until `etcdctl endpoint health \
          --cluster` reports each as healthy, and ",
         Remedy::again(),

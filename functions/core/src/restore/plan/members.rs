@@ -146,13 +146,13 @@ fn earlier_try<'a>(
         Progress::Created(volume) => has_made(volume, MemberState::Available),
         Progress::Live(volume) => has_made(volume, MemberState::Live),
         Progress::Over(why) => cannot_continue(text![
-            "the restore {id} cannot go on with {member_ref}: {why}; ",
+            "restore {id} cannot continue with {member_ref}: {why}; ",
             Remedy::plan_again()
         ]),
         Progress::Unclear(first, second) => cannot_continue(text![
             format!(
-                "{} and {} both have the marks of the restore {id}, which makes only one volume \
-                 for {member_ref}. Find in CloudTrail which of them its CreateVolume call made, \
+                "{} and {} are both tagged as part of restore {id}, which creates only one volume \
+                 for {member_ref}. Use CloudTrail to find the one from its CreateVolume call, \
                  delete the other, and ",
                 first.id, second.id
             ),
@@ -226,7 +226,7 @@ fn already_has_a_volume(
     ];
     let advice = if situation.request.is_later_stage() {
         text![
-            "This stage retires no volume. Remove its etcd tag and its `Name`, and ",
+            "This stage does not retire volumes. Remove the volume's etcd and `Name` tags, and ",
             Remedy::again(),
             "; or ",
             Remedy::Undo,
@@ -235,14 +235,13 @@ fn already_has_a_volume(
         ]
     } else if has_lost_quorum {
         text![
-            "The members that still have their data are too few for a quorum. To restore all \
-             members, ",
+            "Too few members still have their data to form a quorum. To restore all members, ",
             replace
         ]
     } else {
         text![
-            "Restore only if etcd must go back in time, or if the members that still have their \
-             data are too few for a quorum. In that case, ",
+            "Restore only if you need to roll etcd back, or if too few members still have their \
+             data to form a quorum. In that case, ",
             replace
         ]
     };

@@ -22,8 +22,11 @@ impl RestorePlan {
         }
         let mut steps = Vec::new();
         if let Some(lost) = can_join_empty {
-            let step = Step::new("Do the next steps only if etcd must go back in time");
-            steps.push(step.with(text!["If etcd need not go back, ", lost.advice(cluster)]));
+            let step = Step::new("Follow the next steps only if you need to roll etcd back");
+            steps.push(step.with(text![
+                "If you do not need a rollback, ",
+                lost.advice(cluster)
+            ]));
         }
         let made = self.made();
         for step in self.steps_before.iter().chain(&self.steps_after) {
@@ -44,12 +47,10 @@ impl RestorePlan {
     /// `plan` needs it, because it may not change anything.
     pub fn ask_restore(&mut self) {
         let ask = Step::new(text![
-            "To learn whether a policy would deny the restore, ",
+            "To check whether a policy would deny the restore, ",
             Remedy::AskRestore
         ])
-        .with(
-            "This check changes nothing, and it warns you while your control-plane nodes still run",
-        );
+        .with("This check changes nothing, and warns you before you stop the control-plane nodes");
         // A restore for inspection pauses nothing. There it becomes the first step.
         let pause = self
             .steps_before
@@ -63,7 +64,7 @@ impl RestorePlan {
 /// The advice for lost members as steps. Its first piece continues a sentence.
 fn instead_of_a_restore(mut advice: Vec<Text>) -> Steps {
     if let Some(first) = advice.first_mut() {
-        *first = text!["Unless etcd must go back in time, ", &*first];
+        *first = text!["Unless you need to roll etcd back, ", &*first];
     }
     advice.into_iter().map(Step::new).collect()
 }

@@ -87,9 +87,7 @@ fn change_since_the_plan(
         return Some(change);
     }
     if pinned.digest != Some(digest(plan, &pinned.retire)) {
-        return Some(
-            "settings, tags, zones or members are no longer those that the plan showed".to_owned(),
-        );
+        return Some("the settings, tags, zones or members no longer match the plan".to_owned());
     }
     None
 }
@@ -108,7 +106,7 @@ fn other_snapshot(plan: &RestorePlan, pinned: &Pins) -> Option<String> {
         if shown != Some(snapshot) {
             let shown = shown.map_or("none", SnapshotId::as_str);
             return Some(format!(
-                "member {name} would now be restored from {snapshot}, the plan showed {shown}"
+                "member {name} would now be restored from {snapshot}, but the plan showed {shown}"
             ));
         }
     }

@@ -93,7 +93,7 @@ impl<'a> Search<'a, '_> {
         }
         let Some(&volume) = staying.first().or(waiting.first()) else {
             return Some(Progress::Over(format!(
-                "its volume {} was undone or withdrawn",
+                "its volume {} was retired by an undo or an aborted restore",
                 any_marked.id
             )));
         };
@@ -107,7 +107,7 @@ impl<'a> Search<'a, '_> {
             Progress::Created(volume)
         } else {
             Progress::Over(format!(
-                "its volume {} was made with other settings",
+                "its volume {} was created with different settings",
                 volume.id
             ))
         })
@@ -143,7 +143,7 @@ impl<'a> Search<'a, '_> {
             Progress::Live(new)
         } else {
             Progress::Over(format!(
-                "its volume {} was undone or its tags were changed",
+                "its volume {} was retired by an undo, or its tags were changed",
                 new.id
             ))
         })
@@ -160,7 +160,7 @@ impl<'a> Search<'a, '_> {
             .filter(|volume| self.could_be_ours(volume))
             .min_by_key(|volume| volume.created)?;
         Some(if oldest.is_retired() {
-            Progress::Over(format!("its volume {} was undone", oldest.id))
+            Progress::Over(format!("its volume {} was retired by an undo", oldest.id))
         } else {
             Progress::Live(oldest)
         })

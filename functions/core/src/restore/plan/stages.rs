@@ -93,8 +93,8 @@ impl Staging {
         }
         if self.refusals.is_empty() && !is_same_order(&self.stages, named) {
             let message = text![
-                "`verify` has read more since the plan, and the members would now start in \
-                 another order: ",
+                "`verify` has new results since the plan, and the members would now start in a \
+                 different order: ",
                 Remedy::plan_again(),
             ];
             self.refusals
@@ -122,7 +122,7 @@ fn check_same_members(
     }
     let why = text![
         format!(
-            "the plan names {}, but this restore has the members {}; ",
+            "the plan lists {}, but this restore has members {}; ",
             join(named),
             join(restored)
         ),
@@ -147,8 +147,8 @@ fn members_contradict(
     selection: &Selection<'_>,
 ) -> Refusal {
     let mut message = text![
-        "the snapshots of the members contradict each other: {contradiction}. Together they would \
-         not form one sound etcd cluster. "
+        "the members' snapshots contradict each other: {contradiction}. They would not form a \
+         consistent etcd cluster. "
     ];
     if let Some(slot) = selection.slot {
         let etcd_cluster = &selection.sources.etcd_cluster;
@@ -160,8 +160,8 @@ fn members_contradict(
 fn unknown_order_is_allowed(etcd_cluster: &EtcdClusterId) -> Warning {
     let message = text![
         field!(restore.allow_unordered),
-        ": all members are tagged at once. If one of them starts without entries that another one \
-         knows to be committed, the other one can stay stuck for ever, without an error",
+        ": all members are tagged at once. If a member starts without entries that another has \
+         seen committed, that other member can hang indefinitely with no error",
     ];
     etcd_cluster.warning(WarningType::RefusalOverridden, message)
 }
@@ -177,19 +177,19 @@ fn order_is_unknown(why: &str, selection: &Selection<'_>, point_to_read: Option<
     let worst_verdict = findings.map(|found| found.verdict).max();
     let instead = match point_to_read {
         Some(slot) => text![
-            "It is safer to verify the point first, and then make a new plan. To verify it, ",
+            "It is safer to verify the point first, and then create a new plan. To verify it, ",
             Remedy::send(verify_event(etcd_cluster, slot))
         ],
         None if worst_verdict == Some(Verdict::Unsupported) => text![
-            "Take another point, or ",
+            "Choose another point, or ",
             Remedy::PlanAgain(switch(field!(restore.allow_unordered)))
         ],
-        None => Text::from("Take another point"),
+        None => Text::from("Choose another point"),
     };
     let message = text![
-        "the order in which the members can safely start is not known: {why}. Only with ",
+        "the safe order for starting the members is unknown: {why}. Setting ",
         field!(restore.allow_unordered),
-        " are they all tagged at once. ",
+        " tags them all at once anyway. ",
         instead,
     ];
     Refusal::new(RefusalKind::PositionUnknown, message)

@@ -74,7 +74,7 @@ impl ChosenMode {
         };
         let mode = self.mode.name();
         let implied = if self.is_implied {
-            ", which an event without `mode` has"
+            ", the default when `mode` is omitted"
         } else {
             ""
         };

@@ -54,7 +54,7 @@ fn check_positive(field: FieldName, number: Option<u32>) -> Result<(), Text> {
     if let Some(number) = number
         && (number == 0 || i32::try_from(number).is_err())
     {
-        return Err(about(field, "is not a whole number from 1"));
+        return Err(about(field, "is not a positive integer"));
     }
     Ok(())
 }

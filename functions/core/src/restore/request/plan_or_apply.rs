@@ -101,7 +101,7 @@ fn restore_id(text: &str, now: Timestamp) -> Result<RestoreId, Text> {
     if id.planned().duration_since(now) > LAMBDAS_DIFFER {
         return Err(about(
             field!(restore.id),
-            format!("`{id}` is of a plan made in the future; {PLAN_FIRST}"),
+            format!("`{id}` is dated in the future; {PLAN_FIRST}"),
         ));
     }
     Ok(id)
@@ -128,10 +128,10 @@ fn empty_others(fields: &PlanFields) -> Result<bool, Text> {
         return Err(about(
             field!(restore.others),
             text![
-                "`{others}` is not accepted. The only value is `empty`: it retires the volumes of \
+                "`{others}` is not valid. The only value is `empty`: it retires the volumes of \
                  the members that ",
                 field!(restore.members),
-                " does not name",
+                " does not list",
             ],
         ));
     }
@@ -141,7 +141,7 @@ fn empty_others(fields: &PlanFields) -> Result<bool, Text> {
             text![
                 "needs ",
                 field!(restore.members),
-                ", which names the members to restore"
+                ", which lists the members to restore"
             ],
         ));
     }

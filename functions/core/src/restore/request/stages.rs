@@ -48,7 +48,7 @@ fn stages(pinned: &PinnedFields) -> Result<Vec<BTreeSet<Member>>, Text> {
     if stages.len() > MOST_STAGES || repeats_a_member || stages.iter().any(BTreeSet::is_empty) {
         return Err(about(
             field!(restore.stages),
-            "give one or two lists of members, and each member in only one of them",
+            "specify one or two lists of members, with each member in only one list",
         ));
     }
     Ok(stages)
@@ -85,7 +85,7 @@ fn pins(fields: &ApplyFields, stage: usize) -> Result<Pins, Text> {
     if !is_first_stage && pinned.plan.is_some() {
         return Err(about(
             field!(restore.plan),
-            "cannot be combined with `stage` 2, which makes and retires nothing",
+            "cannot be combined with `stage` 2, which does not create or retire volumes",
         ));
     }
     Ok(Pins {
@@ -103,7 +103,7 @@ fn missing(field: FieldName, stage: usize) -> Text {
     } else {
         about(
             field,
-            "is missing; use the `then` that the first stage returned",
+            "is missing; use the `then` event that the first stage returned",
         )
     }
 }

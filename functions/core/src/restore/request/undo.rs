@@ -31,8 +31,8 @@ pub(super) fn undo_request(
     if volumes.is_empty() {
         return Err(about(
             field!(restore.volumes),
-            "is missing; name the volumes that the restore made, or undo with what its apply \
-             returned",
+            "is missing; list the volumes that the restore created, or use the `undo` event that \
+             its apply returned",
         ));
     }
 

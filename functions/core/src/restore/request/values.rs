@@ -20,7 +20,7 @@ pub(super) fn etcd_cluster_id(
         cluster.map(String::as_str),
         etcd_cluster.map(String::as_str),
         clusters,
-        "name the kops cluster and the etcd cluster, e.g. `main`",
+        "specify the kops cluster and the etcd cluster, e.g. `main`",
     )
 }
 

@@ -59,7 +59,7 @@ fn point(
             text![
                 "needs ",
                 field!(restore.snapshot),
-                ". To restore only some members of a recovery point, name them in ",
+                ". To restore only some members of a recovery point, list them in ",
                 field!(restore.members),
             ],
         ));
@@ -130,7 +130,7 @@ fn named_set(
             text![
                 "cannot be combined with ",
                 field!(restore.snapshots),
-                ", which names each member's snapshot. Their zones go into ",
+                ", which lists each member's snapshot. Specify their zones in ",
                 field!(restore.zones),
             ],
         ));
@@ -138,7 +138,7 @@ fn named_set(
     if named.is_empty() {
         return Err(about(
             field!(restore.snapshots),
-            "is empty; name a snapshot for each member",
+            "is empty; specify a snapshot for each member",
         ));
     }
     Ok(NamedSet {

@@ -233,7 +233,7 @@ fn not_accepted(etcd_cluster: &EtcdClusterId, done: &Done) -> Option<Warning> {
         return None;
     }
     let message = format!(
-        "kops' programs do not accept the volumes as they are: {}",
+        "kops or its components will not accept the volumes as they are: {}",
         complaints(acceptance)
     );
     Some(etcd_cluster.warning(WarningType::VolumesNotAccepted, message))

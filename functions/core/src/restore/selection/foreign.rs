@@ -48,7 +48,7 @@ impl Doubt {
                 let is_a_copy = snapshots.agreeing("is a copy of a snapshot", "are copies");
                 let original = snapshots.agreeing("original", "originals");
                 text![
-                    "{snapshots} {is_a_copy}, and nothing shows whether this tool took the \
+                    "{snapshots} {is_a_copy}, and this tool cannot tell whether it took the \
                      {original}"
                 ]
             }
@@ -103,7 +103,7 @@ fn check_is_allowed(
     {
         return Err(refusal(text![
             why,
-            ". It lacks the tag `{key}`, and FOREIGN_SNAPSHOTS is `off`. To restore the snapshot, ",
+            ". It lacks the `{key}` tag, and FOREIGN_SNAPSHOTS is `off`. To restore the snapshot, ",
             ForeignSnapshots::Account.setting(),
             ", and ",
         ]));
@@ -111,8 +111,8 @@ fn check_is_allowed(
     if !request.allows(Allow::Foreign) {
         return Err(refusal(text![
             why,
-            ". Whoever made the snapshot decides what the restored cluster contains. If you trust \
-             them, "
+            ". Whoever created the snapshot controls what the restored cluster contains. If you \
+             trust them, "
         ]));
     }
     Ok(())

@@ -52,7 +52,7 @@ pub(super) fn find_snapshot<'a>(
     if let Some(snapshot) = snapshots.iter().find(|snapshot| snapshot.id == *id) {
         return Ok(snapshot);
     }
-    let why = format!("there is no {id} that this account may see in this region");
+    let why = format!("{id} does not exist in this region, or this account cannot access it");
     Err(Refusal::new(
         RefusalKind::NoSuchRecoveryPoint,
         about(field!(restore.snapshot), why),
@@ -68,7 +68,7 @@ pub(super) fn identify<'a>(
 ) -> Result<Identified<'a>, Refusal> {
     let Some(tagged) = NamesInTags::by(&snapshot.tags) else {
         let why = format!(
-            "{} has several tags `{}<name>`; remove all but one",
+            "{} has several `{}<name>` tags; remove all but one",
             snapshot.id,
             tags::ETCD_PREFIX
         );
@@ -102,7 +102,7 @@ pub(super) fn identify<'a>(
         }
         let id = &snapshot.id;
         let message = text![
-            "the tags of {id} lack something that a restore needs. Add ",
+            "the tags of {id} lack information that a restore needs. Add ",
             Text::join(missing, ", ")
         ];
         return Err(Refusal::new(RefusalKind::NotOurs, message));
@@ -170,8 +170,8 @@ fn contradiction(field: FieldName, tagged: &str, given: &str) -> Refusal {
     // etcd's members know each other by the cluster's name.
     let instead = if field == field!(restore.cluster) {
         text![
-            ". A volume cannot be restored for a cluster with another name, but the database on \
-             it can: ",
+            ". A volume cannot be restored to a cluster with a different name, but its database \
+             can: ",
             links::THE_CLUSTER_HAS_A_NEW_NAME
         ]
     } else {

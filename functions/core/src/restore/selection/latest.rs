@@ -61,9 +61,9 @@ pub(super) fn latest<'p>(
         text!["{etcd_cluster} has no recovery points in this account and region"]
     } else {
         text![
-            "no recovery point of {etcd_cluster} can be `latest`: ",
+            "no recovery point of {etcd_cluster} qualifies as `latest`: ",
             Text::first_of(&skipped, MOST_SKIPPED_SHOWN, ", "),
-            ". You can name one by its time. To see them all, ",
+            ". You can select one by its time. To see them all, ",
             Remedy::send(etcd_cluster.event(Mode::List)),
         ]
     };
@@ -120,7 +120,7 @@ fn reason_to_skip(
         && let Some(damaged) = last_read_if_damaged(point, points)
     {
         return Some(text![
-            "it has not been read by `verify`, and etcd could not start from {damaged}"
+            "it has not been verified, and etcd could not start from {damaged}"
         ]);
     }
     if requirements.verified && point.verdict() != Some(Verdict::Ok) {
@@ -137,8 +137,8 @@ pub(super) fn warning_of_earlier_damage(
     let damaged = last_read_if_damaged(point, points)?;
     let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
     let message = text![
-        "{slot} has not been read, and etcd could not start from the same volumes at {damaged}. To \
-         verify it first, ",
+        "{slot} has not been verified, and etcd could not start from the same volumes at \
+         {damaged}. To verify it first, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ];
     Some(etcd_cluster.warning(WarningType::NotExamined, message))

@@ -104,7 +104,7 @@ fn identify_members<'a>(
         let zone = ZoneChoice::InSet(set.zones.get(member));
         let source = identify(snapshot, &described, zone, &settings.clusters)?.source;
         if source.member() != member {
-            let why = format!("{id} is of member {}, not of {member}", source.member());
+            let why = format!("{id} belongs to member {}, not {member}", source.member());
             return Err(Refusal::invalid(about(field!(restore.snapshots), why)));
         }
         sources.push(source);

@@ -108,7 +108,7 @@ fn select_members<'a>(
     }
     if chosen.is_empty() && refusals.is_empty() {
         let message = format!(
-            "{}: no member has a completed snapshot. Take another point",
+            "{}: no member has a completed snapshot. Choose another point",
             point.slot
         );
         refusals.push(Refusal::new(RefusalKind::IncompleteRecoveryPoint, message));
@@ -121,7 +121,7 @@ fn select_members<'a>(
     if let Some(zone) = &request.zone {
         if chosen.len() != 1 && wanted.len() != 1 {
             let why = text![
-                "is accepted for one member only; name that member in ",
+                "is accepted for one member only; specify that member in ",
                 field!(restore.members)
             ];
             return Err(Refusal::invalid(about(field!(restore.zone), why)));
@@ -193,7 +193,7 @@ fn choose<'p>(
         let snapshot = decided_or_best(point, pinned, best);
         if snapshot.id != best.id && supplanted.is_none() {
             supplanted = Some(format!(
-                "member {member} would now be restored from {}, the plan showed {}",
+                "member {member} would now be restored from {}, but the plan showed {}",
                 best.id, snapshot.id
             ));
         }
@@ -220,16 +220,16 @@ fn members_without_a_snapshot(
         }
         let snapshot = format!("{}: member {member}'s snapshot", point.slot);
         let refusal = if has_snapshot(point, member, SnapshotState::Pending) {
-            let message = text!["{snapshot} is still pending: wait, or take an older point"];
+            let message = text!["{snapshot} is still pending: wait, or choose an older point"];
             Refusal::new(RefusalKind::SnapshotNotCompleted, message)
         } else if named.is_some() {
-            let message = text!["{snapshot} is missing: take another point"];
+            let message = text!["{snapshot} is missing: choose another point"];
             Refusal::new(RefusalKind::IncompleteRecoveryPoint, message)
         } else {
             let message = text![
-                "{snapshot} is missing. Take another point; or name the other members in ",
+                "{snapshot} is missing. Choose another point; or list the other members in ",
                 field!(restore.members),
-                ", at least a quorum, with ",
+                " (at least a quorum) with ",
                 valued(field!(restore.others), "empty"),
                 ", and replace this member afterwards; or set ",
                 field!(restore.allow_partial),
@@ -258,8 +258,8 @@ fn contested(point: &RecoveryPoint, member: &Member) -> Refusal {
         .collect();
     let message = text![
         format!(
-            "{}: member {member} has snapshots of several volumes ({}): take another point, or \
-             restore the right one by its ",
+            "{}: member {member} has snapshots of several volumes ({}): choose another point, or \
+             select the right one with ",
             point.slot,
             candidates.join(", ")
         ),

@@ -88,19 +88,19 @@ fn unusable(snapshot: &Snapshot, request: &RestoreRequest) -> Option<Refusal> {
     {
         let message = text![
             not_ok::was_found(&snapshot.id, &found),
-            ". The version that said so did not know etcd 2. To verify the point again, ",
+            ". That verdict is from a version without etcd 2 support. To verify the point again, ",
             Remedy::send(verify_event(&ours.member_ref.etcd_cluster, ours.slot))
         ];
         return Some(Refusal::new(RefusalKind::CorruptSnapshot, message));
     }
     let instead = match request.which {
         WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => {
-            Text::from("Take another snapshot")
+            Text::from("Choose another snapshot")
         }
         WhichSnapshots::Point { .. } => text![
-            "Take another point; or name the other members in ",
+            "Choose another point; or list the other members in ",
             field!(restore.members),
-            ", at least a quorum, with ",
+            " (at least a quorum) with ",
             valued(field!(restore.others), "empty"),
             ", and replace this member afterwards",
         ],

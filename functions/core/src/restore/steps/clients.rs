@@ -29,8 +29,8 @@ fn replace_nodes(selection: &Selection<'_>) -> Step {
     let cluster = &selection.sources.etcd_cluster.cluster;
     let roll = commands::kops("rolling-update", cluster, &["--force", "--yes"]);
     Step::new(text!["Replace all nodes: ", roll]).with(format!(
-        "{}. Nodes, controllers and kube-proxy remember revisions that etcd will now use a second \
-         time, so they would miss changes (kubernetes#107457, #131115)",
+        "{}. Nodes, controllers and kube-proxy cache revisions that etcd will now reuse, so they \
+         would miss changes (kubernetes#107457, #131115)",
         how_far_back(selection)
     ))
 }
@@ -40,7 +40,7 @@ fn how_far_back(selection: &Selection<'_>) -> String {
     if let Some(RollBack { to, newest, from }) = selection.roll_back {
         let back = from - to;
         return format!(
-            "{etcd_cluster} goes back by at least {back} revisions, from {from} (point {newest}) \
+            "{etcd_cluster} rolls back by at least {back} revisions, from {from} (point {newest}) \
              to about {to}"
         );
     }
@@ -48,21 +48,21 @@ fn how_far_back(selection: &Selection<'_>) -> String {
         Some(slot) => slot.to_string(),
         None => "when the snapshot was taken".to_owned(),
     };
-    format!("{etcd_cluster} goes back to {moment}, and anything written after that is lost")
+    format!("{etcd_cluster} rolls back to {moment}, and anything written after that is lost")
 }
 
 fn remove_leases() -> Step {
     Step::new(
-        "If API servers of the recovery point no longer exist, remove their addresses: `etcdctl \
-         del --prefix /registry/masterleases/`",
+        "If API servers recorded in the recovery point no longer exist, remove their addresses: \
+         `etcdctl del --prefix /registry/masterleases/`",
     )
     .with("Each running API server then writes its own address again")
 }
 
 fn restart_outside_clients() -> Step {
     Step::new("If clients outside the cluster also watch etcd, restart them").with(text![
-        "Such clients remember old revisions too. If you cannot restart them, make an etcd with \
-         new revisions from one member's snapshot instead: `etcdutl snapshot restore … \
+        "These clients also cache old revisions. If you cannot restart them, rebuild etcd with \
+         higher revisions from one member's snapshot instead: `etcdutl snapshot restore … \
          --bump-revision 1000000000 --mark-compacted` (",
         links::MAKE_AN_ETCD_FROM_ONE_MEMBER,
         ")",

@@ -14,21 +14,21 @@ use crate::model::ec2::ids::{Cluster, Member};
 pub(crate) fn check_store() -> Step {
     Step::new(text![
         "If etcd-manager runs this etcd cluster, check its store before any control-plane node \
-         starts: it must have `control/etcd-cluster-created`, and this file must not be empty. \
-         Delete any `control/<time>/_command.json` that waits there (",
+         starts: `control/etcd-cluster-created` must exist and must not be empty. Delete any \
+         pending `control/<time>/_command.json` (",
         links::WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER,
         ")",
     ])
-    .with("Otherwise etcd-manager moves the data of all volumes away, and starts an empty etcd")
+    .with("Otherwise etcd-manager moves the data on all volumes aside and starts an empty etcd")
 }
 
 /// The step that lets kops run again. It may make blank volumes only for the `emptied` members.
 pub(crate) fn resume_kops(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
     let check = if emptied.is_empty() {
-        "it neither makes nor replaces one of these volumes".to_owned()
+        "kops will not create or replace any of these volumes".to_owned()
     } else {
         format!(
-            "it changes no restored volume. It may only make blank ones, for {}",
+            "kops will not change a restored volume. It should only create blank ones, for {}",
             join(emptied)
         )
     };

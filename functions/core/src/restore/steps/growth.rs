@@ -61,14 +61,14 @@ impl GrowingMembers {
             ));
         }
         Step::new(format!(
-            "With a kops before 1.21, grow the file systems by hand: on each control-plane node, \
-             as soon as its volume is mounted, run as root the command with that volume: {}. Then \
-             etcd starts by itself",
+            "With kops older than 1.21, grow the file systems manually: on each control-plane \
+             node, once its volume is mounted, run the matching command as root: {}. etcd then \
+             starts automatically",
             commands.join(", ")
         ))
         .with(format!(
-            "The new volumes have {} GiB, but their file systems are still as large as before. \
-             With a later kops, etcd-manager grows them before it starts etcd",
+            "The new volumes are {} GiB, but their file systems still have the old size. With \
+             newer kops versions, etcd-manager grows them before it starts etcd",
             self.size_gib
         ))
     }

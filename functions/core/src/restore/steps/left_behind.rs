@@ -96,8 +96,8 @@ impl<'a> LeftBehind<'a> {
         }
         let zone = join(self.moves_to.iter().copied());
         Some(Step::new(text![
-            "First restore each other etcd cluster of this cluster to {zone} too. Then give the \
-             member's instance group a subnet in {zone} instead of its own (",
+            "First restore this cluster's other etcd clusters to {zone} too. Then change the \
+             subnet of the member's instance group to one in {zone} (",
             links::THE_ONLY_MEMBER_WAS_IN_THAT_ZONE,
             "), and let kops start its node: ",
             commands::kops("update", cluster, &["--yes"]),
@@ -113,8 +113,8 @@ impl<'a> LeftBehind<'a> {
         }
         let members = join(self.emptied.iter().copied());
         let step = Step::new(text![
-            "As soon as the restored members answer, remove {members} from etcd: run `etcdctl \
-             member list`, and `etcdctl member remove <id>` (",
+            "As soon as the restored members respond, remove {members} from etcd: run `etcdctl \
+             member list`, then `etcdctl member remove <id>` (",
             links::ETCDCTL_ON_A_MASTER,
             ")",
         ]);

@@ -68,7 +68,7 @@ impl<'a> Masters<'a> {
         let ungrouped = ungrouped_instances(&self.concerned);
         if !ungrouped.is_empty() {
             steps.push(Step::new(format!(
-                "Stop these instances, which belong to no Auto Scaling group, and detach their \
+                "Stop these instances, which are not in an Auto Scaling group, and detach their \
                  etcd volumes: {}",
                 join(ungrouped)
             )));
@@ -81,8 +81,8 @@ impl<'a> Masters<'a> {
         }
         if steps.is_empty() {
             steps.push(Step::new(
-                "Make sure that no control-plane node of these members runs. This tool found no \
-                 instance with their tags",
+                "Make sure that no control-plane node is running for these members. No instance \
+                 with their tags was found",
             ));
         }
         steps
@@ -132,7 +132,7 @@ fn stop_groups(masters: &[&Master]) -> Option<Step> {
         Text::join(commands, ", ")
     ]);
     Some(step.with(format!(
-        "That terminates the instances of {}",
+        "This terminates the instances in {}",
         described.join(", ")
     )))
 }
@@ -151,13 +151,13 @@ fn start(mut what: Text, masters: &[&Master]) -> Step {
     }
     if !commands.is_empty() {
         what.push(text![
-            ". Give each group the size that it had, which is usually 1: ",
+            ". Set each group back to its previous size, usually 1: ",
             Text::join(commands, ", ")
         ]);
     }
     Step::new(what).with(
-        "If a control-plane node kept running with its old volume, replace it: once etcd-manager \
-         has mounted a volume, it looks for no other",
+        "If a control-plane node kept running with its old volume, replace the node: once \
+         etcd-manager has mounted a volume, it does not look for another",
     )
 }
 

@@ -48,8 +48,5 @@ fn pause() -> Step {
         "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or `terraform \
          apply` until the restore is finished",
     )
-    .with(
-        "During the restore, these commands could stop with an error, remove tags, or tag a \
-         volume too early",
-    )
+    .with("During the restore, these commands could fail, remove tags, or tag a volume too early")
 }

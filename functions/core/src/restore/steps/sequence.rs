@@ -241,14 +241,14 @@ fn inspect(zones: BTreeSet<&Zone>) -> Step {
         "Attach each new volume to an instance in its zone ({zones}) and mount it read-only \
          (`mount -o ro`; ",
         links::INSPECT_A_VOLUME,
-        "). Delete it by hand when you are done",
+        "). Delete it manually when you are done",
     ])
 }
 
 fn read_newer_point(etcd_cluster: &EtcdClusterId, newer: Slot) -> Step {
     Step::new(text![
-        "There is a newer recovery point, {newer}, which `verify` has not read yet. To lose fewer \
-         writes, verify that point, and then make a new plan. To verify it, ",
+        "There is a newer recovery point, {newer}, which has not been verified yet. To lose fewer \
+         writes, verify that point, and then create a new plan. To verify it, ",
         Remedy::send(verify_event(etcd_cluster, newer)),
     ])
 }
@@ -262,21 +262,21 @@ fn second_stage(stages: &Stages) -> Vec<Step> {
     let first = join(first);
     let second = join(second);
     let wait = Step::new(text![
-        "Wait until the members of the first stage are healthy: {first}. `etcdctl endpoint health \
+        "Wait until the first-stage members are healthy: {first}. `etcdctl endpoint health \
          --cluster` must report each of them as healthy (",
         links::ETCDCTL_ON_A_MASTER,
         ")",
     ])
     .with(format!(
-        "The control-plane nodes of the others ({second}) may already run: they wait for their \
-         volumes, which do not have the members' tags yet. Do not add these tags by hand: a \
-         member that starts too early can leave another one stuck for ever, without an error"
+        "The control-plane nodes of the other members ({second}) can already be running: they \
+         wait until their volumes are tagged. Do not add the tags manually: a member that starts \
+         too early can make another hang indefinitely with no error"
     ));
     let tag = Step::new(text![
-        "To tag the volumes of the others ({second}), ",
+        "To tag the other members' volumes ({second}), ",
         Remedy::NextStage
     ])
-    .with("It is refused until the volumes of the first stage have been attached for a minute");
+    .with("This is refused until the first-stage volumes have been attached for a minute");
     vec![wait, tag]
 }
 
@@ -288,7 +288,7 @@ fn check_etcd(etcd_cluster: &EtcdClusterId) -> Step {
          members with equal revisions must have equal hashes. Then run `kubectl get nodes`",
     ])
     .with(text![
-        "If something is wrong, take the control-plane nodes down again and ",
+        "If something is wrong, stop the control-plane nodes again and ",
         Remedy::Undo
     ])
 }
@@ -309,8 +309,8 @@ fn keep_retired_volumes(plans: &MemberPlans) -> Option<Step> {
         return None;
     }
     Some(Step::new(format!(
-        "Keep the retired volumes as long as you may want to undo, or may need their newer data. \
-         Then delete them by hand: {}",
+        "Keep the retired volumes while you might still undo the restore or need their newer \
+         data. Then delete them manually: {}",
         join(retired)
     )))
 }

@@ -50,7 +50,7 @@ impl Terraform {
         let run = before_terraform(commands.into_iter());
         let check = self.how_to_check();
         if self.is_certainly_used {
-            return Step::new(text!["Terraform knows the old volumes. ", run]).with(check);
+            return Step::new(text!["Terraform still tracks the old volumes. ", run]).with(check);
         }
         Step::new(
             "If you run `kops update cluster` for this cluster with `--target=terraform`, import \
@@ -65,10 +65,10 @@ impl Terraform {
         let blank = if joining.is_empty() {
             String::new()
         } else {
-            format!(", and make a blank one for {joining}")
+            format!(", and must create a blank one for {joining}")
         };
         format!(
-            "After that `terraform plan` must change none of these volumes{blank} (`terraform \
+            "Afterwards, `terraform plan` must not change any of these volumes{blank} (`terraform \
              state list` shows their addresses)"
         )
     }

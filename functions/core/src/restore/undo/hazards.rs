@@ -32,8 +32,8 @@ pub(super) fn hazards(
         .collect();
     if !without_volume.is_empty() {
         let message = format!(
-            "these members had no volume before, and have none again: {}. kops would make blank \
-             ones",
+            "these members had no volume before the restore, so the undo leaves them without one: \
+             {}. kops would create blank ones",
             join(without_volume)
         );
         warnings.push(etcd_cluster.warning(WarningType::NotFound, message));

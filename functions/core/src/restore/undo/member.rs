@@ -53,7 +53,7 @@ pub(super) fn plan_member(
         let Some(snapshot) = &volume.snapshot else {
             return Err(not_ours(
                 new,
-                "was not made from a snapshot, so no restore made it",
+                "was not created from a snapshot, so it is not a restored volume",
             ));
         };
         restored.made_from = Some(MadeFrom {
@@ -122,14 +122,14 @@ fn check_belongs_to(
 
     if is_marked_for_member && !volume.is_retired() && replaced.is_empty() {
         let message = format!(
-            "{id} was made for inspection and belongs to no member: delete it by hand when you \
-             are done"
+            "{id} was created for inspection and does not belong to a member: delete it manually \
+             when you are done"
         );
         return Err(Refusal::new(RefusalKind::NothingToUndo, message));
     }
     if volume.is_retired() && saved.is_none() {
         let why = format!(
-            "is retired, and its tags `{}<n>` cannot be read: were they changed? Leave it \
+            "is retired, and its `{}<n>` tags cannot be read and may have been modified. Leave it \
              retired, and check that the old volume has kops' tags",
             tags::WAS_PREFIX
         );
@@ -159,7 +159,7 @@ fn former_owner(
     }
     Err(not_ours(
         new,
-        &format!("replaced {}, which was not of {member_ref}", old.id),
+        &format!("replaced {}, which did not belong to {member_ref}", old.id),
     ))
 }
 

@@ -58,8 +58,8 @@ fn members_left_behind(
             continue;
         }
         let message = format!(
-            "the same restore has made more volumes. Undo all of them together; otherwise members \
-             with old data connect to restored members: {}",
+            "the same restore also created other volumes. Undo all of them together, or members \
+             with old data will connect to restored members: {}",
             undo_event(&request.etcd_cluster, &made, volumes)
         );
         return Some(Refusal::new(RefusalKind::MemberRollback, message));
@@ -97,9 +97,9 @@ fn members_joined_since(
         if has_joined && !is_undone {
             let message = text![
                 format!(
-                    "{} of member {} was made after the restore, and the old volumes do not know \
-                     this member. Stop its control-plane node, remove the volume's etcd tag and \
-                     its `Name`, and ",
+                    "{} of member {} was created after the restore, and the old volumes do not \
+                     list this member. Stop its control-plane node, remove the volume's etcd and \
+                     `Name` tags, and ",
                     volume.id,
                     printable::value(name)
                 ),
@@ -131,9 +131,9 @@ fn old_volume_gone(
         field!(restore.old_volumes),
         text![
             format!(
-                "{gone} is gone, or has lost its tags. So {} would be left without a volume, and \
-                 kops would make a blank one. Keep the restored volumes; or, if you want that, \
-                 remove {gone} from `old_volumes`, and ",
+                "{gone} is gone or has lost its tags, so {} would be left without a volume, and \
+                 kops would create a blank one. Keep the restored volumes; or, to undo anyway, \
+                 remove {gone} from `old_volumes` and ",
                 member.member_ref
             ),
             Remedy::again(),
@@ -161,8 +161,9 @@ fn old_volume_not_named(volumes: &[Volume], member: &UndoMember) -> Option<Refus
         field!(restore.old_volumes),
         text![
             format!(
-                "{} would be left without a volume. {} has the marks of the volume that {new} \
-                 replaced. If it is that volume, name it; if not, remove its tag `{}`. Then ",
+                "{} would be left without a volume. {} is tagged as the volume that {new} \
+                 replaced. If that is correct, add it to the list; if not, remove its `{}` tag. \
+                 Then ",
                 member.member_ref,
                 unnamed.id,
                 tags::REPLACED_BY

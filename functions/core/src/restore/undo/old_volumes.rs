@@ -78,9 +78,10 @@ pub(super) fn old_volumes_missing(volumes: &[Volume], request: &UndoRequest) -> 
     Refusal::invalid(about(
         field!(restore.old_volumes),
         text![
-            "is missing. Name the volumes that the restore retired: the `undo` that its apply \
-             returned lists them. Everybody who may tag volumes can forge their tags, so check \
-             the volumes that the tags suggest. If they are the right ones, ",
+            "is missing. Specify the volumes that the restore retired, as listed in the `undo` \
+             event that its apply returned. The volumes suggested here were found by their tags, \
+             which anyone allowed to tag volumes can forge, so check them. If they are the right \
+             ones, ",
             Remedy::send(undo_event(&request.etcd_cluster, &made, volumes)),
         ],
     ))
@@ -98,8 +99,8 @@ pub(super) fn unnamed_old_volumes(
             continue;
         }
         let message = format!(
-            "{} has the marks of a volume that the restore retired, but `old_volumes` does not \
-             name it, so it stays as it is",
+            "{} is tagged as retired by the restore, but `old_volumes` does not list it, so it is \
+             left unchanged",
             volume.id
         );
         warnings.push(

@@ -87,8 +87,8 @@ fn sort_members(
         let member_ref = request.member_ref(member);
         match plan_member(volumes, &member_ref, new, named_old) {
             Ok(undo) if undo.changes_nothing() => sorted.nothing_to_undo.push(format!(
-                "{new} of {member_ref} has already been undone: it is retired, and there is no old \
-                 volume to give its tags back to"
+                "{new} of {member_ref} has already been undone: it is retired, and there is no \
+                 old volume to switch back to"
             )),
             Ok(undo) => {
                 sorted.to_undo.push(undo.restored);
@@ -97,8 +97,8 @@ fn sort_members(
             Err(refusal) if is_lost(volumes, &member_ref, new) => lost.push(LostVolume {
                 refusal,
                 message: format!(
-                    "{new} of member {member} is gone, and there is no old volume to give its \
-                     tags back to"
+                    "{new} of member {member} is gone, and there is no old volume to switch back \
+                     to"
                 ),
             }),
             Err(refusal) => sorted.refusals.push(refusal),

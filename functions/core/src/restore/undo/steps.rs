@@ -24,7 +24,7 @@ pub(super) fn steps_after_undo(
         terraform_step(members),
         resume_kops(cluster, &BTreeSet::new()),
         Step::new(format!(
-            "The volumes that were restored are retired, not deleted: {restored}"
+            "The restored volumes are retired, not deleted: {restored}"
         )),
     ];
     steps.into_iter().collect()
@@ -40,7 +40,7 @@ fn terraform_step(members: &[UndoMember]) -> Step {
         }
     }
     Step::new(
-        "If you have put the restored volumes into Terraform's state, import the old volumes again",
+        "If you imported the restored volumes into Terraform's state, import the old volumes again",
     )
     .with(before_terraform(commands.into_iter()))
 }

@@ -91,8 +91,8 @@ impl UndoMember {
         let is_another = |volume: &Volume| !self.is_new(&volume.id) && !self.is_old(&volume.id);
         if let Some(volume) = claimants(volumes, member_ref).find(|volume| is_another(volume)) {
             let message = format!(
-                "{} now has the tags of {member_ref}: undo the restore that made it, or remove its \
-                 tags",
+                "{} now has the tags of {member_ref}: undo the restore that created it, or remove \
+                 its tags",
                 volume.id
             );
             return Some(Refusal::new(RefusalKind::MemberClaimed, message));
@@ -100,7 +100,7 @@ impl UndoMember {
         let (restore, volume) =
             rivals(volumes, member_ref, None).find(|(_, volume)| is_another(volume))?;
         let message = format!(
-            "restore {restore} is making {} for {member_ref}: finish or undo that one first",
+            "restore {restore} is creating {} for {member_ref}: finish or undo that one first",
             volume.id
         );
         Some(Refusal::new(RefusalKind::RestoreInProgress, message))
@@ -225,7 +225,9 @@ impl UndoPlan {
             if let Some(new) =
                 claimants(volumes, member_ref).find(|volume| member.is_new(&volume.id))
             {
-                return Err(format!("EC2 still shows tags of {} that were removed", new.id).into());
+                return Err(
+                    format!("EC2 still shows tags that were removed from {}", new.id).into(),
+                );
             }
             if let Some(rival) = member.rival(volumes) {
                 return Err(rival.message);

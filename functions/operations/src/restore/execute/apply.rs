@@ -139,11 +139,14 @@ impl Applying<'_> {
             return Interruption::Denied(why);
         }
         let otherwise = if needs_undo {
-            "undo this restore, and make a new plan"
+            "undo this restore and create a new plan"
         } else {
-            "make a new plan"
+            "create a new plan"
         };
-        Interruption::Refused(text![why, " (to restore with other values, {otherwise})"])
+        Interruption::Refused(text![
+            why,
+            " (to restore with different values, {otherwise})"
+        ])
     }
 
     /// Waits until the new volumes can be used. The SDK's own waiter does not stop at the state
@@ -170,7 +173,7 @@ impl Applying<'_> {
             self.done.step(StepName::Wait, member);
         }
         self.done.passed = Some(StepName::Wait);
-        self.calls.did("The new volumes can be used");
+        self.calls.did("The new volumes are ready");
         Ok(volumes)
     }
 
@@ -286,7 +289,7 @@ impl Applying<'_> {
         for (member, change) in self.plan.unrequired(&self.done.made, volumes) {
             if let Err(failure) = self.calls.take_one(&change).await {
                 let message = format!(
-                    "member {member}: {} keeps the tags of `VOLUME_TAGS`, which `kops update \
+                    "member {member}: {} still has the `VOLUME_TAGS` tags, which `kops update \
                      cluster` will remove: {failure}",
                     change.volume
                 );
@@ -301,8 +304,8 @@ impl Applying<'_> {
         for (member, change) in self.plan.labelings(&self.done.made, volumes) {
             if let Err(failure) = self.calls.write_one(&change).await {
                 let message = format!(
-                    "member {member}: {} lacks custom tags that the old volume had; write them by \
-                     hand where they are needed: {failure}",
+                    "member {member}: {} lacks custom tags that the old volume had; add them \
+                     manually if you need them: {failure}",
                     change.volume
                 );
                 self.warn_of_custom_tags(member, message);
@@ -346,12 +349,12 @@ impl Applying<'_> {
         match self.retire_new_volumes().await {
             Ok(()) => text![
                 why,
-                ", so this restore has given up, and has retired its new volumes; ",
+                ", so this restore was aborted and its new volumes were retired; ",
                 self.way_to_new_plan()
             ],
             Err(interruption) => text![
                 why,
-                ", but this restore's volumes could not be withdrawn (",
+                ", but this restore's volumes could not be retired (",
                 interruption.why(),
                 "); ",
                 Remedy::Undo
@@ -373,7 +376,7 @@ impl Applying<'_> {
     fn way_to_new_plan(&self) -> Text {
         if self.plan.stage > 1 {
             text![
-                "the members of the first stage keep running: replace the others (",
+                "the first-stage members keep running: replace the others (",
                 links::ONE_OF_THREE_MEMBERS_IS_LOST,
                 "), or ",
                 Remedy::Undo,

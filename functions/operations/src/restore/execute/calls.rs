@@ -69,12 +69,12 @@ impl<'a> Calls<'a> {
         let mut failed = Vec::new();
         for failure in answers.into_iter().filter_map(Result::err) {
             let why = if failure.is_passing() {
-                "did not say whether it would allow it"
+                "did not confirm that it would allow it"
             } else {
                 "would not allow it"
             };
             failed.push(FailedCall {
-                prefix: format!("this run has retired no volume, because EC2 {why}: "),
+                prefix: format!("this run did not retire any volumes, because EC2 {why}: "),
                 failure,
             });
         }
@@ -198,7 +198,9 @@ impl<'a> Calls<'a> {
         if Instant::now() < self.deadline.stop_starting {
             return Ok(());
         }
-        Err(Interruption::Retry("the deadline is near".into()))
+        Err(Interruption::Retry(
+            "the time limit is almost reached".into(),
+        ))
     }
 
     /// Tells the operator what has been done.

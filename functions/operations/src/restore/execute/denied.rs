@@ -48,8 +48,8 @@ pub(crate) async fn denied(
     }
     if let Some(failure) = last_unanswered {
         let message = format!(
-            "for some changes, EC2 did not say whether a policy would deny them, so plan again \
-             before you stop the control-plane nodes: {failure}"
+            "EC2 did not confirm that your policies allow every change, so plan again before you \
+             stop the control-plane nodes: {failure}"
         );
         warnings.push(
             plan.etcd_cluster
@@ -86,15 +86,15 @@ impl DryRuns<'_> {
             let refusal_of_bare = self.refusal(dry_run).await?;
             if refusal_of_bare.is_none() {
                 let message = format!(
-                    "member {member}: its volume will be made without custom tags, because a \
-                     policy refuses one: {refusal}"
+                    "member {member}: its volume will be created without custom tags, because a \
+                     policy denies one of them: {refusal}"
                 );
                 return Ok(Some(
                     member_ref.warning(WarningType::LabelsRefused, message),
                 ));
             }
         }
-        let message = format!("member {member}: EC2 would refuse to make its volume: {refusal}");
+        let message = format!("member {member}: EC2 would refuse to create its volume: {refusal}");
         Ok(Some(
             member_ref.warning(WarningType::ApplyWouldFail, message),
         ))

@@ -88,7 +88,7 @@ impl Interruption {
             Self::Refused(why) => correct_and_retry(why),
             Self::Denied(why) => text![
                 why,
-                ". If you change `VolumeTags`, make a new plan. After any other correction, ",
+                ". If you change `VolumeTags`, create a new plan. After any other fix, ",
                 send_again()
             ],
             Self::PlanAgain(why) | Self::Withdraw(why) => text![why, "; ", way_to_new_plan],
@@ -109,7 +109,7 @@ fn retry(why: Text) -> Text {
 }
 
 fn correct_and_retry(why: Text) -> Text {
-    text![why, "; correct that first, then ", send_again()]
+    text![why, "; fix that first, then ", send_again()]
 }
 
 fn send_again() -> Text {

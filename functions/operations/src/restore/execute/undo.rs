@@ -102,7 +102,7 @@ impl Undoing<'_> {
         let volumes = self.calls.change(&without_members(&give_backs)).await?;
         for (member, change) in &give_backs {
             self.calls.did(&format!(
-                "Gave {} of member {member} its tags back",
+                "Restored the tags on {} of member {member}",
                 change.volume
             ));
             self.done.step(StepName::Tag, member);

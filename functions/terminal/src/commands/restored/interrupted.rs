@@ -11,11 +11,11 @@ use crate::screen::{Screen, Tone};
 
 pub(crate) fn interrupted(result: &RestoreResult, why: &Text) -> Screen {
     let verdict = format!(
-        "Failed: the work on {} is not finished",
+        "Failed: the operation on {} did not finish",
         etcd_cluster(result)
     );
     let mut screen = overview(Tone::Bad, verdict, result);
-    screen.say(text!["The reason: ", why]);
+    screen.say(text!["Reason: ", why]);
     screen.otherwise(
         "To see how to finish or undo it",
         Line::status(Some(&result.cluster)).switch(flag::VERBOSE),

@@ -139,8 +139,8 @@ impl<'a> RefusedPlan<'a> {
         let why = match self.reasons.first() {
             None => " while its volumes are attached",
             Some(RefusalKind::MemberClaimed) => " while its members have volumes",
-            Some(RefusalKind::RestoreInProgress) => " while another restore is not finished",
-            Some(_) => " as you asked",
+            Some(RefusalKind::RestoreInProgress) => " while another restore is unfinished",
+            Some(_) => " as requested",
         };
         let etcd = etcd_cluster(self.result);
         text![
@@ -174,7 +174,7 @@ impl<'a> RefusedPlan<'a> {
             return None;
         }
         Some(format!(
-            "This screen leaves out {}. --verbose shows all",
+            "Not shown: {}. --verbose shows all",
             hidden.join(" and ")
         ))
     }

@@ -6,24 +6,23 @@ use etcd_backup_contract::restore::Event;
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Accepting a risk (each flag overrides one refusal)")]
 pub(crate) struct Risks {
-    /// Restores the members that have a snapshot, even though other members have none
+    /// Restores the members that have a snapshot, even if other members have none
     #[arg(long = "allow-partial", hide_short_help = true)]
     partial: Option<bool>,
-    /// Takes the members' old volumes out of use even though these volumes are still attached to
-    /// instances
+    /// Retires (untags) the members' old volumes even if they are still attached to instances
     #[arg(long = "allow-attached", hide_short_help = true)]
     attached: Option<bool>,
-    /// Restores members even though they may connect to running members that have newer data
+    /// Restores members even if they may connect to running members that have newer data
     #[arg(long = "allow-rollback", hide_short_help = true)]
     rollback: Option<bool>,
-    /// Gives all members their volumes at once, even though the safe order for starting them is not
+    /// Gives all members their volumes at once, even if the safe order for starting them is not
     /// known
     #[arg(long = "allow-unordered", hide_short_help = true)]
     unordered: Option<bool>,
-    /// Applies the next stage even though the volumes of the first stage are not attached
+    /// Applies the next stage even if the volumes of the first stage are not attached
     #[arg(long = "allow-unattached", hide_short_help = true)]
     unattached: Option<bool>,
-    /// Restores a snapshot that this tool did not take, or whose tags somebody has changed
+    /// Restores a snapshot that this tool did not take, or whose tags were modified
     #[arg(long = "allow-foreign", hide_short_help = true)]
     foreign: Option<bool>,
     /// Restores a snapshot that `verify` found corrupt

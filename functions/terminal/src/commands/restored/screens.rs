@@ -59,14 +59,11 @@ fn ready(result: &RestoreResult, in_full: bool) -> Screen {
             ". Anything written later will be lost"
         ]
     } else if to.is_empty() {
-        text!["Ready: volumes for inspection can be made of {etcd}, going back to the snapshot"]
+        text!["Ready: inspection volumes for {etcd} can be restored from the snapshot"]
     } else {
-        text![
-            "Ready: volumes for inspection can be made of {etcd}, going back",
-            to
-        ]
+        text!["Ready: inspection volumes for {etcd} can be restored", to]
     };
-    let verdict = text![verdict, ". Nothing was changed yet"];
+    let verdict = text![verdict, ". Nothing has changed yet"];
     let mut screen = overview(Tone::Good, verdict, result);
     steps(
         &mut screen,
@@ -85,8 +82,9 @@ fn applied(result: &RestoreResult, in_full: bool) -> Screen {
         .iter()
         .any(|member| member.old_volume.is_none());
     if result.stage == Some(1) && a_volume_was_lost {
-        screen
-            .say("If another etcd cluster is lost too, restore it before you take the steps below");
+        screen.say(
+            "If another etcd cluster is also lost, restore it before you follow the steps below",
+        );
     }
     if result.undo.is_some() && !in_full {
         screen.say(text![
@@ -111,8 +109,8 @@ fn applied(result: &RestoreResult, in_full: bool) -> Screen {
         .any(|step| !step.details.is_empty());
     if has_details && !in_full {
         screen.say(
-            "The same command with --verbose shows the details of each step. It repeats no work \
-             that is already done",
+            "For details of each step, run the same command with --verbose. Completed work is not \
+             repeated",
         );
     }
     suggest_status(&mut screen, result);
@@ -164,8 +162,5 @@ fn undone(result: &RestoreResult) -> Screen {
 }
 
 fn suggest_status(screen: &mut Screen, result: &RestoreResult) {
-    screen.command(
-        "To see how things stand",
-        Line::status(Some(&result.cluster)),
-    );
+    screen.command("To check the status", Line::status(Some(&result.cluster)));
 }

@@ -123,7 +123,7 @@ pub(crate) fn steps(screen: &mut Screen, all: &[Step], next: Option<Remedy>, in_
         // An older stack has only sentences, so no step is known to have the command.
         _ => {
             screen.steps(NEXT_STEPS, all, WITH_DETAILS);
-            screen.say(text!["When its step has come, ", next]);
+            screen.say(text!["When you reach that step, ", next]);
         }
     }
 }

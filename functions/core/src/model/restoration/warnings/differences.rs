@@ -43,8 +43,7 @@ pub(crate) fn differences_from_the_backup(
     let kind = WarningType::NewVolumeDiffers;
     let mut warnings = differences.worded(etcd_cluster, kind, Difference::message);
     if overrides.kms_key.is_some() {
-        let message =
-            "kops cannot change a volume's KMS key: set the same key in the cluster's spec";
+        let message = "kops cannot change a volume's KMS key: set the same key in the cluster spec";
         warnings.push(etcd_cluster.warning(kind, message));
     }
     warnings
@@ -54,16 +53,16 @@ impl Difference {
     fn message(&self, affected: &Affected) -> Text {
         match self {
             Self::Name => text![
-                "kops finds a volume by its tag `Name`, so the restore changes that tag: \
+                "kops finds a volume by its `Name` tag, so the restore changes that tag: \
                  {affected}"
             ],
             Self::UnknownSettings => Text::from(format!(
-                "the tag `{}` cannot be read on {affected}. So the restore takes the type, IOPS \
-                 and throughput that kops gives by default, unless you name others",
+                "the `{}` tag cannot be read on {affected}. The restore uses kops' default type, \
+                 IOPS and throughput unless you specify others",
                 tags::VOLUME
             )),
             Self::Zone => text![
-                "{affected}. Restore the other etcd clusters of a member that moves to the same \
+                "{affected}. When a member moves, restore its other etcd clusters to the same \
                  zone, and give its instance group a subnet there (",
                 links::THE_ONLY_MEMBER_WAS_IN_THAT_ZONE,
                 ")",
@@ -126,10 +125,10 @@ pub(crate) fn custom_tags_left_out(
     }
     left_out.worded(etcd_cluster, WarningType::LabelsLeftOut, |custom_tags, affected| {
         Text::from(format!(
-            "{} of {etcd_cluster}: there are too many tags. The restore leaves these custom tags \
-             out: {}. `kops update cluster` writes those that are in the cluster's spec. Write \
-             the others by hand when you no longer want to undo the restore, because an undo \
-             needs some free tags",
+            "{} of {etcd_cluster}: there are too many tags. The restore omits these custom tags: \
+             {}. `kops update cluster` adds the ones in the cluster spec. An undo needs room for \
+             extra tags, so add the rest manually only once you are sure you will not undo the \
+             restore",
             affected.members(),
             printable::list(custom_tags)
         ))

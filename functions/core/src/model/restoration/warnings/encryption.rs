@@ -18,40 +18,40 @@ pub(crate) fn changed_encryption(
     let mut messages = Vec::new();
     if let Some(names) = names_where(members, becomes_encrypted) {
         let why = if overrides.kms_key.is_some() {
-            text!["as ", field!(restore.kms_key), " asks"]
+            text!["because ", field!(restore.kms_key), " is set"]
         } else {
-            Text::from("because EBS encrypts by default here")
+            Text::from("because EBS encryption by default is enabled")
         };
         messages.push(text![
             "the new volumes of {names} are encrypted, ",
             why,
-            ", but the old ones were not. `kops update cluster` would stop with `Field cannot be \
-             changed: Encrypted`, and Terraform would replace the restored volume by a blank one. \
-             Before the apply, set `encryptedVolume: true` for these members in the cluster's \
+            ", but the old ones were not. `kops update cluster` would fail with `Field cannot be \
+             changed: Encrypted`, and Terraform would replace the restored volume with a blank \
+             one. Before you apply, set `encryptedVolume: true` for these members in the cluster \
              spec (`kops edit cluster`)",
         ]);
     }
     if let Some(names) = names_where(members, becomes_unencrypted) {
         messages.push(text![
-            "the new volumes of {names} are not encrypted, but those of the etcd cluster are. \
-             `kops update cluster` would stop with `Field cannot be changed: Encrypted`. ",
+            "the new volumes of {names} are not encrypted, but the etcd cluster's volumes are. \
+             `kops update cluster` would fail with `Field cannot be changed: Encrypted`. ",
             Remedy::PlanAgain(valued(field!(restore.kms_key), "alias/aws/ebs")),
-            ", or a key of yours",
+            ", or with your own key",
         ]);
     }
     if let Some(names) = names_where(members, gets_another_key) {
         messages.push(text![
-            "the new volumes of {names} are encrypted with another key than the old ones. kops \
-             cannot change a volume's key: if the cluster's spec has `kmsKeyId` for these \
-             members, set it to the new key before the apply (`kops edit cluster`)",
+            "the new volumes of {names} are encrypted with a different key from the old ones. \
+             kops cannot change a volume's key: if the cluster spec has `kmsKeyId` for these \
+             members, set it to the new key before you apply (`kops edit cluster`)",
         ]);
     }
     if let Some(names) = names_where(members, |member| leaves_a_foreign_key(member, sources)) {
         messages.push(text![
             "the snapshots of {names} belong to another account and are encrypted with its key. \
-             EC2 encrypts the new volumes with this account's default key for EBS, unless ",
+             EC2 encrypts the new volumes with this account's default EBS key, unless ",
             field!(restore.kms_key),
-            " names another",
+            " specifies a different one",
         ]);
     }
     messages

@@ -42,13 +42,13 @@ pub(crate) fn not_accepted(etcd_cluster: &EtcdClusterId, forecast: &Acceptance) 
     let why = complaints(forecast);
     let message = if starts_etcd {
         format!(
-            "after this restore, `kops update cluster` would stop with an error, or change the \
-             volumes. Correct that before you run it: {why}"
+            "after this restore, `kops update cluster` would fail or modify the volumes. Fix this \
+             before you run it: {why}"
         )
     } else {
         format!(
-            "after this restore, the control-plane nodes would not find the right volumes. \
-             Correct that before they start: {why}"
+            "after this restore, the control-plane nodes would not find the right volumes. Fix \
+             this before they start: {why}"
         )
     };
     Some(etcd_cluster.warning(WarningType::VolumesNotAccepted, message))

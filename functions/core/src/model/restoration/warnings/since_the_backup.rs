@@ -44,8 +44,8 @@ pub(crate) fn changes_since_the_backup(
     for (change, names) in members_by_change {
         let message = text![
             format!(
-                "the settings of the volumes have changed since the backup (members {}): they are \
-                 {}, and the new volumes will be {}, as at the backup. To keep today's settings, ",
+                "the volume settings have changed since the backup (members {}): they are now {}, \
+                 but the new volumes will be {}, as in the backup. To keep the current settings, ",
                 join(names),
                 change.today,
                 change.restored
@@ -72,9 +72,9 @@ pub(crate) fn kept_settings(etcd_cluster: &EtcdClusterId, members: &[&MemberPlan
             let members = affected.members();
             let settings = in_words(&new.volume_type, new.size_gib, new.iops, new.throughput);
             text![
-                "the settings of the volumes of {name} have changed since the backup ({members}). \
-             The new volumes keep today's type and the higher values: {settings}. Check that the \
-             kops cluster spec has them too"
+                "the volume settings of {name} have changed since the backup ({members}). The new \
+                 volumes keep the current type and the higher values: {settings}. Check that the \
+                 kops cluster spec matches"
             ]
         },
     )
