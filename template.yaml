@@ -14,7 +14,7 @@ Metadata:
         Parameters: [Clusters, Slot, Schedule]
       - Label: {default: Which snapshots are kept}
         Parameters: [Retention, Prune, MaxPrune, MaxSkew, RecycleBinDays]
-      - Label: {default: Reading the contents of snapshots}
+      - Label: {default: Reading snapshot contents}
         Parameters: [Verify, Objects]
       - Label: {default: Recovering a control plane}
         Parameters: [Recover]
@@ -36,7 +36,7 @@ Metadata:
       Prune: {default: Delete old snapshots}
       MaxPrune: {default: Maximum snapshots deleted per run}
       MaxSkew: {default: Expected time between the snapshots of one recovery point}
-      RecycleBinDays: {default: Days that deleted snapshots stay in the Recycle Bin}
+      RecycleBinDays: {default: Recycle Bin retention in days}
       Verify: {default: Verify snapshots automatically}
       Objects: {default: Deploy the function that reads Kubernetes objects}
       Recover: {default: Let the stack stop and recover a control plane}
@@ -45,13 +45,13 @@ Metadata:
       StoreKmsKeyArn: {default: KMS key that encrypts exports}
       Export: {default: Export snapshots automatically}
       StoreBackupMaxAgeMinutes: {default: Maximum age of etcd-manager's newest backup in minutes}
-      AlarmEmail: {default: Mail address for alarms}
+      AlarmEmail: {default: Email address for alarms}
       AlarmTopicArn: {default: Existing SNS topic for alarms}
       EventBus: {default: Event bus}
       FailureText: {default: Send a message with the cause of each failed backup}
-      Docs: {default: Address of the documentation}
+      Docs: {default: Documentation URL}
       KmsKeyArns: {default: KMS keys of the etcd volumes}
-      ForeignSnapshots: {default: Allow restoring snapshots of other tools}
+      ForeignSnapshots: {default: Allow restoring snapshots from other tools}
       PermissionsBoundaryArn: {default: Permissions boundary}
       SnapshotTags: {default: Tags for every snapshot}
       VolumeTags: {default: Tags for every restored volume}
@@ -59,10 +59,10 @@ Metadata:
       CodeSigningConfigArn: {default: Code signing configuration}
       Architecture: {default: Processor architecture}
       Concurrency: {default: Maximum concurrent calls to EC2}
-      SnapshotRate: {default: EC2's rate limit for snapshots}
+      SnapshotRate: {default: EC2 snapshot rate limit}
       ReserveConcurrency: {default: Reserve concurrency}
-      LogRetentionDays: {default: Days that logs are kept}
-      NamePrefix: {default: Prefix of the resources' names}
+      LogRetentionDays: {default: Log retention in days}
+      NamePrefix: {default: Resource name prefix}
       OwnerTag: {default: "Owner tag (no effect)"}
       CostCenterTag: {default: "Cost center tag (no effect)"}
 
@@ -71,233 +71,217 @@ Parameters:
     Type: CommaDelimitedList
     Default: "*"
     Description: >-
-      The kops clusters to back up. Give their full names, separated by commas, or * for all clusters of this region. If
-      you give names, the functions' IAM roles are limited to those clusters. You can give about 25 names, because IAM
-      limits the size of a policy.
+      The kops clusters to back up: a comma-separated list of full names, or * for all clusters in this region. If you
+      list names, the functions' IAM roles are restricted to those clusters. IAM's policy size limit allows about 25
+      names.
     AllowedPattern: '^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)$'
-    ConstraintDescription: give * or cluster names such as k8s.example.com, separated by commas
+    ConstraintDescription: must be * or cluster names such as k8s.example.com, separated by commas
   Slot:
     Type: String
     Default: 1h
     AllowedValues: [15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h, 24h]
     Description: >-
-      The time between two scheduled backups, from 15m to 24h. Each backup takes one recovery point of each etcd
-      cluster. The stack derives from this time how old the newest recovery point may be before an alarm fires.
+      The backup interval, from 15m to 24h. Each backup takes one recovery point of each etcd cluster. The interval also
+      determines how old the latest recovery point can be before an alarm fires.
   Schedule:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether backups run on a schedule. "off" stops the scheduled backups. It also stops the hourly run of the function
-      verify, which reads the snapshots that the function missed earlier. With "off", the alarm recovery-point-too-old
-      does not fire merely because no backups run. You can still invoke every function by hand.
+      Whether backups run on a schedule. "off" disables scheduled backups and the verify function's hourly run, which
+      catches up on missed snapshots. With "off", the recovery-point-too-old alarm does not fire merely because no
+      backups run. You can still invoke every function manually.
   Retention:
     Type: String
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
     Description: >-
-      Which complete recovery points to keep. The rules mean the same as the options of the command "restic forget".
-      Besides the rules in the default, there are keep-yearly and keep-within (for example keep-within=7d). Days and
-      weeks are counted in UTC.
+      Which complete recovery points to keep. The rules work like the options of "restic forget". In addition to those
+      in the default, you can use keep-yearly and keep-within (for example, keep-within=7d). Days and weeks are in UTC.
     AllowedPattern: '^(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})(,(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4}))*$'
-    ConstraintDescription: give rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
+    ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
   Prune:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether the function backup deletes the recovery points that the parameter Retention no longer keeps. With "off",
-      the function deletes no snapshot.
+      Whether the backup function deletes recovery points that have expired under Retention. With "off", it does not
+      delete any snapshots.
   MaxPrune:
     Type: Number
     Default: 30
     MinValue: 1
     MaxValue: 1000000
     Description: >-
-      The largest number of snapshots that one run of the function backup deletes for each etcd cluster. A run deletes
-      whole recovery points, and begins with the oldest point that is due for deletion.
-    ConstraintDescription: give a whole number from 1 to 1000000
+      The maximum number of snapshots that one backup run deletes per etcd cluster. A run deletes whole recovery points,
+      starting with the oldest expired one.
+    ConstraintDescription: must be a whole number from 1 to 1000000
   MaxSkew:
     Type: String
     Default: 5s
     Description: >-
-      The longest expected time between the first and the last snapshot of one recovery point. If the snapshots of a
-      recovery point are further apart, the tool reports the point as skewed. The point still counts as a backup, and
-      can be restored like any other.
+      The maximum expected time between the first and last snapshot of a recovery point. A point that exceeds it is
+      reported as skewed, but is still a valid backup and can be restored normally.
     AllowedPattern: '^[0-9]{1,6}(ms|s|m)$'
-    ConstraintDescription: give a duration such as 500ms, 5s or 1m
+    ConstraintDescription: must be a duration such as 500ms, 5s or 1m
   Verify:
     Type: String
     Default: 3h
     AllowedValues: [all, 3h, daily, "off"]
     Description: >-
-      Which recovery points the function verify reads automatically, to check that etcd could start from them. With
-      "all", the function reads every recovery point. With "3h", it reads one point every three hours, and with "daily"
-      the last point of each day in UTC. With "off", it reads no point, and the stack does not have the alarm
-      verified-point-too-old.
+      Which recovery points are verified automatically, to check that etcd could start from them. "all" verifies every
+      point, "3h" one point every three hours, and "daily" the last point of each day (UTC). "off" disables automatic
+      verification and removes the verified-point-too-old alarm.
   Objects:
     Type: String
     Default: "off"
     AllowedValues: ["on", "off"]
     Description: >-
-      With "on", the stack deploys a Lambda function named "objects", which reads single Kubernetes objects out of a
-      snapshot and returns them. Anybody who may invoke that function can read all objects of the clusters, including
-      Secrets.
+      "on" deploys the "objects" Lambda function, which returns individual Kubernetes objects from a snapshot. Anyone
+      who can invoke it can read all of the clusters' objects, including Secrets.
   Recover:
     Type: String
     Default: "off"
     AllowedValues: ["on", "off"]
     Description: >-
-      With "on", the stack deploys a Lambda function named "recover", and a Step Functions state machine that repeats
-      it. When you have confirmed their plan, they stop the control-plane nodes, restore etcd, and start new nodes.
-      Anybody who may invoke that function or start that state machine can do so. If etcd-manager runs your etcd, set
-      the parameter Store too.
+      "on" deploys the "recover" Lambda function and a Step Functions state machine that drives it. After you confirm
+      the plan, they stop the control-plane nodes, restore etcd, and start new nodes. Anyone who can invoke the function
+      or start the state machine can do this. If you use etcd-manager, also set Store.
   Store:
     Type: String
     Default: ""
     Description: >-
-      The S3 location in which etcd-manager keeps its own backups. Write the placeholders {cluster} and {etcd_cluster}
-      where the path has the names of the kops cluster and of the etcd cluster. kops uses s3://<state
-      store>/{cluster}/backups/etcd/{etcd_cluster}. If you set this parameter, the stack deploys a Lambda function named
-      "export". That function can copy etcd's database from a snapshot to this location, and it checks the backups that
-      etcd-manager writes there. The function recover checks etcd-manager's control files there.
+      The S3 location of etcd-manager's own backups. Use the placeholders {cluster} and {etcd_cluster} for the kops
+      cluster and etcd cluster names. kops uses s3://<state store>/{cluster}/backups/etcd/{etcd_cluster}. Setting this
+      deploys the "export" Lambda function, which can copy the etcd database from a snapshot to this location, and
+      checks etcd-manager's backups there. The recover function checks etcd-manager's control files there.
     # The role has * in place of the names, so each of them must appear exactly once.
     AllowedPattern: '^$|^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/([A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*|[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*)(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$'
-    ConstraintDescription: give s3://<bucket>/<folders> with {cluster} and {etcd_cluster} in two of the folders, such as s3://state-store/{cluster}/backups/etcd/{etcd_cluster}, or nothing
+    ConstraintDescription: must be s3://<bucket>/<folders> with {cluster} and {etcd_cluster} in two of the folders, such as s3://state-store/{cluster}/backups/etcd/{etcd_cluster}, or empty
   StoreRegion:
     Type: String
     Default: ""
-    Description: >-
-      The region of the S3 bucket that the parameter Store names. Leave StoreRegion empty if the bucket is in this
-      stack's region.
+    Description: The region of the Store bucket. Leave empty if the bucket is in this stack's region.
     AllowedPattern: '^$|^[a-z]{2}(-[a-z]+)+-[0-9]$'
-    ConstraintDescription: give a region such as eu-west-1, or nothing
+    ConstraintDescription: must be a region such as eu-west-1, or empty
   StoreKmsKeyArn:
     Type: String
     Default: ""
     Description: >-
-      The ARN of the customer managed KMS key that encrypts the backups that the function export writes to the S3
-      location in the parameter Store. If you leave this parameter empty, the bucket's default encryption applies. If
-      the bucket's default key is a customer managed key, you must give that key here, so that the function may use the
-      key.
+      The ARN of the customer managed KMS key that encrypts backups exported to Store. Leave empty to use the bucket's
+      default encryption. If the bucket's default key is customer managed, you must specify it here so that the export
+      function can use it.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
-    ConstraintDescription: give the ARN of a KMS key (not of an alias), or nothing
+    ConstraintDescription: must be the ARN of a KMS key (not an alias), or empty
   Export:
     Type: String
     Default: "off"
     AllowedValues: ["off", daily, all]
     Description: >-
-      Which recovery points the function export copies automatically to the S3 location in the parameter Store, after
-      the function verify has checked them. With "all", it copies every checked point. With "daily", it copies the first
-      checked point of each day in UTC, for each etcd cluster. With "off", it copies none. For automatic exports, the
-      parameter Store must be set, and the parameter EventBus must be the name (not the ARN) of a bus in this account.
+      Which recovery points are automatically exported to Store after verification. "all" exports every verified point,
+      "daily" each etcd cluster's first verified point of the day (UTC), and "off" none. Automatic exports require
+      Store, and EventBus must be the name (not the ARN) of a bus in this account.
   StoreBackupMaxAgeMinutes:
     Type: Number
     Default: 120
     MinValue: 0
     MaxValue: 10080
     Description: >-
-      The alarm store-backup-too-old fires if etcd-manager's newest backup in the S3 location of the parameter Store is
-      older than this many minutes. By default, etcd-manager makes a backup every 15 minutes. The value 0 removes the
-      alarm. Set 0 if etcd-manager does not write its own backups to that location.
-    ConstraintDescription: give a whole number of minutes from 0 to 10080
+      The store-backup-too-old alarm fires if etcd-manager's latest backup in Store is older than this many minutes. By
+      default, etcd-manager takes a backup every 15 minutes. 0 removes the alarm. Use 0 if etcd-manager does not write
+      its own backups to that location.
+    ConstraintDescription: must be a whole number of minutes from 0 to 10080
   RecycleBinDays:
     Type: Number
     Default: 0
     MinValue: 0
     MaxValue: 365
     Description: >-
-      For how many days the AWS Recycle Bin keeps this tool's snapshots after they were deleted. You pay for the
-      snapshots during that time. With the value 0, the stack creates no Recycle Bin rule. If you get a snapshot back
-      from the Recycle Bin, give it the tag etcd-backup/keep, or else the function backup deletes the snapshot again.
-    ConstraintDescription: give a whole number of days from 0 to 365
+      The number of days that Recycle Bin retains this tool's deleted snapshots. You are charged for them during that
+      time. With 0, no Recycle Bin rule is created. If you restore a snapshot from Recycle Bin, add the etcd-backup/keep
+      tag, or the backup function will delete it again.
+    ConstraintDescription: must be a whole number of days from 0 to 365
   AlarmEmail:
     Type: String
     Default: ""
     Description: >-
-      The mail address that receives the alarms. AWS first sends a mail to this address, and you must confirm the
-      subscription with the link in that mail. If you leave this parameter empty, the stack subscribes no address to the
-      alarms.
+      The email address that receives alarms. You must confirm the subscription with the link that AWS sends to this
+      address. Leave empty for no email subscription.
     AllowedPattern: '^$|^[^@\s]+@[^@\s]+\.[^@\s]+$'
-    ConstraintDescription: give a mail address, or nothing
+    ConstraintDescription: must be an email address, or empty
   AlarmTopicArn:
     Type: String
     Default: ""
     Description: >-
-      The ARN of an existing SNS topic in this region that receives the alarms. The topic's policy must allow
-      cloudwatch.amazonaws.com to publish. If the topic belongs to another account, its policy must also allow this
-      stack's role FailedBackupRole to publish, and with Recover=on also RecoverStateMachineRole and
-      RecoverCutShortRole. If you leave this parameter empty, the stack creates its own topic.
+      The ARN of an existing SNS topic in this region to send alarms to. The topic policy must allow
+      cloudwatch.amazonaws.com to publish. If the topic is in another account, it must also allow this stack's
+      FailedBackupRole and, with Recover=on, RecoverStateMachineRole and RecoverCutShortRole. Leave empty to create a
+      new topic.
     AllowedPattern: '^$|^arn:aws[a-z-]*:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]{1,256}$'
-    ConstraintDescription: give the ARN of an SNS topic such as arn:aws:sns:eu-central-1:123456789012:oncall, or nothing
+    ConstraintDescription: must be the ARN of an SNS topic such as arn:aws:sns:eu-central-1:123456789012:oncall, or empty
   EventBus:
     Type: String
     Default: default
     Description: >-
-      The name or the ARN of the EventBridge bus to which the functions send events about their results, such as a
-      failed backup. If you leave this parameter empty, the functions send no events.
+      The name or ARN of the EventBridge bus that receives the functions' result events, such as a failed backup. Leave
+      empty to disable events.
     AllowedPattern: '^$|^[A-Za-z0-9/._-]{1,256}$|^arn:aws[a-z-]*:events:[a-z0-9-]+:[0-9]{12}:event-bus/[A-Za-z0-9/._-]{1,256}$'
-    ConstraintDescription: give the name or the ARN of an event bus, or nothing
+    ConstraintDescription: must be the name or the ARN of an event bus, or empty
   FailureText:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      With "on", every failed attempt at a backup sends a message to the SNS topic of the alarms. Unlike an alarm, the
-      message names the etcd member and the cause. For these messages, the parameter EventBus must be the name (not the
-      ARN) of a bus in this account.
+      With "on", every failed backup attempt sends a message to the alarm topic. Unlike an alarm, the message names the
+      etcd member and the cause. EventBus must be the name (not the ARN) of a bus in this account.
   Docs:
     Type: String
     Default: ""
     Description: >-
-      The web address under which this manual is published, ending with the folder that contains the folder docs/.
-      Alarms, responses and notifications use this address for their links to the manual. If you leave this parameter
-      empty, a stack from a published release links to the manual of its own version.
+      The base URL of the documentation: the folder that contains docs/. Alarms, responses and notifications use it for
+      their links. If empty, a stack deployed from a published release links to the documentation for its own version.
     # It becomes part of HTML, and of descriptions that CloudWatch limits to 1024 characters.
     AllowedPattern: '^$|^https://[A-Za-z0-9._~:/-]{1,200}/$'
-    ConstraintDescription: give an address that begins with https:// and ends with /, or nothing
+    ConstraintDescription: must be a URL that starts with https:// and ends with /, or empty
   KmsKeyArns:
     Type: CommaDelimitedList
     Default: ""
     Description: >-
-      The ARNs of the customer managed KMS keys that encrypt your etcd volumes, separated by commas. The functions need
-      these keys to read the snapshots, and to create volumes from the snapshots. The AWS managed key aws/ebs needs no
-      entry.
+      The comma-separated ARNs of the customer managed KMS keys that encrypt your etcd volumes. The functions need these
+      keys to read snapshots and create volumes from them. You do not need to list the AWS managed key aws/ebs.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
-    ConstraintDescription: give ARNs of KMS keys (not of aliases) such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, separated by commas, or nothing
+    ConstraintDescription: must be ARNs of KMS keys (not aliases) such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, separated by commas, or empty
   ForeignSnapshots:
     Type: String
     Default: "off"
     AllowedValues: ["off", account, any]
     Description: >-
-      Whether the stack may restore snapshots that this tool did not take. "off" allows no such snapshots. "account"
-      allows such snapshots if this AWS account owns them. "any" also allows snapshots that other accounts share with
-      this account.
+      Whether the stack can restore snapshots that this tool did not take. "off" allows none, "account" allows those
+      owned by this AWS account, and "any" also allows those shared by other accounts.
   SnapshotTags:
     Type: String
     Default: ""
     Description: >-
-      Tags to put on every snapshot, if a policy of your organisation requires them. Write them as key=value, separated
-      by commas. You cannot give a tag key that kops or this tool uses for its own purposes.
+      Tags to add to every snapshot, if your organisation requires them, as comma-separated key=value pairs. Keys used
+      by kops or this tool are not allowed.
     AllowedPattern: '^$|^[^=,\s][^=,]{0,127}=[^,]{0,256}(,[^=,\s][^=,]{0,127}=[^,]{0,256})*$'
-    ConstraintDescription: give tags such as CostCenter=42,team=platform, separated by commas without spaces, or nothing
+    ConstraintDescription: must be tags such as CostCenter=42,team=platform, separated by commas without spaces, or empty
   VolumeTags:
     Type: String
     Default: ""
     Description: >-
-      Tags to put on every volume that a restore creates, if a policy of your organisation requires them. Write them as
-      key=value, separated by commas. The restore removes these tags when it hands the volume to its etcd member,
-      because kops would remove them anyway.
+      Tags to add to every volume that a restore creates, if your organisation requires them, as comma-separated
+      key=value pairs. The restore removes them when it assigns the volume to its etcd member, because kops would remove
+      them anyway.
     AllowedPattern: '^$|^[^=,\s][^=,]{0,127}=[^,]{0,256}(,[^=,\s][^=,]{0,127}=[^,]{0,256})*$'
-    ConstraintDescription: give tags such as CostCenter=42,team=platform, separated by commas without spaces, or nothing
+    ConstraintDescription: must be tags such as CostCenter=42,team=platform, separated by commas without spaces, or empty
   CopyLabels:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether the tool copies the custom tags of an etcd volume to the volume's snapshots and to restored volumes.
-      Custom tags are those that belong neither to kops nor to this tool. With "on", snapshots and restored volumes get
-      these tags when they are created. With "off", snapshots do not get the custom tags, and restored volumes get them
-      only at the end of the restore.
+      Whether an etcd volume's custom tags (those not owned by kops or this tool) are copied to its snapshots and to
+      restored volumes. With "on", both get the tags on creation. With "off", snapshots do not get them, and restored
+      volumes get them only at the end of the restore.
   PermissionsBoundaryArn:
     Type: String
     Default: ""
@@ -305,91 +289,86 @@ Parameters:
       The ARN of an IAM policy to set as the permissions boundary of the stack's roles, if your organisation requires a
       boundary.
     AllowedPattern: '^$|^arn:aws[a-z-]*:iam::([0-9]{12}|aws):policy/[A-Za-z0-9+=,.@_/-]+$'
-    ConstraintDescription: give the ARN of an IAM policy, or nothing
+    ConstraintDescription: must be the ARN of an IAM policy, or empty
   CodeSigningConfigArn:
     Type: String
     Default: ""
     Description: >-
-      The ARN of a Lambda code signing configuration in this region. If you give an ARN, Lambda accepts the functions'
-      code only with a signature that this configuration allows. If you leave this parameter empty, the code needs no
-      signature.
+      The ARN of a Lambda code signing configuration in this region. If set, Lambda accepts only code with a signature
+      that this configuration allows. If empty, no signature is required.
     AllowedPattern: '^$|^arn:aws[a-z-]*:lambda:[a-z0-9-]+:[0-9]{12}:code-signing-config:csc-[a-z0-9]{17}$'
-    ConstraintDescription: give the ARN of a code signing configuration such as arn:aws:lambda:eu-central-1:123456789012:code-signing-config:csc-0123456789abcdef0, or nothing
+    ConstraintDescription: must be the ARN of a code signing configuration such as arn:aws:lambda:eu-central-1:123456789012:code-signing-config:csc-0123456789abcdef0, or empty
   Architecture:
     Type: String
     Default: arm64
     AllowedValues: [arm64, x86_64]
-    Description: >-
-      The processor architecture on which Lambda runs the functions. The code that you deploy must have been built for
-      this architecture.
+    Description: The processor architecture of the Lambda functions. The code that you deploy must be built for it.
   Concurrency:
     Type: Number
     Default: 16
     MinValue: 1
     MaxValue: 256
-    Description: The largest number of calls to EC2 that one run of a function makes at the same time.
-    ConstraintDescription: give a whole number from 1 to 256
+    Description: The maximum number of concurrent EC2 calls per function invocation.
+    ConstraintDescription: must be a whole number from 1 to 256
   SnapshotRate:
     Type: String
     Default: 100/5
     Description: >-
-      The rate limit that EC2 sets in this account for creating snapshots, and likewise for deleting them. The first
-      number is how many calls EC2 accepts in a burst, and the second is how many calls per second it accepts after the
-      burst. Raise the numbers only if AWS has raised your account's limit.
+      This account's EC2 rate limit for creating snapshots, and likewise for deleting them: the burst size, then the
+      sustained calls per second. Increase these only if AWS has raised your account's limit.
     AllowedPattern: '^[1-9][0-9]{0,4}/[1-9][0-9]{0,2}$'
-    ConstraintDescription: give the calls in a burst, a slash, and the calls per second after the burst, such as 100/5
+    ConstraintDescription: must be the burst size, a slash, and the sustained calls per second, such as 100/5
   ReserveConcurrency:
     Type: String
     Default: "off"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether the functions get reserved concurrency in Lambda. "on" reserves three concurrent executions for the
-      function verify, and one for each other function. The functions console and recover get no reservation, because
-      several people may use them at once. Lambda allows reservations only if at least 100 concurrent executions of the
-      account remain unreserved.
+      Whether the functions get reserved concurrency. "on" reserves three concurrent executions for the verify function
+      and one for each of the others, except console and recover, which several people may use at once. Lambda requires
+      at least 100 of the account's concurrent executions to remain unreserved.
   LogRetentionDays:
     Type: Number
     Default: 90
     AllowedValues: [1, 3, 5, 7, 14, 30, 60, 90, 120, 150, 180, 365, 400, 545, 731, 1096, 1827, 2192, 2557, 2922, 3288, 3653]
-    Description: For how many days CloudWatch Logs keeps the functions' logs.
+    Description: The number of days that CloudWatch Logs retains the functions' logs.
   # The names do not contain the stack's name, because stack sets give names that are too long for a function.
   NamePrefix:
     Type: String
     Default: etcd-volume-backup
-    Description: The text with which the names of the stack's functions, log groups, alarms and dashboard begin.
+    Description: The name prefix for the stack's functions, log groups, alarms and dashboard.
     AllowedPattern: '^[A-Za-z][A-Za-z0-9-]{0,49}$'
-    ConstraintDescription: give at most 50 letters, digits and hyphens, and begin with a letter
+    ConstraintDescription: must be at most 50 letters, digits and hyphens, starting with a letter
 
   OwnerTag:
     Type: String
     Default: ""
     Description: >-
-      This parameter has no effect, and exists only so that stacks of version 0.1 can be updated. To tag the stack with
+      This parameter has no effect, and exists only so that version 0.1 stacks can be updated. To tag the stack with
       its owner, use `aws cloudformation deploy --tags owner=...`.
     AllowedPattern: ^.{0,256}$
-    ConstraintDescription: give the value of a tag, or nothing
+    ConstraintDescription: must be a tag value, or empty
   CostCenterTag:
     Type: String
     Default: ""
     Description: >-
-      This parameter has no effect, and exists only so that stacks of version 0.1 can be updated. To tag the stack with
+      This parameter has no effect, and exists only so that version 0.1 stacks can be updated. To tag the stack with
       its cost center, use `aws cloudformation deploy --tags cost-center=...`.
     AllowedPattern: ^.{0,256}$
-    ConstraintDescription: give the value of a tag, or nothing
+    ConstraintDescription: must be a tag value, or empty
 
 Rules:
   AllOrNamed:
     Assertions:
       - Assert: !Or [!EachMemberEquals [!Ref Clusters, "*"], !Not [!Contains [!Ref Clusters, "*"]]]
-        AssertDescription: "Clusters: give either * or names of clusters, not both"
+        AssertDescription: "Clusters: specify either * or cluster names, not both"
   # Without these rules, nobody would notice that nothing is exported.
   ExportsByItself:
     RuleCondition: !Not [!Equals [!Ref Export, "off"]]
     Assertions:
       - Assert: !Not [!Equals [!Ref Store, ""]]
-        AssertDescription: "Export: automatic exports need the parameter Store. Set Store, or set Export to off"
+        AssertDescription: "Export: automatic exports require the Store parameter. Set Store, or set Export to off"
       - Assert: !Not [!Equals [!Ref EventBus, ""]]
-        AssertDescription: "Export: automatic exports are started by events from verify, so they need the parameter EventBus. Set EventBus, or set Export to off"
+        AssertDescription: "Export: automatic exports are started by events from verify, so they require the EventBus parameter. Set EventBus, or set Export to off"
 
 Mappings:
   # tools/stack/release.py writes the address of the release's documentation here.
@@ -543,7 +522,7 @@ Resources:
     Properties:
       FunctionName: !Sub ${NamePrefix}-recover
       Handler: recover
-      Description: Brings a lost etcd back, and replaces the control-plane nodes. Invoke it with {} to get the plan.
+      Description: Recovers a lost etcd and replaces the control-plane nodes. Invoke it with {} to get the plan.
       Role: !GetAtt Roles.Outputs.RecoverRoleArn
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
@@ -588,7 +567,7 @@ Resources:
     Properties:
       FunctionName: !Sub ${NamePrefix}-plan
       Handler: plan
-      Description: Lists the recovery points, and plans what a restore would do. Changes nothing. Invoke it with {} to get the list.
+      Description: Lists recovery points and plans restores. Read-only. Invoke it with {} to get the list.
       Role: !GetAtt Roles.Outputs.PlanRoleArn
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 300
@@ -627,7 +606,7 @@ Resources:
     Properties:
       FunctionName: !Sub ${NamePrefix}-console
       Handler: console
-      Description: Shows the recovery points in the dashboard, and guides the viewer through a restore. Changes nothing itself.
+      Description: Shows the recovery points in the dashboard, and guides you through a restore. Read-only.
       Role: !GetAtt Roles.Outputs.ConsoleRoleArn
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       # EC2 may take seconds for each thousand snapshots, and an account may have fifty thousand.
@@ -669,7 +648,7 @@ Resources:
     Properties:
       FunctionName: !Sub ${NamePrefix}-verify
       Handler: verify
-      Description: Reads finished snapshots of etcd volumes and checks whether they contain an etcd that can be restored
+      Description: Verifies that completed etcd volume snapshots can be restored
       Role: !GetAtt Roles.Outputs.VerifyRoleArn
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
@@ -703,7 +682,7 @@ Resources:
         Sweep:
           Type: Schedule
           Properties:
-            Description: Makes verify read the snapshots that are due for verification and have no verdict yet
+            Description: Verifies snapshots that are due and have no verdict yet
             Schedule: cron(30 * * * ? *)
             State: !If [IsScheduled, ENABLED, DISABLED]
             RetryPolicy: {MaximumRetryAttempts: 185, MaximumEventAgeInSeconds: 3600}
@@ -762,7 +741,7 @@ Resources:
         Watch:
           Type: Schedule
           Properties:
-            Description: Checks whether etcd-manager still makes its own backups
+            Description: Checks whether etcd-manager is still taking its own backups
             # From 3:00 to 4:00 (UTC) it reads the newest backups completely.
             Schedule: cron(50 * * * ? *)
             RetryPolicy: {MaximumRetryAttempts: 185, MaximumEventAgeInSeconds: 3600}
@@ -784,7 +763,7 @@ Resources:
     Properties:
       FunctionName: !Sub ${NamePrefix}-objects
       Handler: objects
-      Description: Reads single Kubernetes objects out of a snapshot, and returns them. Changes nothing.
+      Description: Returns individual Kubernetes objects from a snapshot. Read-only.
       Role: !GetAtt Roles.Outputs.ObjectsRoleArn
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
@@ -810,7 +789,7 @@ Resources:
   SnapshotNotifications:
     Type: AWS::Events::Rule
     Properties:
-      Description: Puts EC2's notifications about finished snapshots into the queue that verify reads
+      Description: Queues EC2 notifications about finished snapshots for the verify function
       EventPattern:
         source: [aws.ec2]
         detail-type: [EBS Snapshot Notification]
@@ -980,13 +959,13 @@ Outputs:
     Description: The Lambda function that takes recovery points and deletes old ones
     Value: !Ref BackupFunction
   PlanFunctionName:
-    Description: The Lambda function that lists recovery points and plans restores. It changes nothing
+    Description: The Lambda function that lists recovery points and plans restores (read-only)
     Value: !Ref PlanFunction
   ConsoleFunctionName:
-    Description: The Lambda function that shows the recovery points in the dashboard. It changes nothing
+    Description: The Lambda function that shows the recovery points in the dashboard (read-only)
     Value: !Ref ConsoleFunction
   RestoreFunctionName:
-    Description: The Lambda function that carries out a planned restore, or undoes a restore
+    Description: The Lambda function that applies a restore plan or undoes a restore
     Value: !Ref RestoreFunction
   RecoverFunctionName:
     Condition: HasRecover
@@ -994,7 +973,7 @@ Outputs:
     Value: !Ref RecoverFunction
   RecoverStateMachineArn:
     Condition: HasRecover
-    Description: The Step Functions state machine that repeats the function recover until a recovery has ended
+    Description: The Step Functions state machine that invokes the recover function until a recovery ends
     Value: !GetAtt Recovery.Outputs.StateMachineArn
   VerifyFunctionName:
     Description: The Lambda function that checks whether etcd could start from a snapshot
@@ -1002,12 +981,12 @@ Outputs:
   ExportFunctionName:
     Condition: HasStore
     Description: >-
-      The Lambda function that copies snapshots into etcd-manager's backup store in S3, and that makes etcd-manager
-      restore a backup from that store
+      The Lambda function that exports snapshots to etcd-manager's S3 backup store, and tells etcd-manager to restore a
+      backup from it
     Value: !Ref ExportFunction
   ObjectsFunctionName:
     Condition: HasObjects
-    Description: The Lambda function that reads single Kubernetes objects out of a snapshot. It changes nothing
+    Description: The Lambda function that reads individual Kubernetes objects from a snapshot (read-only)
     Value: !Ref ObjectsFunction
   FirstBackup:
     Description: >-
@@ -1015,44 +994,40 @@ Outputs:
       "outcome":"succeeded" and names each of your etcd clusters
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${BackupFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"
   ListRecoveryPoints:
-    Description: Run this command to list the recovery points that can be restored. It changes nothing
+    Description: Run this command to list the recovery points that can be restored (read-only)
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${PlanFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"
   RecoverPolicyArn:
-    Description: >-
-      The IAM policy with the permissions that the command "etcd-backup recover" needs. Attach the policy to the role of
-      whoever is on call
+    Description: The IAM policy that "etcd-backup recover" requires. Attach it to your on-call role
     Value: !GetAtt Roles.Outputs.RecoverPolicyArn
   RestoreRoleArn:
     Description: >-
-      The IAM role of the function restore. If the policy of a key in KmsKeyArns does not delegate access to IAM, allow
+      The IAM role of the restore function. If the policy of a key in KmsKeyArns does not delegate access to IAM, allow
       this role in that key policy
     Value: !GetAtt Roles.Outputs.RestoreRoleArn
   RecoverRoleArn:
     Condition: HasRecover
     Description: >-
-      The IAM role of the function recover. If the policy of a key in KmsKeyArns does not delegate access to IAM, or the
+      The IAM role of the recover function. If the policy of a key in KmsKeyArns does not delegate access to IAM, or the
       bucket in Store belongs to another account, allow this role in the key policy or the bucket policy
     Value: !GetAtt Roles.Outputs.RecoverRoleArn
   VerifyRoleArn:
     Description: >-
-      The IAM role of the function verify. If the policy of a key in KmsKeyArns does not delegate access to IAM, allow
+      The IAM role of the verify function. If the policy of a key in KmsKeyArns does not delegate access to IAM, allow
       this role in that key policy
     Value: !GetAtt Roles.Outputs.VerifyRoleArn
   ExportRoleArn:
     Condition: HasStore
     Description: >-
-      The IAM role of the function export. If the bucket in Store or its KMS key belongs to another account, allow this
+      The IAM role of the export function. If the bucket in Store or its KMS key belongs to another account, allow this
       role in the bucket policy or the key policy
     Value: !GetAtt Roles.Outputs.ExportRoleArn
   DashboardUrl:
     Description: >-
-      The address of the CloudWatch dashboard, which shows what can be restored and guides you through a restore
+      The URL of the CloudWatch dashboard, which shows what can be restored and guides you through a restore
     Value: !GetAtt Dashboard.Outputs.Url
   AlarmTopic:
-    Description: The SNS topic to which all alarms are sent. Subscribe to the topic to be notified
+    Description: The SNS topic that receives all alarms. Subscribe to it to be notified
     Value: !GetAtt Alerts.Outputs.TopicArn
   FailureQueue:
-    Description: >-
-      The SQS queue that receives each event that could not be delivered to a function, or on which a function still
-      failed after all retries
+    Description: The SQS queue for events that could not be delivered to a function, or that failed after all retries
     Value: !Ref Failures

@@ -5,16 +5,16 @@ Description: "etcd-volume-backup: alarms"
 Parameters:
   Prefix:
     Type: String
-    Description: The prefix of the names of functions and alarms
+    Description: The name prefix for functions and alarms
   AlarmEmail:
     Type: String
-    Description: The mail address for alarms; if empty, no mail is sent
+    Description: The email address for alarms; if empty, no email is sent
   AlarmTopicArn:
     Type: String
     Description: An existing SNS topic for the alarms; if empty, the stack creates a topic
   EventBus:
     Type: String
-    Description: Name or ARN of the event bus that announces failed backups; empty if there is none
+    Description: Name or ARN of the event bus that receives backup failure events; empty if there is none
   FailureText:
     Type: String
     Description: Whether a message with the cause of each failed backup is sent to the topic (on or off)
@@ -32,7 +32,7 @@ Parameters:
     Description: Three times SlotSeconds
   Verify:
     Type: String
-    Description: Which recovery points verify reads automatically (all, 3h, daily or off)
+    Description: Which recovery points are verified automatically (all, 3h, daily or off)
   VerifiedAge:
     Type: Number
     Description: The age of the newest verified recovery point, in seconds, above which an alarm fires
@@ -44,10 +44,10 @@ Parameters:
     Description: The age of etcd-manager's newest backup, in minutes, above which an alarm fires; 0 for no alarm
   Dashboard:
     Type: String
-    Description: Address of the dashboard
+    Description: The dashboard URL
   Docs:
     Type: String
-    Description: Web address of the folder that contains docs/; if empty, the alarms name a page only by its path
+    Description: URL of the folder that contains docs/; if empty, the alarms name a page only by its path
   Failures:
     Type: String
     Description: Name of the queue that receives events that could not be delivered, or failed after all retries
@@ -111,11 +111,11 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-backup-failed
       AlarmDescription: !Sub >-
-        A backup of etcd failed. Lambda retries a scheduled backup twice within minutes, and a retry takes only the
-        missing snapshots. If this alarm returns to OK and the alarm failure-queue-not-empty does not fire, you need to
-        do nothing. Otherwise read "Last errors and warnings" on the dashboard, and correct the cause. Then take a
-        recovery point now: invoke the function ${Prefix}-backup with the event {}. If volumes are lost, the dashboard
-        shows what to do: ${Dashboard}
+        An etcd backup failed. Dashboard: ${Dashboard} Lambda retries a scheduled backup twice within minutes, taking
+        only the missing snapshots. If this alarm returns to OK and the failure-queue-not-empty alarm does not fire, no
+        action is needed. Otherwise, check the dashboard's Last errors and warnings table, fix the cause, and take a
+        backup: run the ${Prefix}-backup function with an empty event. If volumes are lost, the dashboard shows what to
+        do.
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-backup"}]
@@ -132,11 +132,10 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-recovery-point-too-old
       AlarmDescription: !Sub >-
-        An etcd cluster has had no complete backup (recovery point) for more than three backup periods, or the backup
-        function does not run at all. The dashboard at ${Dashboard} shows which etcd cluster is affected, and the last
-        errors. Correct the errors, and check that the EventBridge rule that schedules the backups is enabled. Then take
-        a recovery point now: invoke the function ${Prefix}-backup with the event {}. In a new stack, this alarm may
-        fire until the first backup has run.
+        An etcd cluster has had no complete backup for more than three backup intervals, or the backup function is not
+        running. Dashboard: ${Dashboard} The dashboard shows the affected etcd cluster and the latest errors. Fix them,
+        and check that the EventBridge schedule rule is enabled. Then take a backup: run the ${Prefix}-backup function
+        with an empty event. In a new stack, this alarm may fire until the first backup has run.
       Namespace: EtcdVolumeBackup
       MetricName: RecoveryPointAge
       Statistic: Maximum
@@ -155,11 +154,11 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-verified-point-too-old
       AlarmDescription: !Sub >-
-        The recent backups of an etcd cluster have not been verified, so nobody knows whether they can be restored. A
-        recovery point counts as verified only if the function verify has read the snapshot of every member and found it
-        ok. For three backups in a row, the newest verified recovery point has been older than the limit. The limit is
-        three backup periods, plus 3 hours if the parameter Verify is 3h, or plus a day if it is daily. The dashboard
-        shows what verify found in each recovery point, and the last errors of verify: ${Dashboard}
+        An etcd cluster's recent backups have not been verified, so they may not be restorable. Dashboard: ${Dashboard}
+        The dashboard shows each recovery point's result and the verify function's latest errors. A point is verified
+        only if every member's snapshot has an ok verdict. For three consecutive backups, the last verified point has
+        exceeded the age limit: three backup intervals, plus 3 hours if the Verify parameter is 3h, or plus a day if it
+        is daily.
       Namespace: EtcdVolumeBackup
       MetricName: VerifiedPointAge
       Statistic: Maximum
@@ -176,11 +175,10 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-members-missing
       AlarmDescription: !Sub >-
-        A member of an etcd cluster has no EBS volume, or its volume cannot be snapshotted. New recovery points of that
-        etcd cluster lack the member, and its old recovery points are not deleted meanwhile. If volumes are lost, the
-        dashboard at ${Dashboard} shows how to recover. See also ${Docs}docs/status.md#find-your-case. If you removed
-        the member on purpose, correct the list of members in the tags of the remaining volumes. Then invoke the
-        function ${Prefix}-backup with the event {"accept_members": true}.
+        An etcd member has no EBS volume, or its volume cannot be snapshotted. Dashboard: ${Dashboard} New recovery
+        points omit the member, and pruning is paused for its etcd cluster. If volumes are lost, the dashboard shows how
+        to recover. If you removed the member intentionally, update the member list in the remaining volumes' tags, then
+        run the ${Prefix}-backup function with accept_members set to true. See ${Docs}docs/status.md#find-your-case
       Namespace: EtcdVolumeBackup
       MetricName: MembersMissing
       Statistic: Maximum
@@ -197,10 +195,9 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-members-stalled
       AlarmDescription: !Sub >-
-        The etcd of one member does not seem to run. Between the last two verified recovery points, this member wrote
-        nothing to its etcd log, while the other members did. Until the member works again, the etcd cluster can survive
-        fewer further failures. To see which member it is, and how to repair or replace it, open the dashboard at
-        ${Dashboard} or run "etcd-backup status --verbose".
+        An etcd member appears to be down. Dashboard: ${Dashboard} Between the last two verified recovery points, it
+        wrote nothing to its WAL while the other members did. Until it is back, the etcd cluster can tolerate fewer
+        failures. The dashboard identifies the member and shows how to repair or replace it.
       Namespace: EtcdVolumeBackup
       MetricName: MembersStalled
       Statistic: Maximum
@@ -218,11 +215,10 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-members-not-working
       AlarmDescription: !Sub >-
-        Members of an etcd cluster have their volumes, but do not work. Either so many volumes are attached to no node
-        that etcd has no quorum: then check that the control-plane nodes run. Or the function verify has found a full
+        etcd members have their volumes but are not working. Do not restore yet: the volumes may have newer data than
+        any backup. Dashboard: ${Dashboard} The dashboard shows the cause and the fix. If so many volumes are detached
+        that etcd has lost quorum, check that the control-plane nodes are running. Otherwise, verification found a full
         volume, a full database (NOSPACE), a member that cannot start, missing voters, or that etcd has stopped writing.
-        Do not restore yet, because the volumes may have newer data than any backup. To see the cause and the remedy,
-        open the dashboard at ${Dashboard} or run "etcd-backup status --verbose".
       Namespace: EtcdVolumeBackup
       MetricName: MembersNotWorking
       Statistic: Maximum
@@ -238,13 +234,12 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: !Sub ${Prefix}-prune-backlog
-      AlarmDescription: >-
-        For three backup periods, the backup function could not delete all snapshots that were due for deletion. No
-        backup is lost, but the extra snapshots cost money and count towards the region's quota of snapshots. The table
-        "Last errors and warnings" on the dashboard shows which of these is the cause: EC2 refuses to delete a snapshot,
-        for example because an AMI uses it. The function could not find out which snapshots are locked. The snapshots of
-        one member keep failing. Some snapshots have tags that cannot be trusted (see the alarm snapshots-doubtful). The
-        parameter MaxPrune is too small.
+      AlarmDescription: !Sub >-
+        Some expired etcd snapshots could not be deleted for three backup intervals. No backup is lost. Dashboard:
+        ${Dashboard} The extra snapshots cost money and count towards the region's snapshot quota. Check the dashboard's
+        Last errors and warnings table for the cause: EC2 refuses to delete a snapshot (for example, because an AMI uses
+        it), locked snapshots could not be listed, one member's snapshots keep failing, some snapshots have untrusted
+        tags (see the snapshots-doubtful alarm), or the MaxPrune parameter is too low.
       Namespace: EtcdVolumeBackup
       MetricName: PruneBacklog
       Statistic: Minimum
@@ -261,12 +256,11 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-failure-queue-not-empty
       AlarmDescription: !Sub >-
-        A function still failed on an event after all retries, or an event could not be delivered to a function, or the
-        end of a recovery could not be sent to the topic of the alarms. It is now a message in the SQS queue
-        ${Failures}. Read the message in the SQS console, with "Send and receive messages". If a
-        function failed, the field responsePayload contains the error, and says what the function had done by then. When
-        you have dealt with the failure, delete the message or purge the queue. Until the queue is empty, this alarm
-        stays on and cannot notify you of the next failure.
+        An etcd-volume-backup function failed after all retries, or an event or a recovery result could not be
+        delivered. Dashboard: ${Dashboard} The details are in the SQS queue ${Failures}. To read them, choose Send and
+        receive messages in the SQS console. If a function failed, the responsePayload field contains the error and the
+        work completed so far. After resolving the failure, delete the message or purge the queue. Until the queue is
+        empty, this alarm stays active and cannot notify you of new failures.
       Namespace: AWS/SQS
       MetricName: ApproximateNumberOfMessagesVisible
       Dimensions: [{Name: QueueName, Value: !Ref Failures}]
@@ -285,10 +279,10 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-restore-failed
       AlarmDescription: !Sub >-
-        The function that restores etcd volumes ended with an error. If it refused the restore, it has changed nothing,
-        and its error message says what to do. If the error is RestoreInterrupted, the restore is half done, and the
-        error message says how to continue. If the function timed out, invoke it again with the same event, and the
-        restore continues where it stopped. The dashboard shows how far the restore has come: ${Dashboard}
+        An etcd volume restore failed. Dashboard: ${Dashboard} The dashboard shows its progress. If the restore was
+        refused, nothing was changed, and the error message says what to do. If the error is RestoreInterrupted, the
+        restore is partly done, and the message says how to continue. If the function timed out, run it again with the
+        same event to resume.
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-restore"}]
@@ -306,10 +300,10 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-restore-interrupted
       AlarmDescription: !Sub >-
-        A restore of etcd volumes, or the undo of a restore, stopped before it was finished. Its error message says what
-        to do. In most cases, invoke the function ${Prefix}-restore again with the same event, and the work continues
-        where it stopped. If the message tells you to make a new plan, do that instead. You can also see how far the
-        restore has come, and continue it, by opening the etcd cluster in the dashboard: ${Dashboard}
+        An etcd volume restore, or its undo, was interrupted. Dashboard: ${Dashboard} Open the etcd cluster on the
+        dashboard to see the progress and continue, or follow the error message. In most cases, running the
+        ${Prefix}-restore function again with the same event resumes the work. If the message tells you to create a new
+        plan, do that instead.
       Namespace: EtcdVolumeBackup
       MetricName: RestoresInterrupted
       Statistic: Sum
@@ -324,12 +318,12 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: !Sub ${Prefix}-verify-failed
-      AlarmDescription: >-
-        The function verify, which checks whether etcd could start from a snapshot, ended with an error. There are three
-        possible causes. The function could not read a snapshot, and its next hourly run will try again. Or it refused
-        an event that somebody sent by hand. Or EC2 refused to list the snapshots. If this alarm fires every hour, read
-        "Last errors and warnings" on the dashboard. The most likely cause then is a KMS key that the function's role
-        may not use: check the stack's parameter KmsKeyArns.
+      AlarmDescription: !Sub >-
+        The verify function, which checks that etcd could start from a snapshot, failed. Dashboard: ${Dashboard} It
+        could not read a snapshot (the next hourly run will retry), it rejected a manually sent event, or EC2 refused to
+        list the snapshots. If this alarm fires every hour, check the dashboard's Last errors and warnings table. The
+        most likely cause is then that the function's role lacks access to a KMS key: check the stack's KmsKeyArns
+        parameter.
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-verify"}]
@@ -346,13 +340,13 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: !Sub ${Prefix}-notification-failed
-      AlarmDescription: >-
-        The function verify could not handle a notification from EC2 about an etcd snapshot. Either it could not read
-        the finished snapshot, or the snapshot had failed and verify could not report that on the event bus. Both cases
-        are retried automatically. Reading is retried at most once, and after that the hourly run of verify reads the
-        snapshot. Reporting is retried until it succeeds. If this alarm fires again, read "Last errors and warnings" on
-        the dashboard. Most likely the function's role may not use a KMS key (check the stack's parameter KmsKeyArns),
-        or the event bus no longer exists.
+      AlarmDescription: !Sub >-
+        The verify function could not process an EC2 notification about an etcd snapshot. It will retry automatically.
+        Dashboard: ${Dashboard} Either it could not read a completed snapshot, or it could not report a failed snapshot
+        to the event bus. A read is retried at most once, then left to the hourly run. A report is retried until it
+        succeeds. If this alarm fires again, check the dashboard's Last errors and warnings table. Most likely, the
+        function's role lacks access to a KMS key (check the stack's KmsKeyArns parameter), or the event bus no longer
+        exists.
       Namespace: EtcdVolumeBackup
       MetricName: NotificationsFailed
       Statistic: Sum
@@ -367,11 +361,11 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: !Sub ${Prefix}-notification-lost
-      AlarmDescription: >-
-        EventBridge could not deliver EC2's notifications about snapshots to the SQS queue of the function verify, and
-        has given up. The hourly run of verify still checks the finished snapshots. But if EC2 fails to complete an etcd
-        snapshot, you are not notified of that failure. Most likely somebody has changed or deleted the queue or its
-        policy. Run CloudFormation's drift detection on the stack to see what has changed, and deploy the stack again.
+      AlarmDescription: !Sub >-
+        EC2 snapshot notifications were dropped because EventBridge could not deliver them to the verify function's SQS
+        queue. Dashboard: ${Dashboard} The hourly run still verifies completed snapshots, but you will not be notified
+        if EC2 fails to complete an etcd snapshot. Most likely, the queue or its policy was changed or deleted. Run
+        CloudFormation drift detection to see what changed, then redeploy the stack.
       Namespace: AWS/Events
       MetricName: FailedInvocations
       Dimensions: [{Name: RuleName, Value: !Ref SnapshotNotifications}]
@@ -389,14 +383,12 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-export-failed
       AlarmDescription: !Sub >-
-        The function export, which copies snapshots into etcd-manager's backup store in S3, ended with an error. There
-        are four possible causes. It could not copy a snapshot. Or it could not list a store, and its next hourly run
-        will try again. Or it refused an event that somebody sent by hand. Or a store would make etcd-manager discard
-        etcd's data: then restart no control-plane node until you have done what the error says. Read "Last errors and
-        warnings" on the dashboard. If a copy failed, most likely the function's role may not use the bucket or a KMS
-        key. When you have corrected the cause, invoke ${Prefix}-export again with the same event, or with
-        {"snapshot": ...} and the id of the snapshot that was not copied. A failed export leaves no incomplete backup
-        in the store. To remove the parts of unfinished uploads, give the bucket a lifecycle rule.
+        The export function failed. If its error says that etcd-manager would discard etcd's data, do not restart any
+        control-plane node until that is fixed. Dashboard: ${Dashboard} Check the dashboard's Last errors and warnings
+        table. Other causes are a failed snapshot copy, an S3 store that could not be listed (retried hourly), or a
+        rejected manual event. If a copy failed, the function's role probably lacks access to the bucket or a KMS key.
+        Fix the cause, then run ${Prefix}-export with the same event, or with snapshot set to the snapshot ID. A failed
+        export leaves no partial backup. A bucket lifecycle rule can remove incomplete uploads.
       Namespace: AWS/Lambda
       MetricName: Errors
       Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-export"}]
@@ -415,12 +407,12 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-store-backup-too-old
       AlarmDescription: !Sub >-
-        etcd-manager's own newest backup of an etcd cluster in S3 is older than ${StoreBackupMaxAgeMinutes} minutes, or
-        the function export has not been able to check the backups for two hours. To see which etcd cluster is affected,
-        invoke the function ${Prefix}-export with the event {}. Then read etcd-manager's log on a control-plane node of
-        that cluster. Check that etcd-manager has a leader, and that it may write to the bucket. This alarm is not about
-        this tool's EBS snapshots, which have the alarm recovery-point-too-old. If you have deleted the cluster, tell
-        the function backup so, with the field accept_deletion. In a new stack, the alarm fires until export has run.
+        etcd-manager's latest S3 backup of an etcd cluster is older than ${StoreBackupMaxAgeMinutes} minutes, or its
+        backups could not be checked for two hours. Dashboard: ${Dashboard} To find the etcd cluster, run the
+        ${Prefix}-export function with an empty event. Then check in etcd-manager's log, on a control-plane node, that
+        it has a leader and can write to the bucket. EBS snapshots have a separate alarm, recovery-point-too-old. If you
+        deleted the cluster, confirm that with the backup function's accept_deletion field. In a new stack, this alarm
+        fires until export has run.
       Metrics:
         - Id: minutes
           Expression: age / 60
@@ -445,13 +437,12 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-store-backup-unsound
       AlarmDescription: !Sub >-
-        etcd-manager's own newest backup of an etcd cluster in S3 is unusable: a restore from it would fail. The log of
-        the function ${Prefix}-export names the backup and the reason. Do not tell etcd-manager to restore that backup,
-        because etcd-manager moves the live data away before it finds out. To check the backup that is the newest one
-        now, invoke the function export with {"mode": "restore", ...} and the name of that backup. This only plans a
-        restore, and writes nothing. If that backup is unusable too, take a recovery point: invoke the function
-        ${Prefix}-backup with the event {}. Then look on the dashboard whether the recovery point passes verification,
-        and read etcd-manager's log.
+        etcd-manager's latest S3 backup of an etcd cluster is unusable. Do not restore it: etcd-manager moves the live
+        data away before it detects the problem. Dashboard: ${Dashboard} The ${Prefix}-export function's log names the
+        backup and the reason. To check the current latest backup, run that function with mode set to restore and the
+        backup's name. This only creates a plan and writes nothing. If that backup is also unusable, take a recovery
+        point: run the ${Prefix}-backup function with an empty event. Then check on the dashboard that it passes
+        verification, and read etcd-manager's log.
       Namespace: EtcdVolumeBackup
       MetricName: StoreBackupsUnsound
       Statistic: Maximum
@@ -467,11 +458,11 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-snapshot-corrupt
       AlarmDescription: !Sub >-
-        The function verify has found a snapshot from which etcd would not be able to start. The snapshot's tag
-        etcd-backup/verified gives the reason. First check the etcd member whose volume was snapshotted. Its volume may
-        be damaged, or blank if etcd has never started on it. Then take a new recovery point: invoke the function
-        ${Prefix}-backup with the event {}. Look on the dashboard whether the new snapshots pass verification. A restore
-        skips the corrupt snapshot.
+        An etcd snapshot is corrupt: etcd would not be able to start from it. Dashboard: ${Dashboard} The snapshot's
+        etcd-backup/verified tag gives the reason. First check the member that it was taken from. Its volume may be
+        damaged, or blank if etcd never started on it. Then take a new backup: run the ${Prefix}-backup function with an
+        empty event. Check on the dashboard that the new snapshots pass verification. A restore skips the corrupt
+        snapshot.
       Namespace: EtcdVolumeBackup
       MetricName: SnapshotsCorrupt
       Statistic: Maximum
@@ -488,14 +479,12 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-data-replaced
       AlarmDescription: !Sub >-
-        The data of an etcd cluster have been replaced or set back, and not by a restore of this tool: etcd has another
-        cluster id than before, or a lower revision or log position. If you told etcd-manager to restore a backup, or
-        recreated the cluster, the dashboard shows how to confirm that.
-        Otherwise data are lost, and new recovery points contain only what is left. The
-        table "Last errors and warnings" on the dashboard names the etcd cluster, and shows the event that plans a
-        restore of the last good recovery point. That recovery point is kept for 30 days, whatever the retention policy
-        says. Pause whatever runs kops, and check etcd-manager's backup store before any control-plane node restarts.
-        The steps are in ${Docs}docs/restore.md#etcd-is-empty-or-has-old-data
+        An etcd cluster's data was replaced or rolled back outside this tool. If unintended, pause whatever runs kops,
+        and check etcd-manager's backup store before any control-plane node restarts. Dashboard: ${Dashboard} etcd has a
+        new cluster ID, or a lower revision or log position. If you restored an etcd-manager backup or recreated the
+        cluster, the dashboard shows how to confirm it. Otherwise data was lost, and new backups hold only what is left.
+        The Last errors and warnings table names the etcd cluster and the last good point to restore, which is kept for
+        30 days regardless of retention. See ${Docs}docs/restore.md#etcd-is-empty-or-has-old-data
       Namespace: EtcdVolumeBackup
       MetricName: DataReplaced
       Statistic: Maximum
@@ -511,12 +500,12 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-snapshots-doubtful
       AlarmDescription: !Sub >-
-        Somebody has changed the tags of one of this tool's snapshots, or has created a snapshot that imitates them.
-        Such a snapshot does not count as a backup, and the tool never deletes it. If the tags were changed, the tool
-        also stops deleting old snapshots of that etcd cluster. The table "Last errors and warnings" on the dashboard
-        names the snapshot. CloudTrail shows who did it: look for CreateSnapshot, CreateTags and DeleteTags. If it was
-        you, put the original tags back. The snapshot may be a good backup, so delete it only if you know where it came
-        from. If it was not you, read ${Docs}docs/security.md#if-your-cluster-is-taken-over
+        An etcd snapshot is untrusted: its tags were changed, or it imitates this tool's snapshots. Dashboard:
+        ${Dashboard} It is ignored as a backup and never pruned. Changed tags also pause pruning for that etcd cluster.
+        Find the snapshot in the dashboard's Last errors and warnings table. To see who did it, search CloudTrail for
+        CreateSnapshot, CreateTags and DeleteTags. If it was you, restore the original tags. The snapshot may be a good
+        backup, so delete it only if you know its origin. If it was not you, see
+        ${Docs}docs/security.md#if-your-cluster-is-taken-over
       Namespace: EtcdVolumeBackup
       MetricName: SnapshotsDoubtful
       Statistic: Maximum
@@ -532,12 +521,12 @@ Resources:
     Type: AWS::CloudWatch::Alarm
     Properties:
       AlarmName: !Sub ${Prefix}-snapshot-unsupported
-      AlarmDescription: >-
-        In the last day, the function verify met a snapshot that it does not know how to read, so nobody knows whether
-        etcd could start from that snapshot. The snapshot's tag etcd-backup/verified gives the reason. Backups are still
-        taken, but snapshots of this kind cannot be checked. The reason may be a file system or an ext4 feature that
-        this version of the tool does not know, or data that exceed its size limits. In these cases, look for a newer
-        version of the tool. Until you have one, test a restore by hand from time to time.
+      AlarmDescription: !Sub >-
+        In the last day, an etcd snapshot could not be verified because its format is unsupported, so it may not be
+        restorable. Dashboard: ${Dashboard} Backups continue, but snapshots of this kind cannot be checked. The
+        snapshot's etcd-backup/verified tag gives the reason. If it is an unsupported file system or ext4 feature, or
+        data that exceeds the size limits, look for a newer version of this tool. Until then, test a manual restore
+        periodically.
       Namespace: EtcdVolumeBackup
       MetricName: SnapshotsUnsupported
       Statistic: Maximum
@@ -553,7 +542,7 @@ Resources:
     Type: AWS::IAM::Role
     Condition: MailsFailures
     Properties:
-      Description: Lets EventBridge send a message about each failed backup to the SNS topic of the alarms
+      Description: Lets EventBridge send a message about each failed backup to the alarm topic
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
@@ -588,7 +577,7 @@ Resources:
     Type: AWS::Events::Rule
     Condition: MailsFailures
     Properties:
-      Description: Sends a message with the cause of each failed backup to the SNS topic of the alarms
+      Description: Sends a message with the cause of each failed backup to the alarm topic
       EventBusName: !Ref EventBus
       EventPattern:
         source: [etcd-volume-backup]

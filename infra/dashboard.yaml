@@ -5,7 +5,7 @@ Description: "etcd-volume-backup: dashboard"
 Parameters:
   Prefix:
     Type: String
-    Description: The prefix of the names of functions, log groups, alarms and dashboard
+    Description: The name prefix for functions, log groups, alarms and dashboard
   SlotSeconds:
     Type: Number
     Description: The time between two scheduled backups, in seconds
@@ -14,7 +14,7 @@ Parameters:
     Description: Three times SlotSeconds
   Verify:
     Type: String
-    Description: Which recovery points verify reads automatically (all, 3h, daily or off)
+    Description: Which recovery points are verified automatically (all, 3h, daily or off)
   Store:
     Type: String
     Description: The location of etcd-manager's backups; empty if export is not deployed
@@ -23,10 +23,10 @@ Parameters:
     Description: The age of etcd-manager's newest backup, in minutes, above which an alarm fires; 0 for no alarm
   Objects:
     Type: String
-    Description: Whether the function objects is deployed (on or off)
+    Description: Whether the objects function is deployed (on or off)
   Recover:
     Type: String
-    Description: Whether the function recover is deployed (on or off)
+    Description: Whether the recover function is deployed (on or off)
 
 Conditions:
   IsChina: !Equals [!Ref AWS::Partition, aws-cn]
@@ -93,9 +93,9 @@ Resources:
                 ["EtcdVolumeBackup", "SnapshotsPruned", {"label": "old snapshots deleted"}],
                 ["EtcdVolumeBackup", "SnapshotsFailed", {"label": "snapshots failed", "color": "#d62728"}],
                 ["EtcdVolumeBackup", "MembersMissing", {"label": "members without a usable volume", "stat": "Maximum"}],
-                ["EtcdVolumeBackup", "MembersStalled", {"label": "members whose etcd log stands still", "stat": "Maximum"}],
+                ["EtcdVolumeBackup", "MembersStalled", {"label": "stalled members (no WAL writes)", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersNotWorking", {"label": "members that are stopped, full or cannot start", "stat": "Maximum"}],
-                ["EtcdVolumeBackup", "SnapshotsDoubtful", {"label": "snapshots with untrusted tags (doubtful)", "stat": "Maximum"}],
+                ["EtcdVolumeBackup", "SnapshotsDoubtful", {"label": "snapshots with untrusted tags", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "PruneBacklog", {"label": "snapshots overdue for deletion", "stat": "Maximum"}]]}},
             {"type": "metric", "x": 12, "y": 20, "width": 12, "height": 7, "properties": {
               "title": "Longest run of each Lambda function, in milliseconds", "region": "${AWS::Region}",
@@ -111,14 +111,14 @@ Resources:
                 ["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-restore", {"label": "restore"}],
                 ["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-verify", {"label": "verify"}]]}},
             {"type": "metric", "x": 0, "y": 27, "width": 12, "height": 5, "properties": {
-              "title": "Verification of snapshots", "region": "${AWS::Region}",
+              "title": "Snapshot verification", "region": "${AWS::Region}",
               "view": "timeSeries", "stat": "Sum", "period": ${SlotSeconds},
               "yAxis": {"left": {"min": 0, "showUnits": false}},
               "metrics": [
                 ["EtcdVolumeBackup", "SnapshotsVerified", {"label": "snapshots checked"}],
                 ["EtcdVolumeBackup", "SnapshotsUnsupported", {"label": "snapshots in an unsupported format"}],
                 ["EtcdVolumeBackup", "NotificationsFailed", {"label": "EC2 notifications not handled"}],
-                ["EtcdVolumeBackup", "DataReplaced", {"label": "etcd clusters whose data were replaced"}],
+                ["EtcdVolumeBackup", "DataReplaced", {"label": "etcd clusters whose data was replaced"}],
                 ["EtcdVolumeBackup", "SnapshotsCorrupt", {"label": "corrupt snapshots", "color": "#d62728"}]]}},
             {"type": "metric", "x": 12, "y": 27, "width": 12, "height": 5, "properties": {
               "title": "Restores", "region": "${AWS::Region}",
@@ -149,7 +149,7 @@ Resources:
             - HasStore
             - !Sub |-
               , {"type": "metric", "x": 0, "y": 40, "width": 24, "height": 6, "properties": {
-                "title": "etcd-manager's backup store in S3: age of its newest backup in seconds (left axis), and numbers of backups (right axis)", "region": "${AWS::Region}",
+                "title": "etcd-manager's backup store in S3: age of its newest backup in seconds (left axis), and backup counts (right axis)", "region": "${AWS::Region}",
                 "view": "timeSeries", "stat": "Sum", "period": 3600,
                 "yAxis": {"left": {"min": 0, "showUnits": false}, "right": {"min": 0, "showUnits": false}},
                 "metrics": [

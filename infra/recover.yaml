@@ -1,21 +1,21 @@
 # The state machine that carries out a recovery. It only repeats the function recover, and mails its last response. The
 # function makes every decision and keeps its progress in tags, so a terminal can take over at any time.
 AWSTemplateFormatVersion: "2010-09-09"
-Description: "etcd-volume-backup: the state machine of recover"
+Description: "etcd-volume-backup: recovery state machine"
 
 Parameters:
   Prefix:
     Type: String
-    Description: The prefix of the names of the function and the state machine
+    Description: The name prefix for the function and the state machine
   FunctionArn:
     Type: String
-    Description: The function recover
+    Description: The recover function
   TopicArn:
     Type: String
-    Description: The SNS topic of the alarms
+    Description: The alarm topic
   FailuresUrl:
     Type: String
-    Description: The queue that receives a mail which could not be sent to the topic
+    Description: The queue that receives notifications that could not be sent to the topic
   FailuresArn:
     Type: String
     Description: The ARN of that queue
@@ -24,10 +24,10 @@ Parameters:
     Description: The roles' permissions boundary; empty if there is none
   Dashboard:
     Type: String
-    Description: Address of the dashboard
+    Description: The dashboard URL
   Docs:
     Type: String
-    Description: Web address of the folder that contains docs/; if empty, the mails name a page only by its path
+    Description: URL of the folder that contains docs/; if empty, the emails name a page only by its path
 
 Conditions:
   HasBoundary: !Not [!Equals [!Ref PermissionsBoundaryArn, ""]]
@@ -41,7 +41,7 @@ Resources:
       StateMachineType: STANDARD
       RoleArn: !GetAtt RecoverStateMachineRole.Arn
       Definition:
-        Comment: Repeats the function recover until the recovery has ended. To begin a recovery, invoke that function.
+        Comment: Invokes the recover function until the recovery ends. To start a recovery, invoke that function.
         TimeoutSeconds: 21600
         StartAt: Work
         States:
@@ -74,15 +74,15 @@ Resources:
               error.$: $.error
               response:
                 mail:
-                  subject: A recovery of etcd has stopped, and the control-plane nodes may be down
+                  subject: An etcd recovery has stopped, and the control-plane nodes may be down
                   message.$: !Sub >-
-                    States.Format('The recovery of {} has stopped, because the function ${Prefix}-recover keeps failing
-                    or cannot start. The control-plane nodes may be stopped, and nothing starts them until you act. They
-                    are stopped if their Auto Scaling groups have a desired capacity of 0 in the EC2 console. Step
-                    Functions shows the error in the execution {}. Correct its cause, and then use the dashboard to go
-                    on or to undo: ${Dashboard} If the function still fails, "etcd-backup recover --cluster {}" in a
-                    terminal continues without it. If this execution was an undo, add --undo, or the recovery goes on
-                    instead. See ${Docs}docs/recover.md#if-it-stops', $.cluster, $$.Execution.Id, $.cluster)
+                    States.Format('Recovery of {} stopped because the ${Prefix}-recover function keeps failing or cannot
+                    start. The control-plane nodes may be stopped, and will not restart until you act. Dashboard:
+                    ${Dashboard} The nodes are stopped if the EC2 console shows a desired capacity of 0 for their Auto
+                    Scaling groups. Find the error in Step Functions execution {} and fix the cause. Then continue or
+                    undo the recovery from the dashboard. If the function still fails, the command-line tool can
+                    continue without it. If this execution was an undo, choose undo again, or the recovery will continue
+                    instead. See ${Docs}docs/recover.md#if-it-stops', $.cluster, $$.Execution.Id)
             Next: Send the mail
 
           Send the mail:
@@ -125,7 +125,7 @@ Resources:
   RecoverCutShort:
     Type: AWS::Events::Rule
     Properties:
-      Description: Tells the SNS topic of the alarms about a recovery that has ended without sending its own message
+      Description: Notifies the alarm topic when a recovery ends without sending its own message
       EventPattern:
         source: [aws.states]
         detail-type: [Step Functions Execution Status Change]
@@ -143,15 +143,16 @@ Resources:
           InputTransformer:
             InputPathsMap: {execution: $.detail.executionArn, status: $.detail.status}
             InputTemplate: !Sub |-
-              "A recovery of etcd was cut short: the execution <execution> of Step Functions has ended as <status>."
-              "The control-plane nodes may be stopped, and nothing starts them until you act. They are stopped if their Auto Scaling groups have a desired capacity of 0 in the EC2 console."
-              "The execution's input names the cluster, and says whether it was an undo. Use the dashboard at ${Dashboard} to go on or to undo, or run 'etcd-backup recover' with --cluster, and for an undo with --undo. See ${Docs}docs/recover.md#if-it-stops for more."
+              "An etcd recovery was interrupted (<status>). The control-plane nodes may be stopped, and will not restart until you act."
+              "Open the dashboard at ${Dashboard} to continue or undo the recovery."
+              "The nodes are stopped if the EC2 console shows a desired capacity of 0 for their Auto Scaling groups."
+              "The input of Step Functions execution <execution> names the cluster and says whether it was an undo. If it was, choose undo again. See ${Docs}docs/recover.md#if-it-stops for details and the command-line alternative."
 
   # These two roles do not have the path of the functions' roles, so the organisation's policy does not trust them.
   RecoverStateMachineRole:
     Type: AWS::IAM::Role
     Properties:
-      Description: Lets the state machine invoke the function recover, and tell how the recovery has ended
+      Description: Lets the state machine invoke the recover function and report the result
       ManagedPolicyArns: [!Ref RecoverMailing]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
@@ -178,7 +179,7 @@ Resources:
   RecoverCutShortRole:
     Type: AWS::IAM::Role
     Properties:
-      Description: Lets EventBridge tell the SNS topic of the alarms about a recovery that was cut short
+      Description: Lets EventBridge notify the alarm topic of an interrupted recovery
       ManagedPolicyArns: [!Ref RecoverMailing]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
