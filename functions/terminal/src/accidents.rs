@@ -155,7 +155,7 @@ impl<'l> Burst<'l> {
     pub(super) fn in_words(&self) -> Text {
         let mut words = match self.period.since {
             Some(time) => moment_text(time, time::now()),
-            None => format!("At the revision {}", self.period.revisions.start()).into(),
+            None => format!("At revision {}", self.period.revisions.start()).into(),
         };
         if let (Some(since), Some(until)) = (self.period.since, self.period.until)
             && let minutes @ 2.. = until.duration_since(since).as_mins()
@@ -175,7 +175,7 @@ impl<'l> Burst<'l> {
         if let Some(managers) = commonest(managers) {
             words.push(format!(". By: {managers}"));
             if self.changes.iter().any(|change| change.manager.is_none()) {
-                words.push(", and in part unknown");
+                words.push(", and some unknown");
             }
         }
         words
@@ -203,12 +203,12 @@ impl<'l> Burst<'l> {
             }
             _ => as_undelete(asked).with(&self.period.flags()),
         };
-        let mut purpose = text![self.in_words(), ". To take that back"];
+        let mut purpose = text![self.in_words(), ". To revert that"];
         match self.what {
             What::Created => return screen.say(self.in_words()),
             What::Changed if self.is_spared() => {
-                let advice = ". A period leaves that alone. With the object's --name, `objects \
-                              log` shows how to take it back";
+                let advice = ". Reverting a time range skips this. To see how to revert it, run \
+                              `objects log` with the object's --name";
                 return screen.say(text![self.in_words(), advice]);
             }
             What::Changed => line = line.switch(flag::OVERWRITE),
@@ -218,7 +218,7 @@ impl<'l> Burst<'l> {
         }
         if !self.deleted_among.is_empty() {
             purpose.push(format!(
-                ", and any deletion in between of {}",
+                ", and any intervening deletion of {}",
                 objects_in_words(&self.deleted_among)
             ));
         }
@@ -263,7 +263,7 @@ impl<'l> Burst<'l> {
                 line = line.without(field!(objects.name));
             }
             screen.command(purpose, line);
-            purpose = "To take back the cluster-wide objects too".into();
+            purpose = "To revert the cluster-wide objects too".into();
         }
     }
 

@@ -30,7 +30,7 @@ pub(super) const CHOICE: [FieldName; 5] = [
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
 pub(super) struct Filter {
-    /// Only objects of these namespaces, and the namespaces themselves: shop,payments
+    /// Only objects in these namespaces, and the namespaces themselves: shop,payments
     #[arg(short, long, value_name = "NAME", value_delimiter = ',', value_parser = any_text())]
     namespace: Vec<String>,
     /// Only these kinds: Deployment, deployments.apps, deploy,svc or all
@@ -42,7 +42,7 @@ pub(super) struct Filter {
     /// Only objects with these labels: app=shop,tier!=cache
     #[arg(short = 'l', long, value_parser = any_text())]
     selector: Option<String>,
-    /// Leaves out a kind (secret) or one object (cm/settings). You can give this flag several times
+    /// Excludes a kind (secret) or one object (cm/settings). Can be repeated
     #[arg(long, value_name = "KIND[/NAME]", value_parser = any_text())]
     exclude: Vec<String>,
     #[command(flatten)]
@@ -51,7 +51,7 @@ pub(super) struct Filter {
     /// encrypted at rest
     #[arg(long, value_name = "FILE")]
     pub(super) encryption_config: Option<PathBuf>,
-    /// The value of the API server's flag --etcd-prefix. It is needed only if several API servers
+    /// The value of the API server's --etcd-prefix flag. It is needed only if several API servers
     /// with different prefixes share the etcd
     #[arg(long, value_name = "PREFIX", value_parser = any_text(), hide_short_help = true)]
     etcd_prefix: Option<String>,

@@ -49,12 +49,12 @@ impl Session {
         self.has_only_read.set(false);
         let result = Box::pin(self.back_up_anew(&backup, &event)).await?;
         self.spinner.note(&format!(
-            "Took a recovery point of {etcd_cluster} of {cluster}: {}.",
+            "Created a recovery point for {etcd_cluster} of {cluster}: {}.",
             moment(result.slot, time::now())
         ));
         for why in members(&result).filter_map(|member| member.error.as_ref()) {
             self.spinner.note(&format!(
-                "Warning: a member got no snapshot: {}",
+                "Warning: could not snapshot a member: {}",
                 why.as_str()
             ));
         }
@@ -92,7 +92,7 @@ impl Session {
             }
             sleep(UNTIL_NEXT_SLOT).await;
         }
-        Err(not_taken("other backups keep beginning in the same second"))
+        Err(not_taken("other backups keep starting in the same second"))
     }
 }
 
@@ -111,7 +111,7 @@ fn with_a_snapshot(
             // The backup's result is left out, or it would be printed as that of the command.
             _ => Err(OperationError::new(
                 stopped.cause,
-                text!["no fresh recovery point was taken: ", stopped.message],
+                text!["no fresh recovery point was created: ", stopped.message],
             )),
         },
     }
@@ -120,7 +120,7 @@ fn with_a_snapshot(
 fn not_taken(why: &str) -> OperationError {
     OperationError::failed(
         FailureKind::BackupIncomplete,
-        format!("no fresh recovery point was taken: {why}"),
+        format!("no fresh recovery point was created: {why}"),
     )
 }
 

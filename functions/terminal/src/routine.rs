@@ -24,21 +24,21 @@ pub(super) fn say_routine(screen: &mut Screen, log: &Log, counted: Counted, most
     let mut sentences = Vec::new();
     if let Some(churn) = counts(log, true) {
         sentences.push(format!(
-            "Left out as churn, because similar objects come and go all the time: {churn}"
+            "Skipped as churn, because similar objects come and go all the time: {churn}"
         ));
     }
     if (counted == Counted::All || !listed.is_empty())
         && let Some(routine) = counts(log, false)
     {
-        sentences.push(format!("Left out as routine: {routine}"));
+        sentences.push(format!("Skipped as expected churn: {routine}"));
     }
     if sentences.is_empty() {
         return;
     }
     sentences.push(if listed.is_empty() || listed.len() > most_listed {
-        "--verbose lists them, and `undelete` takes one only by its --name".to_owned()
+        "--verbose lists them, and `undelete` restores one only by --name".to_owned()
     } else {
-        "`undelete` takes one of them only by its --name".to_owned()
+        "`undelete` restores one of them only by --name".to_owned()
     });
     screen.say(sentences.join(". "));
     table_of_changes(screen, listed.into_iter().take(most_listed));

@@ -162,13 +162,13 @@ pub struct Gap {
 /// As a warning says it.
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the history cannot be seen")?;
+        f.write_str("the history is unavailable")?;
         if let Some(from) = self.from {
             write!(f, " from {from:.0}")?;
         }
         match self.to {
             Some(to) => write!(f, " up to {to:.0}")?,
-            None => write!(f, " up to the revision {}", self.revision)?,
+            None => write!(f, " up to revision {}", self.revision)?,
         }
         write!(f, ": {}", self.why)
     }

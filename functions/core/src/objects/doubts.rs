@@ -30,7 +30,7 @@ pub fn doubt_of_tail(findings: &Findings) -> Option<Text> {
         return None;
     }
     Some(text![
-        "the member's log is ahead of its database by {ahead} entries. What was written in its \
-         last seconds may be missing"
+        "the member's log is ahead of its database by {ahead} entries. The last few seconds of \
+         writes may be missing"
     ])
 }

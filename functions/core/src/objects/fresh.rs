@@ -65,8 +65,8 @@ impl FreshWait {
                 AfterLook::Wait("EBS is copying the other members' snapshots".to_owned())
             }
             Readiness::NotYet(why) if is_over => AfterLook::GiveUp(format!(
-                "after {LONGEST_WAIT_MINUTES} minutes, {why}. The point stays, so try again later \
-                 without --fresh"
+                "after {LONGEST_WAIT_MINUTES} minutes, {why}. The recovery point is kept, so try \
+                 again later without --fresh"
             )),
             Readiness::NotYet(why) => AfterLook::Wait(why),
         }

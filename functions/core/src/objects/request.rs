@@ -111,7 +111,7 @@ impl Request {
     pub fn accept(event: &Event, clusters: &ClusterSet, files: GivenFiles) -> Result<Self, Text> {
         let mode = event.mode.unwrap_or(Mode::List);
         if let Some(field) = first_field(event, |field| !accepts(mode, field.as_str())) {
-            let why = format!("cannot be combined with the mode `{}`", mode.name());
+            let why = format!("cannot be combined with mode `{}`", mode.name());
             return Err(about(field, why));
         }
         if files.has_source
@@ -146,7 +146,7 @@ impl Request {
         if mode == Mode::Find && event.name.is_none() && event.selector.is_none() {
             return Err(about(
                 field!(objects.name),
-                "is missing; it is the name of the object to find",
+                "is missing; specify the name of the object to find",
             ));
         }
         let before = parse_time(field!(objects.before), event.before.as_deref())?;
@@ -215,7 +215,7 @@ fn which_moment(
         Ok(revision @ 1..) => Ok(Some(WhichMoment::Revision(revision, revision_field))),
         _ => Err(about(
             revision_field,
-            "is not a revision of etcd: revisions begin at 1",
+            "is not an etcd revision: revisions start at 1",
         )),
     }
 }
@@ -233,7 +233,7 @@ fn namespaces(event: &Event) -> Result<BTreeSet<String>, Text> {
     };
     // Otherwise an empty list would mean all namespaces.
     if names.is_empty() {
-        return Err(about(field, "is empty. For all namespaces, leave it out"));
+        return Err(about(field, "is empty. Omit it to select all namespaces"));
     }
     if names.iter().any(|name| name.contains(',')) {
         let why = text![
@@ -268,7 +268,7 @@ fn compared_with(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshot, 
     }
     if event.to.is_none() {
         let why = text![
-            "is missing; name the recovery point to compare with, or a ",
+            "is missing; specify the recovery point to compare with, or use ",
             field!(objects.to_snapshot),
             ", ",
             field!(objects.to_as_of),
@@ -299,7 +299,7 @@ fn named_point(
         event.cluster.as_deref(),
         Some(name),
         clusters,
-        "name the kops cluster, or a snapshot",
+        "specify the kops cluster or a snapshot",
     )?;
     Ok(WhichSnapshot::Point {
         etcd_cluster,
@@ -353,9 +353,9 @@ mod tests {
                 json!({"mode": "diff", "to": "latest", "to_revision": 7}),
                 "with `to`",
             ),
-            (json!({"revision": 0}), "begin at 1"),
+            (json!({"revision": 0}), "start at 1"),
             (json!({"as_of": "noon"}), "as_of: `noon` is not a time"),
-            (json!({"mode": "log", "revision": 7}), "the mode `log`"),
+            (json!({"mode": "log", "revision": 7}), "with mode `log`"),
         ] {
             event["cluster"] = "k8s.example.com".into();
             let event = serde_json::from_value(event).unwrap();

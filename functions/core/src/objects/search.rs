@@ -31,7 +31,7 @@ pub fn not_found(
             None => String::new(),
         };
         let message = text![
-            "{etcd_cluster} has no recovery point{before} that can be read",
+            "{etcd_cluster} has no readable recovery point{before}",
             others
         ];
         return Refusal::new(RefusalKind::NoSuchRecoveryPoint, message);
@@ -43,7 +43,7 @@ pub fn not_found(
         ..Event::default()
     };
     let message = text![
-        "none of the {read} recovery points of {etcd_cluster} that can be read has this object",
+        "none of the {read} readable recovery points of {etcd_cluster} contains this object",
         others,
         ". Check its ",
         field!(objects.kind),
@@ -51,7 +51,7 @@ pub fn not_found(
         field!(objects.name),
         " and ",
         field!(objects.namespace),
-        ". To see what there is, ",
+        ". To list the available objects, ",
         Remedy::send(list),
     ];
     Refusal::new(RefusalKind::NoSuchObject, message)
@@ -82,7 +82,7 @@ pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Steps {
             namespace: Some(namespace.name.clone()),
             ..get_all.clone()
         };
-        steps.push(step_to_get("the namespace with all that was in it", event));
+        steps.push(step_to_get("the namespace and its contents", event));
     }
     if !found.iter().all(Named::is_namespace) {
         steps.push(step_to_get("it", get));
@@ -92,7 +92,7 @@ pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Steps {
             kind: Some(definition.name.clone()),
             ..get_all.clone()
         };
-        steps.push(step_to_get("the objects of this definition", event));
+        steps.push(step_to_get("this CRD's objects", event));
     }
     steps.into_iter().collect()
 }

@@ -130,13 +130,15 @@ impl Key {
     ) -> Result<Self, InvalidInput> {
         let written = entry["secret"].as_str().unwrap_or_default();
         let Some(secret) = from_base64(written) else {
-            return Err("is not in base64".to_owned().into());
+            return Err("is not valid base64".to_owned().into());
         };
         if !lengths.contains(&secret.len()) {
-            return Err(format!("has {} bytes. Accepted are {lengths:?}", secret.len()).into());
+            return Err(
+                format!("has {} bytes. Valid lengths are {lengths:?}", secret.len()).into(),
+            );
         }
         let Some(name) = entry["name"].as_str() else {
-            return Err("has no `name` that is text".to_owned().into());
+            return Err("has no `name` string".to_owned().into());
         };
         Ok(Self {
             provider,
@@ -224,7 +226,7 @@ impl Sealed {
             ]
         } else {
             text![
-                "To decrypt it in a terminal, give --encryption-config the API server's \
+                "To decrypt it, use the CLI with --encryption-config and the API server's \
                  EncryptionConfiguration, which must contain this key"
             ]
         };

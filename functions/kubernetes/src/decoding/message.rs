@@ -186,7 +186,7 @@ impl Decoder {
             }
             Err(NotRead::Malformed) => {
                 self.unknown
-                    .insert("the form of an embedded object".to_owned());
+                    .insert("the format of an embedded object".to_owned());
                 Ok(Value::Null)
             }
         }

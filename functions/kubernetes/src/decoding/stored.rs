@@ -15,8 +15,8 @@ use crate::kinds::identity::Kind;
 
 /// What somebody can do about an object in CBOR.
 pub(crate) const CBOR_ADVICE: &str = "An API server on a restored copy of etcd can read CBOR. To \
-    make later backups readable, turn off the API server's feature gate CBORServingAndStorage, \
-    and write each object again";
+                                      make future backups readable, disable the API server's \
+                                      CBORServingAndStorage feature gate and rewrite each object";
 
 /// An object that was read.
 #[derive(Debug, Clone, PartialEq)]

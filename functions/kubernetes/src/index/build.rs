@@ -160,7 +160,7 @@ impl Index {
         if !unread.is_empty() {
             let which = printable::list(&unread);
             self.doubts.push(format!(
-                "the labels of these objects cannot be read. If they are encrypted, give the keys \
+                "the labels of these objects cannot be read. If they are encrypted, pass the keys \
                  with --encryption-config: {which}"
             ));
         }

@@ -37,7 +37,7 @@ pub enum NoIndex {
     #[error(transparent)]
     Fault(#[from] DataError),
     /// Several API servers share it, with these prefixes, and none was chosen.
-    #[error("several API servers keep their objects in this etcd, each under its prefix: {}", printable::list(.0))]
+    #[error("several API servers share this etcd, each with its own prefix: {}", printable::list(.0))]
     Shared(Vec<String>),
 }
 

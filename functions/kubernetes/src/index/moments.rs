@@ -48,7 +48,7 @@ impl Moments {
                     });
                 }
             }
-            let why = format!("the history does not reach the revision {revision}");
+            let why = format!("the history does not cover revision {revision}");
             Err(DataError::Unsupported(why))
         };
         let usual = reached(usual)?;
@@ -80,7 +80,7 @@ impl Moments {
         {
             Some(history) => Ok(history),
             None => Err(DataError::Missing(format!(
-                "the history from the revision {start}"
+                "the history from revision {start}"
             ))),
         }
     }

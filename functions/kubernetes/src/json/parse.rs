@@ -11,7 +11,7 @@ pub const DEEPEST: usize = 500;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum NotRead {
     /// It has this many levels.
-    #[error("it has {0} levels, and at most {DEEPEST} are read")]
+    #[error("it is nested {0} levels deep, and the limit is {DEEPEST}")]
     TooDeep(usize),
     /// It is not JSON.
     #[error("it is not JSON")]

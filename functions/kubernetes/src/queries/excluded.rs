@@ -22,7 +22,7 @@ impl Index {
         let mut warnings = Vec::new();
         if !excluded.is_empty() {
             let which = printable::list(&excluded);
-            let message = text!["left out because of ", field!(objects.exclude), ": {which}"];
+            let message = text!["skipped because of ", field!(objects.exclude), ": {which}"];
             warnings.push(Warning::new(WarningType::ObjectsLeftOut, message));
         }
         if !unmatched.is_empty() {

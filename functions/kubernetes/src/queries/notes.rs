@@ -22,7 +22,7 @@ pub(crate) fn nothing_found() -> Warning {
         field!(objects.kind),
         " and ",
         field!(objects.name),
-        ": a list of the objects shows what there is",
+        ", or list the objects to see what is available",
     ];
     Warning::new(WarningType::ObjectsLeftOut, message)
 }
@@ -99,12 +99,12 @@ impl ObjectNote {
     fn message(&self, which: &str) -> Text {
         match self {
             Self::Leaving => text![
-                "these objects were already being deleted, so their contents may be missing. Take \
+                "these objects were already being deleted, so their contents may be missing. Use \
                  an earlier recovery point or file for them: {which}"
             ],
             Self::EarlyVersion(version) => Text::from(format!(
-                "stored as {}; if your API server no longer accepts that version, use the plugin \
-                 `kubectl convert`: {which}",
+                "stored as {}; if your API server no longer accepts that version, use the \
+                 `kubectl convert` plugin: {which}",
                 printable::value(version)
             )),
             Self::Large => {
@@ -116,8 +116,8 @@ impl ObjectNote {
             Self::Unread(why) => text![why.message(), ": {which}"],
             Self::Managed => text![
                 "apply this with `kubectl apply --server-side --field-manager=undelete`, or the \
-                 next usual apply may delete data. A file brings back neither owners nor field \
-                 managers, so Helm may meet conflicts. `etcd-backup undelete` brings back both",
+                 next regular apply may delete data. A file restores neither owners nor field \
+                 managers, so Helm may report conflicts. `etcd-backup undelete` restores both",
             ],
             Self::UnknownField(field) => Text::from(format!(
                 "this version of etcd-backup does not know {}, so it is missing from these \
@@ -125,7 +125,7 @@ impl ObjectNote {
                 printable::sentence(field)
             )),
             Self::Lost(Loss::VolumeData) => text![
-                "these claims get new volumes, so the data of their old volumes do not come back: \
+                "these claims get new volumes, so the data on their old volumes is not restored: \
                  {which}"
             ],
             Self::Lost(Loss::Binding) => text![
@@ -133,16 +133,16 @@ impl ObjectNote {
                  volume, as `etcd-backup undelete` would: {which}",
             ],
             Self::Lost(Loss::Address) => {
-                text!["a load balancer's address and the ports on the nodes may change: {which}"]
+                text!["load balancer addresses and node ports may change: {which}"]
             }
             Self::Lost(Loss::Schema) => text![
-                "these definitions kept unknown fields in a way that `v1` forbids, so their \
-                 schemas now say `x-kubernetes-preserve-unknown-fields`. If the API server \
-                 refuses a schema, take the definition from its source: {which}",
+                "these CRDs preserved unknown fields in a way that `v1` forbids, so their schemas \
+                 now set `x-kubernetes-preserve-unknown-fields`. If the API server rejects a \
+                 schema, reinstall the CRD from its source: {which}",
             ],
             Self::Lost(Loss::Operation) => text![
-                "Argo CD had not finished an operation of these Applications. The operation is \
-                 dropped, because it may prune what is newer: {which}"
+                "these Argo CD Applications had an unfinished operation. It is dropped, because \
+                 it could prune newer objects: {which}"
             ],
             Self::Secret => text![
                 "Secrets are only returned with ",
@@ -150,19 +150,19 @@ impl ObjectNote {
                 ": {which}"
             ],
             Self::LeftOut(LeftOut::Owned) => text![
-                "left out, because their owners make them again. To get one anyway, ask for it by ",
+                "skipped, because their owners recreate them. To get one anyway, select it with ",
                 field!(objects.name),
                 ": {which}"
             ],
             Self::LeftOut(LeftOut::Finished) => text![
-                "left out, because they had finished, and would run again. To get one anyway, ask \
-                 for it by ",
+                "skipped, because they had finished and would run again. To get one anyway, \
+                 select it with ",
                 field!(objects.name),
                 ": {which}",
             ],
             Self::LeftOut(LeftOut::MadeByCluster) => text![
-                "left out, because a cluster makes these itself. If you made or changed one, ask \
-                 for it by ",
+                "skipped, because the cluster creates them automatically. If you created or \
+                 changed one, select it with ",
                 field!(objects.name),
                 ": {which}",
             ],

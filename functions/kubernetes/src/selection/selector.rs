@@ -23,13 +23,13 @@ impl FromStr for Selector {
 
     fn from_str(text: &str) -> Result<Self, InvalidInput> {
         const FORMS: &str = "key=value, key!=value, 'key in (a,b)', 'key notin (a,b)', key or \
-                             '!key', with commas between them";
+                             '!key', separated by commas";
         let requirements: Option<Vec<_>> =
             split_outside_lists(text).map(Requirement::read).collect();
         match requirements {
             Some(requirements) if !requirements.is_empty() => Ok(Self(requirements)),
             _ => Err(format!(
-                "`{}` is not a label selector. Write {FORMS}",
+                "`{}` is not a label selector. Use {FORMS}",
                 printable::value(text)
             )
             .into()),

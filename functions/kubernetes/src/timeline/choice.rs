@@ -142,12 +142,12 @@ impl<'c> ObjectChooser<'c> {
 
     /// One for each resource whose objects could not be read.
     pub(super) fn doubts(&self) -> Vec<String> {
-        const CONSEQUENCE: &str = "so their labels, owners and Helm releases are not known, and a \
-                                   deletion may have begun earlier than it seems";
+        const CONSEQUENCE: &str = "so their labels, owners and Helm releases are unknown, and a \
+                                   deletion may have started earlier than shown";
         let mut doubts = Vec::new();
         for resource in &self.unreadable {
             doubts.push(format!(
-                "some {} cannot be read, {CONSEQUENCE}. If they are encrypted, give the keys with \
+                "some {} cannot be read, {CONSEQUENCE}. If they are encrypted, pass the keys with \
                  --encryption-config",
                 printable::value(resource)
             ));

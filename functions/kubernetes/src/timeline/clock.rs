@@ -55,8 +55,8 @@ impl Silence {
             None => format!("after {from:.0}"),
         };
         format!(
-            "the control plane renewed no Lease in this etcd cluster {period}, so the writes of \
-             that period have no times"
+            "the control plane renewed no Lease in this etcd cluster {period}, so writes in that \
+             time range have no timestamps"
         )
     }
 }
@@ -257,13 +257,13 @@ impl Clock {
     pub fn doubts(&self) -> Vec<String> {
         let mut doubts = Vec::new();
         if self.renewals.has_encrypted {
-            let doubt = "the Leases from which the history gets its times are encrypted. Give the \
+            let doubt = "the Leases that provide the history's timestamps are encrypted. Pass the \
                          keys with --encryption-config";
             doubts.push(doubt.to_owned());
         }
         if self.has_wrong_times {
-            let doubt = "the clocks of the control plane have differed by more than a minute, so \
-                         times may be wrong";
+            let doubt =
+                "the control-plane clocks differed by more than a minute, so times may be wrong";
             doubts.push(doubt.to_owned());
         }
         if !self.is_missing() {

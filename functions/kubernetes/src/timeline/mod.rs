@@ -123,7 +123,7 @@ impl Timeline {
         let end = self.start.unwrap_or(reach.last);
         if reach.last < end {
             let last = reach.last;
-            let why = format!("one history ends at revision {last}, and the next begins at {end}");
+            let why = format!("one history ends at revision {last}, and the next starts at {end}");
             return Err(DataError::Unsupported(why).into());
         }
 
@@ -178,9 +178,9 @@ impl Timeline {
         } else {
             self.changes_missing_until.get_or_insert(end);
             self.doubts.insert(format!(
-                "the objects were written more than {MOST_WRITES} times between the revisions {} \
-                 and {end}, so only their deletions are known there, and not their changes. To \
-                 get the changes too, select fewer objects by their namespace or their name",
+                "the objects were written more than {MOST_WRITES} times between revisions {} and \
+                 {end}, so only their deletions are known in that range. To see the changes too, \
+                 select fewer objects by namespace or name",
                 reach.first
             ));
         }
@@ -248,8 +248,8 @@ impl Timeline {
         }
         Err(Refusal::invalid(text![
             "the objects were written more than {MOST_WRITES} times between two points, so \
-             --overwrite cannot follow their changes. Select fewer objects by their namespace or \
-             their name. Without --overwrite, deleted objects still come back"
+             --overwrite cannot track their changes. Select fewer objects by namespace or name. \
+             You can still restore deleted objects without --overwrite"
         ]))
     }
 
@@ -272,8 +272,8 @@ impl Timeline {
         doubts.extend(self.clock.doubts());
         if self.start.is_some() && self.clock.is_missing() {
             doubts.push(format!(
-                "no Lease of the control plane tells the time, so deletions count as a single \
-                 accident if they begin within {REVISIONS_IN_A_MINUTE} revisions of each other"
+                "no control-plane Lease provides timestamps, so deletions are grouped into one \
+                 incident if they start within {REVISIONS_IN_A_MINUTE} revisions of each other"
             ));
         }
         doubts

@@ -32,9 +32,9 @@ impl fmt::Display for Unseen {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (what, name) = match self {
             Self::Namespace(name) => ("namespace", name),
-            Self::Kind(name) => ("object of the kind", name),
-            Self::Manager(name) => ("change of these objects by", name),
-            Self::Name(name) => ("object with the name", name),
+            Self::Kind(name) => ("object of kind", name),
+            Self::Manager(name) => ("change to these objects by", name),
+            Self::Name(name) => ("object named", name),
         };
         let name = printable::value(name);
         write!(f, "the history has no {what} {name}. Check the spelling")

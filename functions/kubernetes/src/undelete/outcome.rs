@@ -39,39 +39,42 @@ impl Outcome {
 /// Why an object need not come back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SkipReason {
-    #[error("the cluster makes it itself")]
+    #[error("the cluster creates it automatically")]
     Automatic,
-    #[error("its owner makes it again if it is needed")]
+    #[error("its owner recreates it if needed")]
     Owned,
-    #[error("it had ended, and would run again")]
+    #[error("it had finished and would run again")]
     Ended,
-    #[error("it had ended, and its ttlSecondsAfterFinished have passed")]
+    #[error("it had finished, and its ttlSecondsAfterFinished has expired")]
     Expired,
     #[error(
-        "its reclaim policy was to delete its disk with its claim. If the disk still exists, ask \
-         for the volume by --name"
+        "its reclaim policy was to delete its disk with its claim. If the disk still exists, \
+         select the volume with --name"
     )]
     DiskDeleted,
-    #[error("you have excluded it")]
+    #[error("you excluded it")]
     Excluded,
-    #[error("you have excluded its owner")]
+    #[error("you excluded its owner")]
     OwnerExcluded,
-    #[error("it or its owner was already being deleted. To bring it back, ask for it by --name")]
+    #[error("it or its owner was already being deleted. To restore it, select it with --name")]
     Leaving,
     #[error(
-        "Helm has changed the release since, and this record would falsify the release's history"
+        "Helm has since changed the release, and this record would corrupt the release history"
     )]
     NewerRelease,
-    #[error("its data were not retained, or belong to another VolumeSnapshot now")]
+    #[error("its data was not retained, or now belongs to another VolumeSnapshot")]
     SnapshotGone,
-    #[error("it was deleted after the period that is taken back")]
+    #[error("it was deleted after the time range being reverted")]
     DeletedLater,
     #[error(
-        "its deletion was routine, or had begun before the period. To bring it back, ask for it by \
-         --name"
+        "its deletion was expected churn, or started before the time range. To restore it, select \
+         it with --name"
     )]
     OutsidePeriod,
-    #[error("a period leaves such a change alone. To take it back, ask for the object by --name")]
+    #[error(
+        "reverting a time range skips this kind of change. To revert it, select the object with \
+         --name"
+    )]
     Spared,
 }
 
@@ -94,31 +97,31 @@ pub(crate) enum Obstacle {
     #[error("{}", .0.message().as_str())]
     Unread(NoObject),
     #[error(
-        "{object} is still being deleted. Wait until it is gone, or remove what holds it: \
+        "{object} is still being deleted. Wait until it is gone, or remove what blocks it: \
          {holders}"
     )]
     Leaving { object: Identity, holders: String },
     #[error(
         "{object} is still being deleted, and volumes are at risk. First set their reclaim policy \
-         to Retain. Only then wait until it is gone, or remove what holds it: {holders}"
+         to Retain. Only then wait until it is gone, or remove what blocks it: {holders}"
     )]
     LeavingWithVolumes { object: Identity, holders: String },
-    #[error("it was changed again, and taking it back would lose the new value of {fields}")]
+    #[error("it was changed again, and reverting it would lose the new value of {fields}")]
     ChangedAgain {
         fields: String,
         moment: Option<Moment>,
     },
-    #[error("somebody has changed {0} since the plan was made, so nothing of it was written")]
+    #[error("{0} changed after the plan was created, so the object was not written")]
     ChangedSincePlan(String),
     #[error(
-        "it would shrink, and then delete claims, because its policy whenScaled is Delete. If you \
-         want that, first shrink it with kubectl"
+        "it would scale down and delete claims, because its whenScaled policy is Delete. If you \
+         want that, first scale it down with kubectl"
     )]
     DeletesClaims { kubectl: Vec<String> },
     #[error(
         "the API server cannot change it in place: {message}. Delete it with `kubectl delete \
-         --cascade=orphan`, and then run exactly the command for its old version. A command \
-         without a moment would bring back what you have just deleted"
+         --cascade=orphan`, then run the exact command shown for its old version. A command \
+         without a time or revision would restore what you just deleted"
     )]
     Immutable {
         message: String,
@@ -135,26 +138,24 @@ pub(crate) enum Obstacle {
          convert it"
     )]
     Unserved(String),
-    #[error("it needs {0}, which has not come back")]
+    #[error("it needs {0}, which was not restored")]
     Needs(Identity),
-    #[error(
-        "it is held back until {0} is there, because it might otherwise create that object anew"
-    )]
+    #[error("it is held back until {0} exists, because it might otherwise recreate that object")]
     HeldBack(Identity),
     #[error(
         "a claim cannot be bound to another volume, and undelete never deletes a claim. The \
          claim's volume was {0}"
     )]
     OtherVolume(String),
-    #[error("the API server refused it: {0}")]
+    #[error("the API server rejected it: {0}")]
     Refused(String),
-    #[error("no controller has taken it up. Check that kube-controller-manager runs")]
+    #[error("no controller has picked it up. Check that kube-controller-manager is running")]
     NoController,
-    #[error("the API server does not serve this definition: {0}")]
+    #[error("the API server does not serve this CRD: {0}")]
     NotEstablished(String),
-    #[error("somebody has deleted it again")]
+    #[error("it was deleted again")]
     DeletedAgain,
-    #[error("the run has stopped: {0}")]
+    #[error("the run stopped: {0}")]
     Stopped(String),
 }
 
@@ -188,109 +189,108 @@ impl Obstacle {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Caution {
     #[error(
-        "these objects were already being deleted, so the snapshot may lack what they held. \
-         Undelete from an earlier snapshot too"
+        "these objects were already being deleted, so their contents may be missing from the \
+         snapshot. Undelete from an earlier snapshot too"
     )]
     Leaving,
     #[error(
-        "these objects were already being deleted in the snapshot, so they are left out. To bring \
-         one back, ask for it by --name"
+        "these objects were already being deleted in the snapshot, so they are skipped. To \
+         restore one, select it with --name"
     )]
     LeftOutLeaving,
     #[error(
-        "these objects were changed, and then deleted. With --overwrite, they come back as they \
-         were before the change, and without it as they were before the deletion"
+        "these objects were changed, and then deleted. With --overwrite, they are restored to \
+         their state before the change; without it, to their state before the deletion"
     )]
     ChangedAndDeleted,
     #[error(
-        "the history has not seen the last changes of these objects, and they are taken back too, \
-         even if they were a repair"
+        "the latest changes to these objects are not in the history. They are reverted too, even \
+         if they were fixes"
     )]
     Unseen,
     #[error(
-        "Helm keeps the values of the upgrade that is taken back, so `helm upgrade --reuse-values` \
-         would repeat it. To return the whole release to its state before, without any later \
-         upgrade, run"
+        "Helm keeps the values of the reverted upgrade, so `helm upgrade --reuse-values` would \
+         repeat it. To roll back the whole release, including any later upgrades, run"
     )]
     UpgradeStays,
     #[error(
-        "a period leaves alone what may be the work of programs, new objects, CRDs and the \
-         suspension of GitOps. So these objects keep their changes, unless you give their --name"
+        "reverting a time range skips changes that may be automated, new objects, CRDs and GitOps \
+         suspensions. These objects keep their changes unless you select them with --name"
     )]
     Spared,
-    #[error("these objects were deleted after the period, so they stay deleted")]
+    #[error("these objects were deleted after the time range, so they stay deleted")]
     DeletedLater,
     #[error(
-        "these claims get new, empty volumes, although their old ones still exist with the policy \
-         Delete. To save the data of an old volume, first set its \
-         spec.persistentVolumeReclaimPolicy to Retain, and undelete the claim only then"
+        "these claims get new, empty volumes, although their old ones still exist with the Delete \
+         policy. To keep an old volume's data, set its spec.persistentVolumeReclaimPolicy to \
+         Retain before you undelete the claim"
     )]
     DoomedVolume,
-    #[error("these claims get new, empty volumes, because the policy of their old ones was Delete")]
+    #[error("these claims get new, empty volumes, because their old ones had the Delete policy")]
     NewVolume,
     #[error("these claims stay Pending, because other claims have taken their volumes")]
     VolumeTaken,
     #[error(
-        "no retained VolumeSnapshotContent has the data of these VolumeSnapshots any more, so \
-         they are left out"
+        "these VolumeSnapshots are skipped, because no retained VolumeSnapshotContent still has \
+         their data"
     )]
     SnapshotGone,
-    #[error("these objects will not work, because they need an object that you have excluded")]
+    #[error("these objects will not work, because they need an object that you excluded")]
     NeedsExcluded,
-    #[error("the API server warns: {0}. The warning is about")]
+    #[error("the API server warns: {0}. Affected objects")]
     FromServer(String),
     #[error(
-        "these objects were made anew since, with different contents. Only --overwrite replaces \
-         them, and never a claim or a volume"
+        "these objects have since been recreated with different contents. Only --overwrite \
+         replaces them, and it never replaces a claim or volume"
     )]
     MadeAnew,
     #[error(
-        "Helm counts these releases as uninstalled, so `helm upgrade` fails although their \
-         objects are back. To mend that, run"
+        "Helm considers these releases uninstalled, so `helm upgrade` fails even with their \
+         objects restored. To fix that, run"
     )]
     Uninstalled,
     #[error(
-        "Helm has changed these releases since the snapshot, so their records stay as they are. \
-         `helm rollback` takes a release back"
+        "Helm has changed these releases since the snapshot, so their records are left unchanged. \
+         Use `helm rollback` to revert a release"
     )]
     NewerRelease,
     #[error(
-        "you may not list the records of these releases, so their old records come back even if \
-         Helm has changed the releases since. Check `helm history` afterwards"
+        "you lack permission to list the records of these releases, so their old records are \
+         restored even if Helm has since changed the releases. Check `helm history` afterwards"
     )]
     UnknownRelease,
     #[error(
-        "these Jobs and Pods had not ended in the snapshot, so they run again, even if they have \
-         ended since"
+        "these Jobs and Pods had not finished in the snapshot, so they run again, even if they \
+         have since finished"
     )]
     RunsAgain,
     #[error(
-        "Argo CD had not finished an operation of these Applications. The operation is dropped, \
-         because it may prune what is newer. If you want it, sync the Applications again"
+        "these Argo CD Applications had an unfinished operation. It is dropped, because it could \
+         prune newer objects. To rerun it, sync the Applications again"
     )]
     OperationDropped,
     #[error(
-        "the snapshot controller would not bind the old VolumeSnapshotContent of these \
-         VolumeSnapshots again, so each gets a second VolumeSnapshotContent for the same data. \
-         Keep the policy Retain on both"
+        "the snapshot controller would not rebind the old VolumeSnapshotContent of these \
+         VolumeSnapshots, so each gets a second VolumeSnapshotContent for the same data. Keep the \
+         Retain policy on both"
     )]
     SecondContent,
-    #[error("these objects have no owner now, because their owner does not come back")]
+    #[error("these objects have no owner now, because their owner is not being restored")]
     OwnerGone,
     #[error(
         "these Secrets get new tokens, which you must pass on to their users outside the cluster"
     )]
     NewToken,
-    #[error("these Services may get new load balancers, with other addresses")]
+    #[error("these Services may get new load balancers with different addresses")]
     LoadBalancer,
-    #[error("these Services have another address or node port, because the old one was taken")]
+    #[error("these Services have a different address or node port, because the old one was taken")]
     OtherAddress,
-    #[error("these Services have other node ports than their old versions had")]
+    #[error("these Services have different node ports from their old versions")]
     OtherNodePort,
     #[error("the tokens that were issued for these ServiceAccounts no longer work")]
     OldTokens,
     #[error(
-        "these definitions kept unknown fields in a way that v1 forbids, so their schemas now say \
+        "these CRDs preserved unknown fields in a way that v1 forbids, so their schemas now set \
          x-kubernetes-preserve-unknown-fields"
     )]
     Schema,
@@ -301,7 +301,8 @@ pub(crate) enum Caution {
     #[error("no object matches these values of --exclude, so check their spelling")]
     UnmatchedExclusion,
     #[error(
-        "these objects exist, but wait for an object that has failed. The next run finishes them"
+        "these objects exist, but are waiting for an object that failed. The next run finishes \
+         them"
     )]
     Unfinished,
 }

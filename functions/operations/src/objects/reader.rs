@@ -56,9 +56,9 @@ pub struct Read {
 }
 
 /// Why a database has nothing at all.
-const NO_KEYS: &str = "the database has no keys. Its etcd is new, or it keeps data of etcd v2, \
-                       which lie outside the database: `etcdctl migrate` of etcd 3.4 or older \
-                       converts a copy of its data directory";
+const NO_KEYS: &str = "the database has no keys. Either this etcd is new, or it holds etcd v2 \
+                       data, which is stored outside the database. To convert v2 data, run \
+                       `etcdctl migrate` (etcd 3.4 or older) on a copy of the data directory";
 
 /// The way to the snapshots, during one run.
 #[derive(Clone, Copy)]
@@ -259,7 +259,7 @@ impl Reader<'_> {
                 }
                 Err(ObjectsError::Refused(Refusal { kind, message })) => {
                     let message = text![best.snapshot.to_string(), ": ", message];
-                    damaged.push((best.slot, text!["passed over: ", &message]));
+                    damaged.push((best.slot, text!["skipped: ", &message]));
                     chooser.refuse(best, Refusal::new(kind, message));
                 }
                 Err(failed) => return Err(failed),
@@ -281,7 +281,7 @@ impl Reader<'_> {
         } = candidate;
         aws.run
             .sink
-            .progress(Progress::Doing(&format!("Reading {snapshot}, of {slot}")));
+            .progress(Progress::Doing(&format!("Reading {snapshot} from {slot}")));
         let (findings, db) =
             downloaded_database(&aws.objects.ebs, snapshot, aws.limits(MEMORY)).await?;
         let Some(db) = db else {
@@ -326,7 +326,7 @@ pub(super) fn incomplete(why: Text) -> Warning {
 }
 
 pub(super) fn unnamed() -> Refusal {
-    Refusal::invalid("no database is named")
+    Refusal::invalid("no database was specified")
 }
 
 pub(super) async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<ListedSnapshots, AwsError> {

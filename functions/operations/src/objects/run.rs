@@ -71,7 +71,7 @@ fn fitting(mut log: Log) -> Log {
     let listed = log.changes.len();
     log.warnings.push(incomplete(text![
         "only the newest {listed} changes are listed, because a function cannot return more. To \
-         see others, give ",
+         see others, specify ",
         field!(objects.until),
         " or ",
         field!(objects.namespace)
@@ -84,14 +84,13 @@ fn fitting(mut log: Log) -> Log {
 #[must_use]
 pub fn too_long() -> Refusal {
     let message = text![
-        "the result has more than {MOST_RESPONSE} bytes, the most that a function can return. Ask \
-         for one ",
+        "the result exceeds the Lambda response limit of {MOST_RESPONSE} bytes. Select a single ",
         field!(objects.namespace),
         ", ",
         field!(objects.kind),
         " or ",
         field!(objects.name),
-        ". Or use the command `etcd-backup objects` without --invoke, which has no such limit",
+        ". Or run `etcd-backup objects` without --invoke, which has no such limit",
     ];
     Refusal::new(RefusalKind::AnswerTooLong, message)
 }
@@ -326,8 +325,8 @@ fn warning_of_checksum(file: &Opened) -> Option<Warning> {
     match file.has_wrong_checksum() {
         Ok(false) => None,
         Ok(true) => Some(incomplete(text![
-            "{name}: is damaged, because its SHA-256 is wrong. Objects may be missing or have \
-             wrong values. Take another copy, or check each object before you use it"
+            "{name}: is damaged: its SHA-256 does not match. Objects may be missing or have wrong \
+             values. Use another copy, or check each object before you use it"
         ])),
         Err(why) => Some(incomplete(text!["{why}, so its SHA-256 was not checked"])),
     }

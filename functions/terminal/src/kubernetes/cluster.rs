@@ -45,7 +45,7 @@ impl Cluster {
         let address = server.in_words();
         let login = Login::begin(server, user)
             .await
-            .map_err(|why| format!("the context `{name}`: {why}"))?;
+            .map_err(|why| format!("context `{name}`: {why}"))?;
         Ok(Self {
             login,
             context: name,

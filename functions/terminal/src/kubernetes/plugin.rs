@@ -68,19 +68,19 @@ impl Plugin {
         self.output()
             .await
             .and_then(|output| self.credentials_in(&output))
-            .map_err(|what| format!("the kubeconfig's plugin for credentials {what}").into())
+            .map_err(|what| format!("the kubeconfig's credential plugin {what}").into())
     }
 
     async fn output(&self) -> Result<Vec<u8>, InvalidInput> {
         let child = self.command()?.spawn().map_err(|error| {
             let hint = self.config.install_hint.as_deref().unwrap_or("Install it");
-            format!("(`exec`) does not start: {error}. {}", hint.trim())
+            format!("(`exec`) failed to start: {error}. {}", hint.trim())
         })?;
         match timeout(LONGEST_RUN, child.wait_with_output()).await {
             Ok(Ok(output)) if output.status.success() => Ok(output.stdout),
-            Ok(Ok(output)) => Err(format!("has failed ({})", output.status).into()),
-            Ok(Err(error)) => Err(format!("has failed ({error})").into()),
-            Err(_) => Err(format!("has not ended within {} s", LONGEST_RUN.as_secs()).into()),
+            Ok(Ok(output)) => Err(format!("failed ({})", output.status).into()),
+            Ok(Err(error)) => Err(format!("failed ({error})").into()),
+            Err(_) => Err(format!("timed out after {} s", LONGEST_RUN.as_secs()).into()),
         }
     }
 
@@ -120,10 +120,10 @@ impl Plugin {
     }
 
     fn credentials_in(&self, output: &[u8]) -> Result<Credentials, InvalidInput> {
-        const NOTHING: &str = "has printed no credentials";
+        const NOTHING: &str = "printed no credentials";
         let printed: ExecCredential = serde_saphyr::from_slice(output).map_err(|_| NOTHING)?;
         if Some(printed.api_version) != self.config.api_version {
-            return Err("has printed another `apiVersion` than the kubeconfig names"
+            return Err("printed an `apiVersion` that does not match the kubeconfig"
                 .to_owned()
                 .into());
         }
@@ -134,7 +134,7 @@ impl Plugin {
         let mut identity = None;
         if !certificate.is_empty() || !key.is_empty() {
             let read = ClientCertificate::read(certificate.as_bytes(), key.as_bytes());
-            identity = Some(read.map_err(|why| format!("has run, but {why}"))?);
+            identity = Some(read.map_err(|why| format!("ran, but {why}"))?);
         }
         if token.is_none() && identity.is_none() {
             return Err(NOTHING.to_owned().into());

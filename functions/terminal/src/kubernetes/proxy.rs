@@ -20,7 +20,7 @@ pub(super) fn choose(own: Option<&str>, server: &Uri) -> Result<Option<Intercept
         .any(|scheme| address.to_lowercase().starts_with(scheme));
     match Matcher::builder().all(address).build().intercept(server) {
         Some(proxy) if has_usual_scheme || own.is_none() => Ok(Some(proxy)),
-        _ => Err("the address of the proxy must begin with http://, https:// or socks5://".into()),
+        _ => Err("the proxy URL must start with http://, https:// or socks5://".into()),
     }
 }
 

@@ -50,7 +50,7 @@ impl Cluster {
         let version = self.read::<Info>("/version").await?.git_version;
         let Some(minor_version) = minor_of(&version) else {
             return Err(ApiError::Down(format!(
-                "it reports `{version}`, which is not a version of Kubernetes"
+                "it reports `{version}`, which is not a Kubernetes version"
             )));
         };
         let listed: APIGroupList = self.read("/apis").await?;

@@ -125,8 +125,8 @@ fn with_causes(error: &(dyn Error + 'static)) -> String {
         // Our own check of certificates has said it all.
         Some(rustls::Error::Other(distrust)) => return distrust.to_string(),
         Some(rustls::Error::AlertReceived(AlertDescription::HandshakeFailure)) => {
-            return "it has ended the handshake of TLS. It may want a client certificate, or have a \
-                 key of the kind P-521, which is not supported"
+            return "it aborted the TLS handshake. It may require a client certificate, or use a \
+                    P-521 key, which is not supported"
                 .to_owned();
         }
         _ => {}

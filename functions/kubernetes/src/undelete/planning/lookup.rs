@@ -155,7 +155,7 @@ impl Lookup<'_> {
         }
         holders.extend(Metadata::of(&live).finalizers);
         let holders = if holders.is_empty() {
-            "nothing is named".to_owned()
+            "none reported".to_owned()
         } else {
             holders.join("; ")
         };

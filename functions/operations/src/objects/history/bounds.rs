@@ -184,17 +184,17 @@ impl Histories<'_> {
     }
 
     fn not_seen(&self, bounds: Bounds, parts: &[Seen], gap: Option<&Start>) -> ObjectsError {
-        let mut why = text!["the history does not have all of that period"];
+        let mut why = text!["the history does not cover the whole time range"];
         let mut ways = Vec::new();
         if let Some(start) = gap {
             why.push(reason_of(start));
         } else {
-            why.push(", because no snapshot was taken since");
+            why.push(", because there is no later snapshot");
             ways.extend(self.offer_of_fresh_point());
         }
         let offers = parts.iter().filter_map(|seen| bounds.flags_for(seen));
         for flags in offers.take(MOST_OFFERED) {
-            let offer: Text = text!["To take back a part that it has, ", Remedy::Again(flags)];
+            let offer: Text = text!["To revert a part that it covers, ", Remedy::Again(flags)];
             ways.push(offer);
         }
         no_such_moment(why, ways).into()

@@ -101,7 +101,7 @@ impl Histories<'_> {
     pub(super) fn offer_of_fresh_point(&self) -> Option<Text> {
         let again = Remedy::Again(switch(flag::FRESH));
         (self.reader.may_take_point && self.is_of_points())
-            .then(|| text!["To take a recovery point first, ", again])
+            .then(|| text!["To create a recovery point first, ", again])
     }
 
     /// The next older period.

@@ -39,7 +39,7 @@ impl LogRequest {
         let Some(since) = self.since else {
             return Ok(());
         };
-        check_is_dated(clock, since, text!["Leave out ", field!(objects.since)])
+        check_is_dated(clock, since, text!["Omit ", field!(objects.since)])
     }
 
     /// The same for `until`.
@@ -47,7 +47,7 @@ impl LogRequest {
         let Some(until) = self.until else {
             return Ok(());
         };
-        check_is_dated(clock, until, text!["Leave out ", field!(objects.until)])
+        check_is_dated(clock, until, text!["Omit ", field!(objects.until)])
     }
 }
 

@@ -35,8 +35,8 @@ impl Histories<'_> {
     pub(super) fn warn_of_reused_revisions(&self, period: &mut HistoryPeriod) {
         if self.has_restore() || (period.source.is_some() && period.may_follow_restore()) {
             period.warn(
-                "etcd was restored, so this revision number may have been used twice. These are \
-                 the objects of the newest history",
+                "etcd was restored, so this revision number may have been used twice. These \
+                 objects are from the newest history",
             );
         }
     }
@@ -90,13 +90,13 @@ impl Histories<'_> {
             after = Some((first, period.start));
         }
 
-        let mut why = text!["the history does not reach {time}"];
+        let mut why = text!["the history does not cover {time}"];
         let mut nearest = Vec::new();
         if let Some(before) = before {
             // A second means the last tick up to it, so the tick's own second would miss it.
             let second = next_second(before);
             nearest.push(text![
-                "To take the last moment before it, ",
+                "To use the closest earlier time, ",
                 again(field, second)
             ]);
         }
@@ -104,11 +104,11 @@ impl Histories<'_> {
             why.push(reason_of(&start));
             let second = next_second(first);
             nearest.push(text![
-                "To take the first moment after it, ",
+                "To use the closest later time, ",
                 again(field, second)
             ]);
         } else {
-            why.push(after_the_end("no snapshot was taken since", doubts));
+            why.push(after_the_end("there is no later snapshot", doubts));
             nearest.extend(self.offer_of_fresh_point());
         }
         Err(no_such_moment(why, nearest).into())
@@ -120,7 +120,7 @@ impl Histories<'_> {
         field: FieldName,
     ) -> Result<Read, ObjectsError> {
         self.skip_after_revision(revision, None).await?;
-        let mut why = text!["the history does not reach the revision {revision}"];
+        let mut why = text!["the history does not cover revision {revision}"];
         let mut nearest = Vec::new();
         let mut after = None;
         let mut doubts = Vec::new();
@@ -133,7 +133,7 @@ impl Histories<'_> {
             let reach = period.history.reach();
             if revision > reach.last {
                 nearest.push(text![
-                    "To take the last revision before it, ",
+                    "To use the closest earlier revision, ",
                     again(field, reach.last)
                 ]);
                 doubts = period.doubts();
@@ -149,7 +149,7 @@ impl Histories<'_> {
         if let Some((first, start)) = after {
             why.push(reason_of(&start));
             nearest.push(text![
-                "To take the first revision after it, ",
+                "To use the closest later revision, ",
                 again(field, first)
             ]);
         } else {
@@ -168,7 +168,7 @@ fn warn_of_silence(period: &mut HistoryPeriod, clock: &Clock, tick: Tick, time: 
         let (from, to) = (tick.time, next.time);
         period.warn(format!(
             "the control plane renewed no Lease from {from:.0} to {to:.0}, so the history has no \
-             times there. These are the objects as of {from:.0}"
+             timestamps in that range. These are the objects as of {from:.0}"
         ));
     }
 }
@@ -177,7 +177,7 @@ fn warn_of_silence(period: &mut HistoryPeriod, clock: &Clock, tick: Tick, time: 
 pub(super) fn reason_of(start: &Start) -> Text {
     match start {
         Start::Gap { why, .. } => text![": {why}"],
-        Start::Joined | Start::Oldest => text![", because the history begins later"],
+        Start::Joined | Start::Oldest => text![", because the history starts later"],
     }
 }
 
@@ -211,10 +211,10 @@ pub(super) fn no_clock(period: &HistoryPeriod, instead: FieldName) -> Refusal {
     let reach = period.history.reach();
     let (first, last) = (reach.first, reach.last);
     let why = text![
-        "the history has no times, because the control plane renews no Lease in it that can be \
-         read. If Leases are encrypted, their key is needed. Otherwise name a ",
+        "the history has no timestamps, because it contains no readable control-plane Lease \
+         renewals. If Leases are encrypted, their key is required. Otherwise specify ",
         instead,
-        ", such as one from {first} to {last}"
+        ", for example between {first} and {last}"
     ];
     Refusal::new(RefusalKind::NoSuchMoment, why)
 }
@@ -225,8 +225,8 @@ pub(super) fn check_is_dated(clock: &Clock, time: Timestamp, way_on: Text) -> Re
         return Ok(());
     }
     let why = text![
-        "the history has no times around {time:.0}, because the control plane renewed no Lease in \
-         this etcd cluster then, or the Leases are encrypted"
+        "the history has no timestamps around {time:.0}, because the control plane renewed no \
+         Lease in this etcd cluster then, or the Leases are encrypted"
     ];
     Err(no_such_moment(why, vec![way_on]))
 }
@@ -234,7 +234,7 @@ pub(super) fn check_is_dated(clock: &Clock, time: Timestamp, way_on: Text) -> Re
 /// The way on without times. `instead` is the field or flag that names a revision.
 pub(super) fn name_a_revision(instead: FieldName) -> Text {
     text![
-        "Name a ",
+        "Specify ",
         instead,
         " instead. `objects log` shows the revisions"
     ]

@@ -45,7 +45,9 @@ impl HistoryPart {
     /// All objects as they were at this revision.
     pub async fn read_at(&self, revision: i64, wanted: &Wanted) -> Result<Read, ObjectsError> {
         let period = self.periods.iter().rfind(|period| period.has(revision));
-        let period = period.ok_or(Refusal::invalid("the history lacks that moment"))?;
+        let period = period.ok_or(Refusal::invalid(
+            "the history does not cover that point in time",
+        ))?;
         period
             .read(self.timeline.clock().moment(revision), wanted)
             .await

@@ -160,7 +160,7 @@ pub(super) fn own_history(
         Err(NoReplay::Fault(DataError::Unreadable(unreadable))) => Err(unreadable.into()),
         Err(why) => {
             let doubt = format!(
-                "the writes of the last seconds may be missing, because etcd's log cannot be \
+                "the last few seconds of writes may be missing, because etcd's log cannot be \
                  used: {why}"
             );
             Ok((History::of_database(db)?, Some(doubt.into())))

@@ -182,7 +182,7 @@ impl<'a> PointCursor<'a> {
         };
         let start = Start::Gap {
             from: self.next_taken(),
-            why: "no snapshot that can be read covers that time".to_owned(),
+            why: "no readable snapshot covers that time".to_owned(),
             may_be_restore: false,
         };
         Ok(Some(HistoryPeriod { start, ..newer }))
@@ -254,7 +254,7 @@ impl<'a> PointCursor<'a> {
                     self.note_withheld(earlier_date, &why);
                     self.usable.remove(self.next);
                     let slot = earlier_date.slot;
-                    let why = format!("the recovery point {slot} cannot be read: {why}");
+                    let why = format!("recovery point {slot} cannot be read: {why}");
                     start = gap(why, false);
                 }
                 Err(NotReplayed::Failed { why, contradicts }) => {
@@ -284,7 +284,7 @@ impl<'a> PointCursor<'a> {
             Ok(newest) => newest,
             Err(ObjectsError::Refused(refusal)) => {
                 let mut period = period;
-                period.warn(text!["passed over: ", refusal.message]);
+                period.warn(text!["skipped: ", refusal.message]);
                 return Ok(period);
             }
             Err(failed) => return Err(failed),
@@ -296,7 +296,7 @@ impl<'a> PointCursor<'a> {
         if newest.history.reach().first > replayed_to {
             newest.start = Start::Gap {
                 from: None,
-                why: format!("{why}, and the logs of the others end before"),
+                why: format!("{why}, and the other members' logs end earlier"),
                 may_be_restore: false,
             };
         }

@@ -124,7 +124,7 @@ impl<'a> Snapshots<'a> {
                 }
                 // Another member's database may have stopped before the hole.
                 Err(NoReplay::Hole { from, to }) => {
-                    let why = format!("no member's log has the entries {from} to {to}");
+                    let why = format!("no member's log has entries {from} to {to}");
                     if !reasons.contains(&why) {
                         reasons.push(why);
                     }
@@ -294,7 +294,7 @@ impl<'a> Snapshots<'a> {
                 Err(fault) => {
                     end_unless_of_this_snapshot(&fault)?;
                     let snapshot = &candidate.snapshot;
-                    passed_over.push(incomplete(text!["passed over: {snapshot}: {fault}"]));
+                    passed_over.push(incomplete(text!["skipped: {snapshot}: {fault}"]));
                     last_failure = ObjectsError::from(fault).about(snapshot.as_str());
                 }
             }

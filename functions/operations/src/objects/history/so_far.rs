@@ -43,11 +43,11 @@ impl LogSoFar {
         });
         let start = match start.as_of {
             Some(time) => format!("{time:.0}"),
-            None => format!("the revision {}", start.revision),
+            None => format!("revision {}", start.revision),
         };
         let warning = incomplete(text![
-            "this log only goes back to {start}. Its oldest entries may have begun earlier, and a \
-             longer history may show that some entries are routine"
+            "this log only goes back to {start}. Its oldest entries may have started earlier, and \
+             a longer history may show that some entries are expected churn"
         ]);
         log.warnings.insert(0, warning);
         log

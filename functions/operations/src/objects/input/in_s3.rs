@@ -56,7 +56,7 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, In
     };
     if stored.bytes > LocalFile::LARGEST {
         return Err(format!(
-            "{place}: has {} bytes, and at most {} GiB are read",
+            "{place}: has {} bytes, and the limit is {} GiB",
             stored.bytes,
             LocalFile::LARGEST >> 30
         )
@@ -103,7 +103,7 @@ async fn in_folder(s3: &S3, folder: &ObjectAddress) -> Result<ObjectAddress, Inv
                 .rev()
                 .map(|key| key.strip_prefix(&prefix).unwrap_or(key));
             Err(format!(
-                "has {} files, and only one can be read. Name that one: {}",
+                "has {} files, and only one can be read. Specify one: {}",
                 several.len(),
                 first_of(last)
             )

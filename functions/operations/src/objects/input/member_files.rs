@@ -51,8 +51,8 @@ impl MemberFiles {
     pub(super) fn keep(&mut self, file: MemberFile, contents: OsFile) -> io::Result<()> {
         if self.0.values().map(BTreeMap::len).sum::<usize>() == MOST_FILES {
             return Err(io::Error::other(format!(
-                "the archive has more than {MOST_FILES} files of data directories. Unpack it, and \
-                 name the data directory"
+                "the archive has more than {MOST_FILES} files in data directories. Unpack it and \
+                 specify the data directory"
             )));
         }
         let files = self.0.entry(file.member).or_default();

@@ -75,8 +75,8 @@ impl Opened {
             return Ok(self);
         }
         Err(format!(
-            "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one \
-             anyway, cut off the last 32 bytes of the database",
+            "{}: is damaged: its SHA-256 does not match. Use another copy. To use this one \
+             anyway, remove the last 32 bytes of the database",
             self.name
         )
         .into())
@@ -172,8 +172,8 @@ fn open(
         Some(findings) => all_doubts.extend(doubt_of_verdict(findings)),
         None if has_checksum => {}
         None => all_doubts.push(
-            "this is a member's own database, not a file made by `etcdctl snapshot save`. What \
-             was written in its last seconds may be only in etcd's log, and missing here"
+            "this is a member's own database, not a file created by `etcdctl snapshot save`. The \
+             last few seconds of writes may be only in etcd's log, and missing here"
                 .into(),
         ),
     }

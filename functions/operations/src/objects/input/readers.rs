@@ -7,7 +7,7 @@ use etcd_backup_contract::printable;
 
 /// An error of a reader, with the packing that is damaged.
 #[derive(Debug, thiserror::Error)]
-#[error("its {packing} is damaged or cut off: {}", printable::sentence(&.error.to_string()))]
+#[error("its {packing} is damaged or truncated: {}", printable::sentence(&.error.to_string()))]
 struct Damage {
     packing: &'static str,
     error: io::Error,

@@ -104,8 +104,8 @@ impl Search {
             rest.trim_start_matches([':', ' ', '/'])
         });
         format!(
-            "{name}: has {} databases of etcd, and only one can be read: {}. Name that one, or \
-             unpack it first",
+            "{name}: has {} etcd databases, and only one can be read: {}. Specify one, or unpack \
+             it first",
             self.databases.len(),
             first_of(within)
         )
@@ -122,11 +122,10 @@ impl Search {
         });
         match most_telling {
             Some(file) if file.name == name => format!("{name}: {}", file.form),
-            Some(file) if file.form != Other::Unknown => format!(
-                "{name}: has no database of etcd. {}: {}",
-                file.name, file.form
-            ),
-            _ => format!("{name}: has no database of etcd"),
+            Some(file) if file.form != Other::Unknown => {
+                format!("{name}: has no etcd database. {}: {}", file.name, file.form)
+            }
+            _ => format!("{name}: has no etcd database"),
         }
     }
 
@@ -192,7 +191,7 @@ impl Search {
             Form::Database(bytes) => self.database(name, &mut whole, bytes),
             Form::Damaged(why) => Err(format!("{name}: the database is damaged: {why}").into()),
             Form::Packed(_) if self.packings == MOST_PACKINGS => Err(format!(
-                "{name}: is packed more than {MOST_PACKINGS} times, the most that is unpacked"
+                "{name}: exceeds the limit of {MOST_PACKINGS} nested archive or compression layers"
             )
             .into()),
             Form::Packed(packing) => {
@@ -309,7 +308,8 @@ impl Search {
                 Err(
                     ZipError::CompressionMethodNotSupported(_) | ZipError::UnsupportedArchive(_),
                 ) => {
-                    let form = Other::Compressed("a password or a rare method of zip", "unzip -p");
+                    let form =
+                        Other::Compressed("a password or an uncommon zip method", "unzip -p");
                     self.others.push(OtherFile { name, form });
                 }
                 Err(error) => return Err(damaged(&name, error).into()),
@@ -403,7 +403,7 @@ impl Search {
         self.files += 1;
         if self.files > MOST_FILES {
             return Err(format!(
-                "{name}: there are more than {MOST_FILES} files. Name the database itself"
+                "{name}: there are more than {MOST_FILES} files. Specify the database itself"
             )
             .into());
         }
@@ -445,7 +445,10 @@ fn has_equal_names(archive: ZipArchive<BufReader<OsFile>>) -> io::Result<bool> {
 fn within_largest(name: &str, bytes: u64) -> Searched {
     let largest = LocalFile::LARGEST >> 30;
     if bytes > LocalFile::LARGEST {
-        Err(format!("{name}: has {bytes} bytes, and at most {largest} GiB are unpacked").into())
+        Err(
+            format!("{name}: has {bytes} bytes, and the limit for unpacking is {largest} GiB")
+                .into(),
+        )
     } else {
         Ok(())
     }

@@ -31,11 +31,11 @@ pub(crate) struct Objects {
 
 #[derive(Debug, Subcommand)]
 enum OfObjects {
-    /// Says what was deleted and changed, when, and by which program
+    /// Shows what was deleted and changed, when, and by which program
     #[command(after_help = "\
-Each accident comes with the command that takes it back. The log leaves out
-routine, such as finished Pods, which --verbose lists. It names fields, and
-never shows their values.
+Each incident is listed with the command that reverts it. Expected churn, such
+as finished Pods, is only listed with --verbose. The log shows field names,
+never their values.
 
 Examples:
   etcd-backup objects log --fresh
@@ -51,10 +51,10 @@ Examples:
         /// Shows only what has happened up to this time [default: now]
         #[arg(long, value_name = "TIME")]
         until: Option<String>,
-        /// Shows only the changes of this field manager, such as kubectl-edit
+        /// Shows only changes by this field manager, such as kubectl-edit
         #[arg(long, value_name = "MANAGER", value_parser = trimmed(manager))]
         changed_by: Option<String>,
-        /// First takes a recovery point, so that the newest changes are shown too
+        /// Creates a recovery point first, so that the newest changes are shown too
         #[arg(long, conflicts_with = "db")]
         fresh: bool,
         /// Reads a snapshot or the data directory of any etcd instead of the recovery points
@@ -79,7 +79,7 @@ Examples:
     /// Writes objects as YAML, for `kubectl apply`
     #[command(after_help = "\
 Apply the objects with `kubectl apply --server-side --field-manager=undelete`.
-To bring back their owner references and field managers too, use
+To restore their owner references and field managers too, use
 `etcd-backup undelete` instead.
 
 Examples:
@@ -90,14 +90,14 @@ Examples:
         common: Common,
         #[command(flatten)]
         from: SourceFlags,
-        /// First takes a recovery point, so that the newest changes can be read
+        /// Creates a recovery point first, so that the newest changes can be read
         #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
         fresh: bool,
         /// Also writes Secrets, with their contents
         #[arg(long)]
         secrets: Option<bool>,
         /// Writes all objects exactly as etcd stored them, including the objects that Kubernetes
-        /// creates by itself
+        /// creates automatically
         #[arg(long, hide_short_help = true)]
         as_stored: Option<bool>,
     },
@@ -111,13 +111,13 @@ Examples:
         common: Common,
         #[command(flatten)]
         from: SourceFlags,
-        /// First takes a recovery point, so that the newest changes can be read
+        /// Creates a recovery point first, so that the newest changes can be read
         #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
         fresh: bool,
     },
-    /// Says which objects were added, removed and changed between two points
+    /// Shows which objects were added, removed and changed between two points
     #[command(after_help = "\
-This command names the fields that differ. With --verbose, it also shows their
+This command lists the fields that differ. With --verbose, it also shows their
 values, except the data and annotations of Secrets. With --exit-code, it exits
 with 1 if any object differs.
 
@@ -129,7 +129,7 @@ Examples:
         common: Common,
         #[command(flatten)]
         from: SourceFlags,
-        /// First takes a recovery point. Unless you name something else, it compares with that
+        /// Creates a recovery point first, and compares with it by default
         #[arg(long, conflicts_with_all = ["db", "snapshot", "to_at", "to_snapshot", "to_db"])]
         fresh: bool,
         /// The recovery point to compare with, or latest
@@ -141,7 +141,7 @@ Examples:
         /// Compares with the objects as they were at this second
         #[arg(long, value_name = "TIME", conflicts_with_all = ["to", "to_at", "to_snapshot", "to_db", "to_revision"])]
         to_as_of: Option<String>,
-        /// Compares with the objects at this revision of etcd
+        /// Compares with the objects at this etcd revision
         #[arg(long, value_name = "N", value_parser = trimmed(str::parse::<u64>), conflicts_with_all = ["to", "to_at", "to_snapshot", "to_db"])]
         to_revision: Option<u64>,
         /// Compares with this EBS snapshot

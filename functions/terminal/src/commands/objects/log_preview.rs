@@ -50,7 +50,7 @@ struct Entry {
 fn preview(so_far: &LogSoFar, asked: &Line) -> (Screen, Vec<Entry>) {
     let mut screen = Screen::default();
     let mut entries = Vec::new();
-    screen.say("The newest so far. To stop and see all that was read, press Ctrl-C");
+    screen.say("The newest so far. To stop and see everything read, press Ctrl-C");
     // The log of a named object has no bursts.
     if asked.has(field!(objects.name))
         && let Some(change) = so_far.log.changes.first()
@@ -75,7 +75,7 @@ fn preview(so_far: &LogSoFar, asked: &Line) -> (Screen, Vec<Entry>) {
         } else {
             screen.say(text![
                 burst.in_words(),
-                ". It may have begun earlier, or be routine"
+                ". It may have started earlier, or be expected churn"
             ]);
         }
         entries.push(Entry {

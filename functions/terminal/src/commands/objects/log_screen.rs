@@ -82,8 +82,8 @@ impl LogScreen<'_> {
                 && !self.asked.has(field!(objects.since))
             {
                 screen.say(
-                    "Some of this may be good work. If you know when all was still well, add --since \
-                     with that time, and the last command takes back all since then",
+                    "Some of this may be intentional. If you know the last good time, pass it \
+                     with --since, and the last command shown will revert everything since then",
                 );
             }
             self.say_bursts(&mut screen, most);
@@ -95,7 +95,7 @@ impl LogScreen<'_> {
                 ..self.asked.clone().switch(flag::FRESH)
             };
             screen.otherwise(
-                "To take a recovery point, so that the history reaches up to now",
+                "To create a recovery point and bring the history up to date",
                 fresh,
             );
         }
@@ -123,7 +123,7 @@ impl LogScreen<'_> {
         let mut words = Text::from(found[..1].to_uppercase() + &found[1..]);
         if log.changes.iter().any(|change| change.routine) && !self.asked.has(field!(objects.name))
         {
-            words.push(" apart from routine");
+            words.push(" besides expected churn");
         }
         if let Some(until) = log.until {
             words.push(text![" up to ", moment_text(until, time::now())]);
@@ -176,8 +176,8 @@ impl LogScreen<'_> {
         if let Some(newest_hidden) = hidden.first() {
             let deletions = hidden.iter().filter(|burst| burst.what == What::Deleted);
             let words = format!(
-                "Not shown: {}, with {} among them",
-                count(hidden.len(), "older burst"),
+                "Not shown: {}, including {}",
+                count(hidden.len(), "older incident"),
                 count(deletions.count(), "deletion")
             );
             self.offer_older(screen, &words, newest_hidden.period.until);
@@ -224,7 +224,7 @@ impl LogScreen<'_> {
             if accidents().any(|burst| burst.what == What::Changed) {
                 line = line.switch(flag::OVERWRITE);
             }
-            screen.command("To take back all of that time", line);
+            screen.command("To revert the whole time range", line);
         }
     }
 
@@ -255,7 +255,7 @@ impl LogScreen<'_> {
                 command: "objects get".to_owned(),
                 ..line
             };
-            let purpose = format!("To see {object} as it was before the revision {revision}");
+            let purpose = format!("To see {object} as it was before revision {revision}");
             screen.command(purpose, get);
         } else if change.what == What::Changed {
             let period = RevisionRange {
@@ -265,14 +265,14 @@ impl LogScreen<'_> {
                 is_before_restore: change.before_restore,
             };
             screen.command(
-                format!("To take back the change of {object} in the revision {revision}"),
+                format!("To revert the change to {object} at revision {revision}"),
                 as_undelete(&line)
                     .with(&period.flags())
                     .switch(flag::OVERWRITE),
             );
         } else {
             screen.command(
-                format!("To get {object} back as it was before the revision {revision}"),
+                format!("To restore {object} as it was before revision {revision}"),
                 line.switch(flag::OVERWRITE),
             );
         }

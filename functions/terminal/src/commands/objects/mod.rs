@@ -67,8 +67,8 @@ impl Command for Objects {
         }
         if session.options.invoke && wanted.encryption.is_some() {
             return Err(OperationError::invalid(
-                "--invoke: your keys are never sent to the deployed function. Leave out --invoke \
-                 or --encryption-config",
+                "--invoke: your keys are never sent to the deployed function. Omit --invoke or \
+                 --encryption-config",
             ));
         }
         if session.options.invoke && wanted.fresh {
@@ -288,7 +288,7 @@ fn note_source(
         let point = moment(source.recovery_point, time::now());
         session
             .spinner
-            .note(&format!("From the recovery point {point}."));
+            .note(&format!("From recovery point {point}."));
     }
 }
 

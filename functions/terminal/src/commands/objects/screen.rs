@@ -64,7 +64,7 @@ fn listed(result: &Inventory, asked: &Line) -> Screen {
     let point = result.source.as_ref().map(|source| source.recovery_point);
     let place = match (result.moment, point) {
         (Some(moment), _) => text!["At ", moment_of_history(moment, time::now()), ", etcd"],
-        (None, Some(point)) => text!["The recovery point ", moment_text(point, time::now())],
+        (None, Some(point)) => text!["Recovery point ", moment_text(point, time::now())],
         (None, None) => "The database".into(),
     };
     let tone = if total == 0 {

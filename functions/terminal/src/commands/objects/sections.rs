@@ -24,7 +24,7 @@ pub(super) fn suggest_undelete(screen: &mut Screen, line: &Line) {
             stack: Stack::Never,
             ..line.clone()
         };
-        screen.command("To bring back what the cluster lacks", line);
+        screen.command("To restore the missing objects", line);
     }
 }
 

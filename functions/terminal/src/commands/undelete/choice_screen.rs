@@ -87,12 +87,12 @@ impl Explanation {
                 self.say_newest(screen);
             }
             MomentReason::BeforeGap => screen.say(
-                "The deletion lies in a period whose history cannot be seen, so the objects come \
-                 from the last recovery point before that period. They lack any changes between \
-                 that point and the deletion",
+                "The deletion falls in a gap in the history, so the objects come from the last \
+                 recovery point before the gap. Any changes between that point and the deletion \
+                 are missing",
             ),
             MomentReason::Accident { .. } => {
-                let mut words = text!["That is the newest accident with a deletion"];
+                let mut words = text!["That is the newest incident with a deletion"];
                 if let Some(until) = self.log.until {
                     words.push(text![
                         ". The history ends at ",
@@ -102,12 +102,9 @@ impl Explanation {
                 self.say_other_deletions(screen, Some(words));
             }
             MomentReason::BeforeChange { changed, older } => {
-                screen.say(text![
-                    "That takes back the object's last change",
-                    at(*changed)
-                ]);
+                screen.say(text!["This reverts the object's last change", at(*changed)]);
                 if !older.is_empty() {
-                    screen.say("If an earlier change did the damage, take an older version");
+                    screen.say("If an earlier change did the damage, use an older version");
                     self.offer_versions(screen, older);
                 }
             }
@@ -119,21 +116,21 @@ impl Explanation {
         if self.asked.has(flag::OVERWRITE) {
             self.say_end_of_history(
                 screen,
-                "What differs since then is taken back too, even a repair, but no routine. A \
-                 field that was first changed after that end gets the value that it had there",
+                "Later changes are reverted too, including fixes but not expected churn. A field \
+                 that first changed after that time is reset to the value it had then",
             );
             return;
         }
         self.say_end_of_history(
             screen,
-            "Objects that were deleted since come back too, as they were at that end",
+            "Objects deleted later are restored too, as they were at that time",
         );
         if bursts_of(&self.log)
             .iter()
             .any(|burst| burst.what == What::Changed)
         {
             screen.command(
-                "Objects that were only changed stay as they are. To take the changes back too",
+                "Objects that were only changed stay as they are. To revert the changes too",
                 self.asked.clone().switch(flag::OVERWRITE),
             );
         }
@@ -152,7 +149,10 @@ impl Explanation {
         if self.can_take_point() {
             self.offer_fresh(
                 screen,
-                text![words, ". To lose no change, take a recovery point first"],
+                text![
+                    words,
+                    ". To avoid losing changes, create a recovery point first"
+                ],
             );
         } else {
             screen.say(words);
@@ -170,7 +170,7 @@ impl Explanation {
             self.offer_fresh(
                 screen,
                 "The history has no matching deletion. If the object was created after the newest \
-                 recovery point, only a new recovery point can show it. To take one",
+                 recovery point, only a new recovery point can show it. To create one",
             );
         } else {
             screen.say("The history has no matching deletion");
@@ -198,7 +198,7 @@ impl Explanation {
         }
         if !self.has_whole_day || bursts.len() > most {
             let log = as_objects("objects log", &self.asked);
-            screen.command("To see all of the last day", log);
+            screen.command("To see the last 24 hours", log);
         }
     }
 
@@ -212,12 +212,12 @@ impl Explanation {
             None => "later changes".to_owned(),
         };
         let words = format!(
-            "The history ends before the deletion or the change, so the objects may lack {lack}"
+            "The history ends before the deletion or change, so the objects may be missing {lack}"
         );
         if self.can_take_point() {
             self.offer_fresh(
                 screen,
-                format!("{words}. To lose no change, take a recovery point first"),
+                format!("{words}. To avoid losing changes, create a recovery point first"),
             );
         } else {
             screen.say(words);
@@ -226,11 +226,11 @@ impl Explanation {
 
     fn say_versions(&self, screen: &mut Screen, others: &[ObjectVersion]) {
         if others.is_empty() {
-            screen.say("The history has no change of this object that could be taken back");
+            screen.say("The history has no change to this object that can be reverted");
             return;
         }
         screen.say(
-            "The object's last change only restored an earlier version, so nothing is taken back. \
+            "The object's last change only restored an earlier version, so nothing is reverted. \
              These are the object's other versions",
         );
         self.offer_versions(screen, others);
@@ -240,7 +240,7 @@ impl Explanation {
         for version in versions.iter().take(MOST_OTHERS) {
             let purpose = match version.since {
                 Some(since) => text!["To get the version from ", moment_text(since, time::now())],
-                None => "To get the version with which the history begins".into(),
+                None => "To get the oldest version in the history".into(),
             };
             let moment = Moment {
                 revision: version.revision,

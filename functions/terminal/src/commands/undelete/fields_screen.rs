@@ -30,7 +30,7 @@ pub(super) fn say(screen: &mut Screen, plan: &Plan, is_verbose: bool) {
             listed(&written.fields)
         )];
         if !kept.is_empty() {
-            sentences.push(format!("Other changes stay: {}", listed(&kept)));
+            sentences.push(format!("Other changes are kept: {}", listed(&kept)));
         }
         screen.say(sentences.join(". "));
 
@@ -41,7 +41,7 @@ pub(super) fn say(screen: &mut Screen, plan: &Plan, is_verbose: bool) {
             is_shortened |= first != lines || written.fields.len() > most;
             lines = first;
         }
-        screen.lines("Now (-), and afterwards (+)".to_owned(), lines);
+        screen.lines("Current (-) and restored (+)".to_owned(), lines);
     }
     if is_shortened {
         screen.say("--verbose shows all fields that change, and their values");

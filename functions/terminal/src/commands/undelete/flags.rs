@@ -24,8 +24,8 @@ use crate::settings::Settings;
 #[command(after_help = "\
 This command searches etcd's history for the newest deletion of the objects that
 you select. It shows what it would create, asks for confirmation, and creates
-each object as it was just before its own deletion. It replaces no existing
-object without --overwrite. If it is interrupted, run it again to continue.
+each object as it was just before its own deletion. Existing objects are only
+replaced with --overwrite. If it is interrupted, run it again to continue.
 
 Examples:
   etcd-backup undelete -n payments --fresh
@@ -45,27 +45,27 @@ pub(crate) struct Undelete {
     pub(super) from: SourceFlags,
     #[command(flatten)]
     pub(super) period: PeriodFlags,
-    /// First takes a recovery point, so that no change since the last backup is lost. The point is
-    /// taken even with --dry-run
+    /// Creates a recovery point first, so that no change since the last backup is lost. This
+    /// happens even with --dry-run
     #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
     pub(super) fresh: bool,
-    /// Also takes back changes of existing objects. If you name a single object, this undoes its
+    /// Also reverts changes to existing objects. If you name a single object, this reverts its
     /// last change
     #[arg(long)]
     pub(super) overwrite: bool,
-    /// Of a period, takes back only the changes of this field manager, and no deletion
+    /// Reverts only this field manager's changes in the time range, and no deletions
     #[arg(long, value_name = "MANAGER", value_parser = trimmed(manager), hide_short_help = true)]
     pub(super) changed_by: Option<String>,
-    /// Allows writing into a different cluster than the one that the snapshot was taken from
+    /// Allows writing to a cluster other than the one the snapshot was taken from
     #[arg(long, hide_short_help = true)]
     pub(super) other_cluster: bool,
     /// The kubeconfig file, as for kubectl [default: `$KUBECONFIG`, or ~/.kube/config]
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     pub(super) kubeconfig: Option<PathBuf>,
-    /// The context of the kubeconfig [default: the current one]
+    /// The kubeconfig context [default: the current one]
     #[arg(long, value_name = "NAME", value_parser = any_text())]
     pub(super) context: Option<String>,
-    /// Shows what would come back or be refused, and writes no object
+    /// Shows what would be restored or rejected, but writes no objects
     #[arg(long)]
     pub(super) dry_run: bool,
     /// Does not ask for confirmation
@@ -106,7 +106,7 @@ impl Undelete {
         }
         if event.namespaces.is_none() && choices.iter().all(|(_, value)| value.is_none()) {
             return Err(OperationError::invalid(
-                "say what is to come back, with -n, --kind, --name, -l or --helm-release",
+                "select the objects to restore with -n, --kind, --name, -l or --helm-release",
             ));
         }
         Ok(())

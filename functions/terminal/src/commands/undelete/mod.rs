@@ -119,7 +119,7 @@ impl Undelete {
             .flag(flag::AT, self.from.when.at.as_ref());
         if session.options.invoke {
             let why = "--invoke: no function can reach the cluster, so this needs your own \
-                       permissions. Leave out --invoke, and ";
+                       permissions. Omit --invoke, and ";
             return Err(OperationError::invalid(text![why, Remedy::again()]));
         }
         self.check_choice(&event)?;
@@ -300,17 +300,17 @@ impl Undelete {
         }
         if !io::stdin().is_terminal() {
             let why = text![
-                "nobody can confirm this without a terminal. To begin without a question, ",
+                "cannot ask for confirmation without a terminal. To skip the prompt, ",
                 Remedy::Again(switch(flag::YES))
             ];
             return Err(Refusal::new(RefusalKind::NotConfirmed, why));
         }
-        let response = ask("To go on, type yes: ").await.to_lowercase();
+        let response = ask("To continue, type yes: ").await.to_lowercase();
         if response == "y" || response == "yes" {
             return Ok(());
         }
         let why = text![
-            "you have not typed yes, so nothing was changed. To be asked again, ",
+            "you did not type yes, so nothing was changed. To try again, ",
             Remedy::again()
         ];
         Err(Refusal::new(RefusalKind::NotConfirmed, why))

@@ -115,8 +115,8 @@ pub(super) fn refuse_if_ambiguous(proposal: &Proposal) -> Result<(), Refusal> {
     }
     let names: Vec<String> = changed_later.iter().map(in_words).collect();
     let mut sentences = vec![text![
-        "other objects were changed after the newest deletion, so it is not clear what --overwrite \
-         is to take back: ",
+        "other objects were changed after the newest deletion, so it is unclear what --overwrite \
+         should revert: ",
         printable::list(&names)
     ]];
 
@@ -129,7 +129,7 @@ pub(super) fn refuse_if_ambiguous(proposal: &Proposal) -> Result<(), Refusal> {
     {
         let since = valued(field!(objects.since), until);
         sentences.push(text![
-            "For all since the history ends, ",
+            "For everything after the history ends, ",
             Remedy::Again(since)
         ]);
     }
@@ -148,7 +148,7 @@ pub(super) fn refuse_if_ambiguous(proposal: &Proposal) -> Result<(), Refusal> {
     }
     let mut deletion = Text::from("For the deletion");
     if let Some(time) = moment.as_of {
-        deletion.push(text![" of ", moment_text(time, time::now())]);
+        deletion.push(text![" at ", moment_text(time, time::now())]);
     }
     sentences.push(text![
         deletion,

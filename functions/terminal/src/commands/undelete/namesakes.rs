@@ -29,13 +29,13 @@ pub(super) fn warnings(namesakes: &[Namesake]) -> Vec<String> {
     let meanings = [
         (
             false,
-            "these objects had themselves replaced a deleted object with other contents. You may \
-             want that earlier one",
+            "these objects had replaced a deleted object with different contents. You may want \
+             that earlier one",
         ),
         (
             true,
-            "these objects were deleted more than once, and come back as they were before their \
-             first deletion. You may want the later version",
+            "these objects were deleted more than once, and are restored as they were before \
+             their first deletion. You may want the later version",
         ),
     ];
     let mut warnings = Vec::new();
@@ -58,8 +58,8 @@ pub(super) fn warnings(namesakes: &[Namesake]) -> Vec<String> {
 fn described(namesake: &Namesake) -> String {
     let (object, revision) = (&namesake.object, namesake.moment.revision);
     let words = match &namesake.volume {
-        Some(volume) => format!("{object} (at the revision {revision}, with the volume {volume})"),
-        None => format!("{object} (at the revision {revision})"),
+        Some(volume) => format!("{object} (at revision {revision}, with volume {volume})"),
+        None => format!("{object} (at revision {revision})"),
     };
     printable::sentence(&words).to_string()
 }

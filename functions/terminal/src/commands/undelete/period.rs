@@ -17,13 +17,13 @@ const OF_MOMENT: [&str; 5] = ["at", "recovery_point", "snapshot", "as_of", "revi
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
 pub(super) struct PeriodFlags {
-    /// Takes back all deletions since this time, and with --overwrite all changes: 14:00, '10m ago'
+    /// Reverts all deletions since this time, and with --overwrite all changes: 14:00, '10m ago'
     #[arg(long, value_name = "TIME", conflicts_with_all = OF_MOMENT, conflicts_with = "since_revision")]
     since: Option<String>,
-    /// Takes back nothing from after this time [default: now]
+    /// Reverts nothing after this time [default: now]
     #[arg(long, value_name = "TIME", requires = "since", conflicts_with_all = OF_MOMENT, conflicts_with = "since_revision")]
     until: Option<String>,
-    /// Like --since, from this etcd revision on. `objects log` prints it
+    /// Like --since, starting at this etcd revision. `objects log` prints it
     #[arg(long, value_name = "N", value_parser = trimmed(revision), conflicts_with_all = OF_MOMENT, hide_short_help = true)]
     since_revision: Option<i64>,
     /// Like --until, up to and including this etcd revision
@@ -34,7 +34,7 @@ pub(super) struct PeriodFlags {
 fn revision(text: &str) -> Result<i64, &'static str> {
     match text.parse() {
         Ok(revision @ 1..) => Ok(revision),
-        _ => Err("is not a revision of etcd, which is a whole number from 1 on"),
+        _ => Err("is not an etcd revision, which is a positive integer"),
     }
 }
 

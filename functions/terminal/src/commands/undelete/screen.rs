@@ -48,7 +48,7 @@ impl Screens<'_> {
     /// What a person is asked to confirm.
     pub(super) fn proposal(&self, plan: &Plan, report: &Report) -> Screen {
         let mut screen = self.summary(plan, report);
-        self.say_rest(&mut screen, report, "Cannot come back");
+        self.say_rest(&mut screen, report, "Cannot restore");
         screen
     }
 
@@ -82,7 +82,7 @@ impl Screens<'_> {
             ]
         });
         screen.table(
-            Some("These objects give access or privileges:".to_owned()),
+            Some("These objects grant access or privileges:".to_owned()),
             ["KIND", "NAMESPACE", "NAME"],
             rows,
         );
@@ -91,7 +91,7 @@ impl Screens<'_> {
 
     pub(super) fn dry_run(&self, plan: &Plan, report: &Report) -> Screen {
         let mut screen = self.proposal(plan, report);
-        screen.command("Nothing was changed. To do it", self.asked.clone());
+        screen.command("Nothing was changed. To apply", self.asked.clone());
         screen
     }
 
@@ -122,7 +122,7 @@ impl Screens<'_> {
             table_of_objects(&mut screen, report);
         } else if report.failed.is_empty() {
             // If nothing was done, the reasons are the result. `--verbose` shows them anyway.
-            self.say_reasons(&mut screen, "Left out", &report.left_out);
+            self.say_reasons(&mut screen, "Skipped", &report.left_out);
         }
         self.say_rest(&mut screen, report, "Failed");
         self.explanation.say(&mut screen);
@@ -145,7 +145,7 @@ impl Screens<'_> {
         // An object with a moment of its own has had its command.
         if report.failed.iter().any(|failed| failed.moment.is_none()) {
             screen.command(
-                "When that is corrected, run exactly this to go on",
+                "After fixing that, run this exact command to continue",
                 self.asked.clone(),
             );
         }
@@ -157,7 +157,7 @@ impl Screens<'_> {
         if failed > 0 {
             Screen::new(
                 Tone::Bad,
-                format!("Failed: {failed} of {objects} did not come back"),
+                format!("Failed: {failed} of {objects} could not be restored"),
             )
         } else if written > 0 {
             Screen::new(Tone::Good, format!("Undeleted: {objects} in {context}"))
@@ -166,7 +166,7 @@ impl Screens<'_> {
             Screen::new(
                 Tone::Good,
                 text![
-                    "Nothing to do: {context} already has everything that would come back from ",
+                    "Nothing to do: {context} already has everything that would be restored from ",
                     source
                 ],
             )
@@ -187,7 +187,7 @@ impl Screens<'_> {
         warn(&mut screen, &report.warnings);
         self.explanation.say(&mut screen);
         self.offer_log_of_file(&mut screen);
-        screen.command("To see what there is", self.list_of_all());
+        screen.command("To list the available objects", self.list_of_all());
         screen
     }
 
@@ -224,7 +224,7 @@ impl Screens<'_> {
         }
         match (self.moment, self.point) {
             (Some(moment), _) => moment_of_history(moment, time::now()),
-            (None, Some(point)) => text!["the recovery point ", moment_text(point, time::now())],
+            (None, Some(point)) => text!["recovery point ", moment_text(point, time::now())],
             (None, None) => "the snapshot".into(),
         }
     }
@@ -233,7 +233,7 @@ impl Screens<'_> {
     fn say_rest(&self, screen: &mut Screen, report: &Report, title_of_failures: &str) {
         self.say_volumes_at_risk(screen, &report.volumes_at_risk);
         if self.verbose {
-            self.say_reasons(screen, "Left out", &report.left_out);
+            self.say_reasons(screen, "Skipped", &report.left_out);
         }
         self.say_reasons(screen, title_of_failures, &report.failed);
         for Explained {
@@ -243,7 +243,7 @@ impl Screens<'_> {
             if !kubectl.is_empty() {
                 let command = self.kubectl(kubectl.iter().map(String::as_str).collect());
                 screen.say(text![
-                    "To shrink ",
+                    "To scale down ",
                     in_words(object),
                     ", and lose those claims: ",
                     command
@@ -263,7 +263,7 @@ impl Screens<'_> {
         arguments.extend(volumes.iter().map(String::as_str));
         arguments.extend(["-p", RETAIN]);
         screen.say(text![
-            "The data of these volumes are at risk, because their reclaim policy is Delete: ",
+            "The data on these volumes is at risk, because their reclaim policy is Delete: ",
             printable::list(volumes),
             ". Their disks are deleted as soon as their claims are gone. Before anything else, set \
              the policy to Retain: ",
@@ -296,7 +296,7 @@ impl Screens<'_> {
             offers.extend(
                 failed
                     .moment
-                    .map(|moment| ("whole old", failed.object.clone(), moment)),
+                    .map(|moment| ("complete old", failed.object.clone(), moment)),
             );
         }
         let most = if self.verbose { usize::MAX } else { MOST_NAMED };
@@ -333,11 +333,11 @@ impl Screens<'_> {
 fn period_in_words(period: PlannedPeriod) -> Text {
     let first = period.revisions.first;
     let mut words = match period.revisions.last {
-        Some(last) if last > first => text!["before the revisions {first} to {last}"],
-        _ => text!["before the revision {first}"],
+        Some(last) if last > first => text!["before revisions {first} to {last}"],
+        _ => text!["before revision {first}"],
     };
     if let Some(since) = period.since {
-        words.push(text![", of ", moment_text(since, time::now())]);
+        words.push(text![", at ", moment_text(since, time::now())]);
     }
     words
 }

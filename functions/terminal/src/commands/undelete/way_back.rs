@@ -20,8 +20,8 @@ pub(super) fn say(screen: &mut Screen, writes: &[Overwritten], asked: &Line) {
     let mut offer = |purpose: String, line: Line, period: Fields| {
         if lacks_points {
             screen.say(format!(
-                "{purpose}, run undelete for the same objects on a history of this cluster that \
-                 reaches up to now, with --overwrite {}",
+                "{purpose}, run undelete for the same objects on an up-to-date history of this \
+                 cluster, with --overwrite {}",
                 flags(&period).join(" ")
             ));
         } else {
@@ -38,7 +38,7 @@ pub(super) fn say(screen: &mut Screen, writes: &[Overwritten], asked: &Line) {
     let (with_manager, others): (Vec<_>, Vec<_>) =
         writes.iter().partition(|write| write.manager.is_some());
     if others.len() > MOST_SINGLE {
-        let purpose = "To take that back, with all that others have changed while it was written";
+        let purpose = "To revert this run, along with any changes that others made during it";
         return offer(purpose.to_owned(), line, period_of(&Vec::from_iter(writes)));
     }
     if let Some(any) = with_manager.first() {
@@ -47,14 +47,14 @@ pub(super) fn say(screen: &mut Screen, writes: &[Overwritten], asked: &Line) {
             .0
             .extend(valued(field!(objects.changed_by), any.manager).0);
         offer(
-            "To take back what this has overwritten".to_owned(),
+            "To restore what this run overwrote".to_owned(),
             line.clone(),
             period,
         );
     }
     for write in others {
         let purpose = format!(
-            "To get back the fields that this has removed from {}",
+            "To restore the fields that this run removed from {}",
             in_words(&write.object)
         );
         offer(

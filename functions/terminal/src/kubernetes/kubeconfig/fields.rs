@@ -36,12 +36,12 @@ pub(super) fn data_or_file(
         }
         (Some(data), None) => match BASE64.decode(data.replace(['\r', '\n'], "")) {
             Ok(contents) => Ok(Some(contents)),
-            Err(_) => Err(format!("its `{field}-data` is not in base64").into()),
+            Err(_) => Err(format!("its `{field}-data` is not valid base64").into()),
         },
         // The error does not quote the path: somebody may have put the key itself there.
         (None, Some(path)) => match fs::read(path) {
             Ok(contents) => Ok(Some(contents)),
-            Err(error) => Err(format!("the file of its `{field}` cannot be read: {error}").into()),
+            Err(error) => Err(format!("its `{field}` file cannot be read: {error}").into()),
         },
     }
 }

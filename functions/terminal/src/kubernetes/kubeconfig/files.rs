@@ -78,8 +78,8 @@ fn usual_files() -> Result<Vec<PathBuf>, InvalidInput> {
         let tried: Vec<String> = all.iter().map(|path| path.display().to_string()).collect();
         let tried = tried.join(", ");
         return Err(format!(
-            "there is no kubeconfig in {tried}. Name one with --kubeconfig, or run `kops export \
-             kubeconfig --admin`"
+            "there is no kubeconfig in {tried}. Specify one with --kubeconfig, or run `kops \
+             export kubeconfig --admin`"
         )
         .into());
     }

@@ -49,9 +49,8 @@ pub(super) fn load(file: Option<&Path>, context: Option<&str>) -> Result<Context
     let Some(chosen) = chosen.and_then(|named| named.context.as_ref()) else {
         return Err(no_such_context(&kubeconfig, name).into());
     };
-    let about_context = |why: InvalidInput| {
-        InvalidInput::from(format!("the context `{name}` of the kubeconfig: {why}"))
-    };
+    let about_context =
+        |why: InvalidInput| InvalidInput::from(format!("kubeconfig context `{name}`: {why}"));
     let cluster = kubeconfig
         .clusters
         .iter()
@@ -117,7 +116,7 @@ fn url_of(cluster: &Cluster) -> Result<Uri, InvalidInput> {
     let url = cluster.server.as_deref().unwrap_or_default().parse::<Uri>();
     match url {
         Ok(url) if matches!(url.scheme_str(), Some("https" | "http")) => Ok(url),
-        _ => Err("its `server` must be an address that begins with https://"
+        _ => Err("its `server` must be a URL that starts with https://"
             .to_owned()
             .into()),
     }

@@ -130,7 +130,7 @@ impl User {
         let token = given(token);
         // `kube` would panic.
         if token.is_some_and(|token| HeaderValue::from_str(token).is_err()) {
-            return Err("its token has a line end or another control character"
+            return Err("its token contains a newline or another control character"
                 .to_owned()
                 .into());
         }

@@ -43,14 +43,14 @@ impl ClientCertificate {
             return Err(about_certificate(CertificateFlaw::UnsupportedKey(kind)).into());
         }
         let key = PrivateKeyDer::from_pem_slice(key)
-            .map_err(|_| "the client key is not in PEM, or has a passphrase")?;
+            .map_err(|_| "the client key is not in PEM format, or has a passphrase")?;
         let key = crypto::ring::sign::any_supported_type(&key)
-            .map_err(|_| "the client key is damaged, or of a kind that is not supported")?;
+            .map_err(|_| "the client key is damaged or of an unsupported type")?;
         if !key
             .public_key()
             .is_some_and(|public| own.is_for_key(&public))
         {
-            return Err("the client key does not belong to the client certificate"
+            return Err("the client key does not match the client certificate"
                 .to_owned()
                 .into());
         }
@@ -73,7 +73,7 @@ pub(super) fn settings(
     let verifier = match trust {
         Trust::Authorities(pem) => Some(
             Verifier::of(certificate::all_in(pem))
-                .ok_or("the certificate authority has no certificate in PEM")?,
+                .ok_or("the certificate authority has no certificate in PEM format")?,
         ),
         // If the machine has no authority, nobody is trusted.
         Trust::System => Verifier::of(rustls_native_certs::load_native_certs().certs),

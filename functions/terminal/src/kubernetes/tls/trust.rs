@@ -31,13 +31,13 @@ pub(super) enum CertificateFlaw {
     Early(DateTime),
     #[error("is not meant for servers (extended key usage)")]
     NotForServers,
-    #[error("has a critical extension that is unknown")]
+    #[error("has an unknown critical extension")]
     UnknownExtension,
-    #[error("is not that of a CA (basic constraints)")]
+    #[error("is not marked as a CA (basic constraints)")]
     NoAuthority,
     #[error("may not sign certificates (key usage)")]
     MayNotSign,
-    #[error("has a key of the kind {0}, which is not supported. Use P-256, P-384 or RSA-2048")]
+    #[error("has unsupported key type {0}. Use P-256, P-384 or RSA-2048")]
     UnsupportedKey(String),
 }
 
@@ -46,7 +46,7 @@ pub(super) enum CertificateFlaw {
 enum Distrust {
     #[error("its certificate {0}")]
     Server(CertificateFlaw),
-    #[error("the certificate of its authority {0}")]
+    #[error("its CA certificate {0}")]
     Authority(CertificateFlaw),
 }
 

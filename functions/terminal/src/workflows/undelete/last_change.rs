@@ -220,6 +220,8 @@ impl Past {
         let mut parts = self.parts.iter();
         parts
             .find(|part| part.timeline.reach().contains(&revision))
-            .ok_or(Refusal::invalid("the history lacks that moment"))
+            .ok_or(Refusal::invalid(
+                "the history does not cover that point in time",
+            ))
     }
 }

@@ -248,8 +248,8 @@ impl Reading<'_, '_> {
         };
         if found.spans_gap && proposal.plan.replacements().len() > 0 {
             let why = text![
-                "the history has a gap since that deletion, so --overwrite takes all objects back to \
-                 the moment before it. All their changes since then are lost"
+                "the history has a gap after that deletion, so --overwrite reverts all objects to \
+                 just before the deletion. All their changes since then are lost"
             ];
             proposal.doubt([Warning::new(WarningType::ObjectsIncomplete, why)]);
         }

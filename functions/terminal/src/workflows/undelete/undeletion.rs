@@ -198,16 +198,14 @@ impl<'a> Undeletion<'a> {
     fn check_cluster(&self, cluster_match: ClusterMatch) -> Result<(), Refusal> {
         let relation = match cluster_match {
             ClusterMatch::Same => return Ok(()),
-            ClusterMatch::Other => "is of another cluster than",
+            ClusterMatch::Other => "belongs to a different cluster from",
             ClusterMatch::Unknown => {
-                "has no namespace kube-system, so it is not known whether it comes from the \
-                 cluster of"
+                "has no kube-system namespace, so it may not belong to the cluster of"
             }
         };
         let context = printable::value(&self.cluster.context);
         let why = text![
-            "the snapshot {relation} the context {context}. Check --context. If the context is \
-             right, ",
+            "the snapshot {relation} context {context}. Check --context. If the context is right, ",
             Remedy::Again(switch(flag::OTHER_CLUSTER))
         ];
         Err(Refusal::new(RefusalKind::OtherCluster, why))
@@ -229,8 +227,8 @@ impl<'a> Undeletion<'a> {
             return Ok(None);
         }
         Ok(Some(format!(
-            "a role or a binding that grants more permissions than you have cannot be created, \
-             because you may not {}",
+            "a role or binding that grants more permissions than you have cannot be created, \
+             because you are not allowed to {}",
             in_words(&for_granting)
         )))
     }
@@ -245,7 +243,7 @@ impl<'a> Undeletion<'a> {
         while let Some(batch) = queue.next_batch() {
             if batch.begins_retry {
                 self.sink
-                    .progress(Progress::Doing("Trying again what was refused"));
+                    .progress(Progress::Doing("Retrying rejected objects"));
                 sleep(BEFORE_RETRY).await;
             }
             let BatchResult { results, stopped } =
