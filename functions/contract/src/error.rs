@@ -16,29 +16,29 @@ explained! {
         /// A member got no usable snapshot in this run, or a cluster that the event or `CLUSTERS`
         /// names has no etcd volumes.
         BackupIncomplete = "BackupIncomplete" =>
-            "Do what the message says. Lambda retries a scheduled run by itself, and the retry \
-             takes only the snapshots that are missing",
+            "Follow the instructions in the message. Lambda retries a scheduled run \
+             automatically, taking only the missing snapshots",
         /// The event with `migrate` did not migrate all recovery points of version 0.1. The
         /// message says why.
         MigrationIncomplete = "MigrationIncomplete" => "Send the same event again",
         /// A restore, or the undo of a restore, stopped before its end because a call to AWS
         /// failed.
         RestoreInterrupted = "RestoreInterrupted" =>
-            "Do what the message says. In most cases you send the same event again, and the work \
-             continues where it stopped",
+            "Follow the instructions in the message. In most cases, sending the same event again \
+             resumes the work",
         /// `verify` could not fetch some snapshots, so it does not know whether they are sound.
         /// This does not mean that they are damaged.
         VerifyIncomplete = "VerifyIncomplete" =>
-            "Nothing, unless the error keeps coming back: the next hourly run of `verify` tries \
-             again. If the recovery point is over seven days old, a snapshot that cannot be \
-             fetched causes only a warning instead of this error",
+            "Nothing, unless the error recurs: the next hourly `verify` run retries. If the \
+             recovery point is over seven days old, a snapshot that cannot be fetched causes only \
+             a warning",
         /// An export failed after it had begun. The message says whether anything was written to
         /// the store. Or the hourly check could not read a store, or found that a store endangers
         /// etcd's data.
-        ExportIncomplete = "ExportIncomplete" => "Do what the message says",
+        ExportIncomplete = "ExportIncomplete" => "Follow the instructions in the message",
         /// `objects` could not fetch the snapshot from AWS.
         ObjectsNotRead = "ObjectsNotRead" =>
-            "Try again, or correct the cause that the message names",
+            "Try again, or fix the cause given in the message",
     }
 }
 
@@ -52,8 +52,8 @@ explained! {
         /// or you asked for `latest` and no recovery point is usable. If there are snapshots that
         /// [do not count](backup.md#which-snapshots-count), the message names them.
         NoSuchRecoveryPoint = "NoSuchRecoveryPoint" =>
-            "Do what the message says. `etcd-backup list`, or the mode `list`, shows the recovery \
-             points that exist",
+            "Follow the instructions in the message. `etcd-backup list`, or `list` mode, shows \
+             the available recovery points",
         /// The tags of a snapshot or a volume do not say which cluster and member it belongs to, or
         /// they contradict your event.
         NotOurs = "NotOurs" =>
@@ -69,8 +69,8 @@ explained! {
         /// `verify` has not yet read how far a member's raft log goes, so the safe [order for
         /// starting the members](../restore.md#two-stages) is not known.
         PositionUnknown = "PositionUnknown" =>
-            "Send the event in the message, which makes `verify` read the snapshots. Or set \
-             `allow_unordered`, which gives all members their volumes at once",
+            "Send the event in the message to verify the snapshots. Or set `allow_unordered`, \
+             which gives all members their volumes at once",
         /// The snapshots of the recovery point must not be restored together: they belong to
         /// different etcd clusters, or their data cannot have resulted from one and the same
         /// sequence of writes.
@@ -84,38 +84,37 @@ explained! {
         /// of the first stage have been attached to control-plane nodes for less than a minute, or
         /// are not attached at all.
         QuorumNotUp = "QuorumNotUp" =>
-            "Wait until the members of the first stage run, and send the event again. Or set \
-             `allow_unattached`, which skips this check",
+            "Wait until the first-stage members are running, then send the event again. Or set \
+             `allow_unattached` to skip this check",
         /// The plan cannot be applied, because something has changed since it was made, or because
         /// the plan is too old. The message says what has changed, if the tool can tell that from
         /// the `apply` event.
         PlanChanged = "PlanChanged" =>
-            "Make a new plan. If the restore has already begun, first send the `undo` event that \
-             is in the message",
+            "Create a new plan. If the restore has already started, first send the `undo` event \
+             in the message",
         /// The snapshot was not taken by this tool, or it is a copy of another snapshot, or
         /// somebody has changed its tags.
         Foreign = "Foreign" =>
-            "If you trust the snapshot, set `allow_foreign`. If another tool took the snapshot, \
-             the stack's parameter [`ForeignSnapshots`](parameters.md) must also allow such \
-             snapshots. `export` never accepts a snapshot that causes this error",
+            "If you trust the snapshot, set `allow_foreign`. If another tool took it, the stack's \
+             [`ForeignSnapshots`](parameters.md) parameter must also allow it. `export` never \
+             accepts a snapshot that causes this error",
         /// The member that you want to restore still has a volume.
         MemberClaimed = "MemberClaimed" =>
-            "Usually a member that still has its volume needs no restore. Set `replace`, which \
-             lets the restored volume take the place of the existing volume, only if etcd must go \
-             back in time, or if the members that still have their data are too few for a quorum \
-             and [`recover`](../recover.md) cannot continue from them. If the existing volume \
-             lacks the tag `KubernetesCluster`, add that tag first, because the function's role \
-             is allowed to change only volumes that have this tag",
+            "A member that still has its volume usually does not need a restore. Set `replace`, \
+             which replaces the existing volume, only to roll etcd back, or if the surviving \
+             members cannot form a quorum and [`recover`](../recover.md) cannot rebuild etcd from \
+             them. If the existing volume has no `KubernetesCluster` tag, add it first: the \
+             function's role can only modify volumes with this tag",
         /// The restore could break the etcd cluster, because the restored members would connect to
         /// members that have newer data. Either you are restoring only some of the members, or
         /// members were added or removed since the recovery point.
         MemberRollback = "MemberRollback" =>
-            "Do not restore a single lost member while the other members still have a quorum. To \
-             take etcd back in time, restore all members, from a recovery point that has today's \
-             members. If you accept the risk that the message describes, set `allow_rollback`. \
-             That field has no effect if a volume would stay in use although its etcd tag lists \
-             other members than the restored volumes do. If this error refused an `undo`, send an \
-             `undo` event that names all volumes that the restore created",
+            "Do not restore a single lost member while etcd still has quorum. To roll etcd back, \
+             restore all members from a recovery point with the current membership. If you accept \
+             the risk described in the message, set `allow_rollback`. It has no effect if a \
+             volume would stay in use whose etcd tag lists different members from the restored \
+             volumes. If an `undo` was refused, send an `undo` event that names all volumes that \
+             the restore created",
         /// An old volume that the restore would take out of use (retire) is still attached to an
         /// instance, or is being detached. etcd may still be running on that volume, and must not
         /// connect to the restored members.
@@ -140,7 +139,7 @@ explained! {
         /// Too many members are damaged for a quorum, and `recover` cannot prove that it would keep
         /// every write.
         WritesAtRisk = "WritesAtRisk" =>
-            "Choose one of the ways in the message, which says what each of them loses",
+            "Choose one of the options in the message, which says what each would lose",
         /// Another restore or recovery of this member has begun and is not finished.
         RestoreInProgress = "RestoreInProgress" =>
             "Finish the other restore by sending its `apply` event again, or undo it. The message \
@@ -177,30 +176,30 @@ explained! {
         /// etcd. Every restore from the store needs this file. An export needs it too, unless the
         /// database is from etcd 3.5 or 3.6.
         StoreNotEtcdManagers = "StoreNotEtcdManagers" =>
-            "Check that `STORE` points to the store of this etcd cluster. For `export`: to get \
-             the file written, run `kops update cluster --yes`, and let etcd-manager start. \
-             `recover` gives this refusal for any store that is unknown, unreadable or unfit: do \
-             what its message says instead",
+            "Check that `STORE` points to this etcd cluster's store. For `export`: to create the \
+             file, run `kops update cluster --yes` and let etcd-manager start. `recover` returns \
+             this refusal for any unknown, unreadable or unusable store: follow its message \
+             instead",
         /// etcd-manager's backup store in S3 already contains a command, such as a restore command,
         /// that etcd-manager has not carried out yet.
         CommandPending = "CommandPending" =>
-            "Let etcd-manager carry out that command, or delete the command's file from the store",
+            "Let etcd-manager run the command, or delete the command file from the store",
         /// For `export`: this `apply` event was sent before, and a plan can be applied only once.
         /// For `recover`: a recovery of the cluster ended less than an hour ago.
         AlreadyApplied = "AlreadyApplied" =>
-            "For `export`: check whether etcd-manager has restored the backup, and make a new \
+            "For `export`: check whether etcd-manager has restored the backup, and create a new \
              plan if it has not. For `recover`: add `--again` if you really want another recovery",
         /// `recover` has nothing to restore, because every etcd cluster still has the volumes of a
         /// quorum of its members.
         NothingLost = "NothingLost" =>
-            "Do what the message says. If you want etcd to go back in time, add `--replace`, \
-             which allows `recover` to replace volumes that still exist",
+            "Follow the instructions in the message. To roll etcd back, add `--replace`, which \
+             allows `recover` to replace existing volumes",
         /// `recover` could not replace the control-plane nodes. Either it cannot stop them, for
         /// example because EC2 would delete an etcd volume together with its node, or their Auto
         /// Scaling groups could not start new nodes.
         NodesNotReplaceable = "NodesNotReplaceable" =>
-            "Correct what the message names, or [restore by hand](../restore.md#the-steps) with \
-             `plan` and `apply`",
+            "Fix the problem described in the message, or [restore \
+             manually](../restore.md#the-steps) with `plan` and `apply`",
         /// EC2 reports both a member's volume and the physical host of that member's control-plane
         /// node as impaired, so the availability zone may be down. `recover` would stop the healthy
         /// control-plane nodes, and then wait in vain for the impaired node to terminate.
@@ -216,7 +215,7 @@ explained! {
         /// `recover` or `undelete` needs your confirmation before it changes anything, and did not
         /// get it.
         NotConfirmed = "NotConfirmed" =>
-            "Run the command again and answer its question, or add `--yes`",
+            "Run the command again and confirm at the prompt, or add `--yes`",
         /// Your kubeconfig points to a different Kubernetes cluster than the one that the snapshot
         /// was taken from.
         OtherCluster = "OtherCluster" =>

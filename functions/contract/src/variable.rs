@@ -40,7 +40,7 @@ pub const PRUNE: Variable = Variable {
     page: Some("backup"),
     name: "PRUNE",
     default: WhenAbsent::Value("on"),
-    about: "With `off`, `backup` deletes no old recovery points",
+    about: "With `off`, `backup` does not delete old recovery points",
 };
 
 /// The period of the schedule.
@@ -48,7 +48,7 @@ pub const SLOT: Variable = Variable {
     page: Some("backup"),
     name: "SLOT",
     default: WhenAbsent::Value("1h"),
-    about: "The time between two scheduled backups. 24 hours must be a multiple of it",
+    about: "The backup interval. It must divide evenly into 24 hours",
 };
 
 /// The limit on the deletions of one run.
@@ -56,8 +56,8 @@ pub const MAX_PRUNE: Variable = Variable {
     page: Some("backup"),
     name: "MAX_PRUNE",
     default: WhenAbsent::Value("30"),
-    about: "The maximum number of snapshots that one run deletes for each etcd cluster, at least \
-            1. A run deletes whole recovery points, the oldest first",
+    about: "The maximum number of snapshots that one run deletes per etcd cluster, at least 1. A \
+            run deletes whole recovery points, oldest first",
 };
 
 /// From when a point counts as skewed.
@@ -83,9 +83,8 @@ pub const SNAPSHOT_RATE: Variable = Variable {
     name: "SNAPSHOT_RATE",
     default: WhenAbsent::Value("100/5"),
     about: "EC2's rate limit for `CreateSnapshot` and for `DeleteSnapshot` in this account and \
-            region. The first number says how many calls EC2 allows in a burst, and the second \
-            how many calls per second it allows after the burst. Raise these numbers if AWS has \
-            raised your limit",
+            region: the burst size, then the sustained calls per second. Increase these if AWS \
+            has raised your limit",
 };
 
 /// Where notifications go.
@@ -93,10 +92,9 @@ pub const EVENT_BUS: Variable = Variable {
     page: Some("backup"),
     name: "EVENT_BUS",
     default: WhenAbsent::Value("default"),
-    about: "The name or ARN of the EventBridge bus that receives [events about the \
-            results](#events-metrics-and-alarms). If the value is empty, no events are sent. In a \
-            terminal, the default does not apply: a command sends events only if this setting is \
-            given explicitly",
+    about: "The name or ARN of the EventBridge bus that receives [result \
+            events](#events-metrics-and-alarms). If empty, no events are sent. The default does \
+            not apply on the command line: a command sends events only if this is set explicitly",
 };
 
 /// What stands before the path of each link.
@@ -113,7 +111,7 @@ pub const RECOVER_FUNCTION: Variable = Variable {
     page: None,
     name: "RECOVER_FUNCTION",
     default: WhenAbsent::Described("none"),
-    about: "The stack's function `recover`. If the value is empty, the dashboard offers no recovery",
+    about: "The stack's `recover` function. If empty, the dashboard does not offer recovery",
 };
 
 /// The tags that the account requires of snapshots.
@@ -130,10 +128,9 @@ pub const COPY_LABELS: Variable = Variable {
     page: Some("backup"),
     name: "COPY_LABELS",
     default: WhenAbsent::Value("on"),
-    about: "Whether a snapshot gets the custom tags of its volume, which are the tags that come \
-            neither from kops nor from this tool. With `off`, the custom tags are not put on the \
-            snapshot, but a volume that is restored from the snapshot still gets them at the end \
-            of the restore",
+    about: "Whether a volume's custom tags (those not owned by kops or this tool) are copied to \
+            its snapshots. With `off`, they are not, but a restored volume still gets them at the \
+            end of the restore",
 };
 
 /// Whether `restore` may change anything.
@@ -141,8 +138,8 @@ pub const MODES: Variable = Variable {
     page: Some("restore"),
     name: "MODES",
     default: WhenAbsent::Value("all"),
-    about: "With `look`, the function accepts only the modes `list` and `plan`. The function then \
-            refuses `apply` and `undo` before it makes any call to AWS",
+    about: "With `look`, the function accepts only the `list` and `plan` modes. It refuses \
+            `apply` and `undo` before making any AWS call",
 };
 
 /// The tags that the account requires of volumes.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::advice::Text;
 
 /// What an operator must know first if volumes count as blank without having been read.
-pub const UNREAD_VOLUMES: &str = "The attached volumes are new and have not been read. If the \
+pub const UNREAD_VOLUMES: &str = "The attached volumes are new and have not been verified. If the \
                                   cluster works and has its objects, take a backup instead of \
                                   recovering.";
 
@@ -28,8 +28,9 @@ explained! {
     /// there are snapshots that [do not count](backup.md#which-snapshots-count), or if a cluster
     /// exists whose name is spelt slightly differently.
     NotFound = "NotFound" =>
-        "Do what the message says, and check the cluster's name and the region. If you deleted \
-         the etcd cluster on purpose, [accept the deletion](backup.md#a-deleted-cluster)",
+        "Follow the instructions in the message, and check the cluster name and region. If you \
+         deleted the etcd cluster intentionally, [accept the \
+         deletion](backup.md#a-deleted-cluster)",
     /// The tags of some volumes do not say clearly which cluster or member each volume belongs to.
     VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags that the message names",
     /// A member has a different volume than in earlier recovery points. The new volume may be
@@ -43,8 +44,8 @@ explained! {
     /// such a restore has failed; or all volumes were lost, kops has created blank ones, and
     /// etcd-manager has started a new etcd on them.
     DataReplaced = "DataReplaced" =>
-        "If you did not intend this, [bring the old data \
-         back](../restore.md#etcd-is-empty-or-has-old-data)",
+        "If you did not intend this, [restore the old \
+         data](../restore.md#etcd-is-empty-or-has-old-data)",
     /// A snapshot has this tool's tags, but [fails a check of its
     /// origin](backup.md#which-snapshots-count). It does not count as a backup, and `backup` does
     /// not delete it.
@@ -58,12 +59,11 @@ explained! {
         "[Send the event that migrates them](../upgrade.md#from-01)",
     /// EC2 could not complete a snapshot.
     SnapshotFailed = "SnapshotFailed" =>
-        "Correct the cause, which is often a problem with a KMS key. The next runs of `backup` \
-         take new snapshots",
+        "Fix the cause, often a KMS key problem. Later `backup` runs take new snapshots",
     /// You asked `backup` to pin the recovery point with `keep`, but one of the point's snapshots
     /// existed before this run, and `backup` did not pin that snapshot.
     SnapshotNotPinned = "SnapshotNotPinned" =>
-        "Add the tag `etcd-backup/keep` to that snapshot yourself",
+        "Add the `etcd-backup/keep` tag to that snapshot manually",
     /// More time than `MAX_SKEW` passed between the first and the last snapshot of a recovery
     /// point. The usual cause is that a run of `backup` could not take one of the snapshots, and a
     /// retry took that snapshot later.
@@ -72,23 +72,23 @@ explained! {
     /// A snapshot or a restored volume did not get all custom tags of the original volume, because
     /// EC2 allows at most 50 tags on a snapshot or a volume.
     LabelsLeftOut = "LabelsLeftOut" =>
-        "Remove custom tags that nobody needs from the original volume. On a restored volume, add \
-         the missing tags by hand, but only once you are sure that you will not undo the restore: \
-         an undo must add some tags to that volume, and needs room for them",
+        "Remove unneeded custom tags from the original volume. On a restored volume, add the \
+         missing tags manually, but only once you are sure that you will not undo the restore: an \
+         undo needs room to add its own tags",
     /// EC2 refused to write or to remove custom tags of a snapshot or a volume. The usual cause is
     /// a [policy of your AWS organisation](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" =>
-        "Correct the tag or the policy. If you need the missing custom tags, add them by hand",
+        "Fix the tag or the policy. If you need the missing custom tags, add them manually",
     /// A parameter of the stack for pruning or for extra tags is wrong. The function has
     /// [worked without it](backup.md#a-wrong-setting).
     SettingIgnored = "SettingIgnored" => "Correct the parameter that the message names",
     /// `backup` is not deleting old recovery points at present. The message says why.
     PruningPaused = "PruningPaused" =>
-        "Remove the cause that the message names. Until then, old snapshots pile up and cost money",
+        "Fix the cause given in the message. Until then, old snapshots accumulate and cost money",
     /// EC2 refused to delete a snapshot, for example because an AMI uses it.
     DeletionRefused = "DeletionRefused" =>
-        "Remove whatever uses the snapshot. The next run of `backup` tries again to delete it. A \
-         probe of `recover` you must delete yourself",
+        "Remove whatever uses the snapshot. The next `backup` run retries the deletion. If it is \
+         a temporary snapshot from `recover`, delete it manually",
     /// A restore or a recovery has begun and is not finished.
     RestoreUnderWay = "RestoreUnderWay" =>
         "Finish it or undo it. The message says how",
@@ -100,8 +100,8 @@ explained! {
     /// The spec in etcd-manager's store names a newer version of etcd than the one that wrote the
     /// recovery point, so etcd-manager will upgrade the restored data.
     EtcdWillUpgrade = "EtcdWillUpgrade" =>
-        "Nothing, if you want the newer version. Otherwise [set the version of etcd back before \
-         you recover](../recover.md#after-a-failed-upgrade-of-etcd)",
+        "Nothing, if you want the newer version. Otherwise [revert the etcd version before you \
+         recover](../recover.md#after-a-failed-upgrade-of-etcd)",
     /// Your AWS credentials expire soon, and the control-plane nodes stay down if that happens while
     /// `recover` has stopped them.
     CredentialsExpire = "CredentialsExpire" =>
@@ -113,8 +113,9 @@ explained! {
     /// A member's volume is attached to no node, and its Auto Scaling group was not found or could
     /// not be read. So it is not known whether that node is stopped, or is only being replaced.
     GroupsUnknown = "GroupsUnknown" =>
-        "Check that the control-plane nodes run. Allow `autoscaling:DescribeAutoScalingGroups` in \
-         your IAM policy. If the warning came from a Lambda function, update the stack",
+        "Check that the control-plane nodes are running. Allow \
+         `autoscaling:DescribeAutoScalingGroups` in your IAM policy. If the warning came from a \
+         Lambda function, update the stack",
     /// etcd has removed a member, and kops has left its volume. The volume still gets snapshots. A
     /// restore omits that member, and retires the volume.
     VolumeLeftOver = "VolumeLeftOver" =>
@@ -134,7 +135,7 @@ explained! {
     VolumesUnread = "VolumesUnread" =>
         "If the cluster works and has its objects, take a backup instead of recovering",
     /// The requested time is in the future, so it selects the newest recovery point.
-    TimeInFuture = "TimeInFuture" => "Give the time in UTC, or with its offset",
+    TimeInFuture = "TimeInFuture" => "Specify the time in UTC, or with a UTC offset",
     /// `recover --undo` cannot bring everything back, or has a side effect. For example, once you
     /// begin a new recovery, you can no longer undo the previous recovery.
     UndoLimited = "UndoLimited" =>
@@ -144,7 +145,7 @@ explained! {
     AlreadyEnded = "AlreadyEnded" => "Nothing",
     /// A snapshot or a backup in the store was not read, so it is not known whether it is sound.
     NotExamined = "NotExamined" =>
-        "Correct the cause that the message names. If the run only ran out of time, the next run \
+        "Fix the cause given in the message. If the run just ran out of time, the next run \
          continues the work",
     /// `verify` did not write its new verdict into the snapshot's tag, so the tag has an older
     /// verdict or none.
@@ -167,11 +168,11 @@ explained! {
     /// The request would have been [refused](errors.md), but an `allow_…` field in your event
     /// overrides the refusal.
     RefusalOverridden = "RefusalOverridden" =>
-        "Before you apply the plan, read in the message which risk you are accepting",
+        "Review the risk described in the message before you apply the plan",
     /// EC2 would refuse one of the calls that are needed to apply this plan. Nothing has been
     /// changed.
-    ApplyWouldFail = "ApplyWouldFail" => "Correct the cause that the message names, such as an \
-                                          IAM policy or an EC2 quota, then plan again",
+    ApplyWouldFail = "ApplyWouldFail" => "Fix the cause given in the message, such as an IAM \
+                                          policy or an EC2 quota, then plan again",
     /// A restored volume differs from the old volume in its size, its encryption, its zone or its
     /// `Name` tag.
     NewVolumeDiffers = "NewVolumeDiffers" =>
@@ -196,20 +197,20 @@ explained! {
     /// A recovery continues from a member that has survived. But it cannot use the volume of another
     /// member, or that member's snapshot in the recovery point.
     MemberPassedOver = "MemberPassedOver" =>
-        "If the member gets no volume, replace it when the recovery has ended",
+        "If the member does not get a volume, replace it after the recovery",
     /// etcd-manager's store has a backup with newer data than those that a recovery brings back.
     NewerBackup = "NewerBackup" =>
-        "First copy the backup with the command in the message. \
-         Then let the recovery finish. Its end has the commands that restore that backup",
+        "First copy the backup with the command in the message. Then let the recovery finish. Its \
+         result includes the commands to restore that backup",
     /// The restore, the recovery or the undo discards writes that are newer than the restored data.
     WritesLost = "WritesLost" =>
         "If you may need those writes later, first take a recovery point with `etcd-backup backup \
-         --keep`. `recover` itself takes a snapshot of each member that has survived a loss",
+         --keep`. After a loss, `recover` snapshots each surviving member automatically",
     /// One of the backups that etcd-manager makes itself is missing, incomplete, damaged, or much
     /// smaller than etcd-manager's earlier backups.
     StoreBackupUnsound = "StoreBackupUnsound" =>
-        "Look for the cause in etcd-manager's log. Until etcd-manager makes sound backups again, \
-         rely on this tool's recovery points",
+        "Look for the cause in etcd-manager's log. Until its backups are usable again, rely on \
+         this tool's recovery points",
     /// A restore command waits in etcd-manager's store, or the store has a spec and lacks
     /// `control/etcd-cluster-created`. Either makes etcd-manager discard etcd's data.
     StoreEndangersData = "StoreEndangersData" =>

@@ -37,7 +37,7 @@ const BY_HAND: ByHand = ByHand {
 };
 
 impl Function for Export {
-    const UNTOUCHED: &str = ". No backup and no command was written";
+    const UNTOUCHED: &str = ". No backup or command was written";
 
     fn accepted(&self) -> String {
         accepted(
@@ -94,21 +94,23 @@ fn scheduled_request(event: &Value) -> Result<Request, Text> {
 fn verified_request(detail: Value, settings: &Settings) -> Result<Request, InvalidInput> {
     if settings.exports == Exports::Off {
         return Ok(Request::Other(
-            "`EXPORT` is `off`: snapshots are exported only by hand".to_owned(),
+            "`EXPORT` is `off`: automatic exports are disabled".to_owned(),
         ));
     }
     let announced: Announced =
         serde_json::from_value(detail).map_err(|error| format!("detail: {error}"))?;
-    let no_point = || "detail: names no recovery point".to_owned();
+    let no_point = || "detail: does not name a recovery point".to_owned();
     let cluster = Cluster::parse(&announced.cluster).map_err(|_| no_point())?;
     let name = EtcdCluster::parse(&announced.etcd_cluster).map_err(|_| no_point())?;
     let slot = Slot::parse(&announced.recovery_point).ok_or_else(no_point)?;
     if trial::is_cluster(&announced.cluster) {
-        let why = format!("{cluster} belongs to a trial, which leaves nothing in the store");
+        let why = format!("{cluster} is a trial cluster, which is not exported automatically");
         return Ok(Request::Other(why));
     }
     if !settings.clusters.contains(&cluster) {
-        return Ok(Request::Other(format!("{cluster} is not one of CLUSTERS")));
+        return Ok(Request::Other(format!(
+            "{cluster} is not listed in CLUSTERS"
+        )));
     }
     let etcd_cluster = EtcdClusterId { cluster, name };
     Ok(Request::Verified { etcd_cluster, slot })

@@ -22,11 +22,11 @@ const BY_HAND: ByHand = ByHand {
 };
 
 impl Function for Verify {
-    const UNTOUCHED: &str = ". Nothing was read";
+    const UNTOUCHED: &str = ". Nothing was verified";
 
     fn accepted(&self) -> String {
-        let from_aws = "; from AWS: EBS Snapshot Notifications, alone or as messages of a queue, \
-                        or a scheduled event";
+        let from_aws = "; from AWS: EBS Snapshot Notifications, directly or as SQS messages, or a \
+                        scheduled event";
         accepted(Event::FIELDS, from_aws)
     }
 

@@ -8,16 +8,16 @@ use clap::{Args, ValueEnum};
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None, next_help_heading = "AWS and output", next_display_order = 100)]
 pub(super) struct Options {
-    /// The profile of your AWS configuration
+    /// The AWS profile to use
     #[arg(long, global = true, value_name = "NAME")]
     pub(super) profile: Option<String>,
     /// The AWS region of the cluster
     #[arg(long, global = true)]
     pub(super) region: Option<String>,
-    /// Lets the stack's Lambda function do the work, with its own permissions instead of yours
+    /// Runs in the stack's Lambda function, with its permissions instead of yours
     #[arg(long, global = true, hide_short_help = true)]
     pub(super) invoke: bool,
-    /// The prefix of the names of the stack's functions [default: etcd-volume-backup]
+    /// The name prefix of the stack's functions [default: etcd-volume-backup]
     #[arg(long, global = true, value_name = "PREFIX", hide_short_help = true)]
     pub(super) name_prefix: Option<String>,
     /// Also writes the result to a file
@@ -37,7 +37,7 @@ pub(super) struct Options {
     )]
     #[arg(hide_short_help = true)]
     output: Option<Format>,
-    /// Shows all steps with their reasons, and logs the progress
+    /// Shows all steps with their reasons, and logs progress
     #[arg(short, long, global = true)]
     pub(super) verbose: bool,
 }

@@ -94,7 +94,7 @@ impl Session {
         match &listed.clusters()[..] {
             [only] => Ok(only.clone()),
             [] => Err(OperationError::invalid(
-                "this account and region has no etcd volumes and no recovery points. Check \
+                "no etcd volumes or recovery points were found in this account and region. Check \
                  --region and --profile",
             )),
             names => Err(several_clusters(names)),
@@ -143,7 +143,7 @@ impl Session {
         });
         let Some(point) = newest_at(fitting, time) else {
             let mut why = text![
-                "{etcd_cluster} of {cluster} has no usable recovery point up to ",
+                "{etcd_cluster} of {cluster} has no usable recovery point at or before ",
                 moment_text(time, now),
             ];
             if let Some(oldest) = points.iter().rfind(|point| is_usable(point)) {
@@ -159,15 +159,15 @@ impl Session {
             && skipped.recovery_point != point.recovery_point
         {
             self.spinner.note(&format!(
-                "Skipping {}, whose members would not form a working etcd. To see why, give that \
-                 exact time.",
+                "Skipping {}, whose members would not form a working etcd. To see why, specify \
+                 that exact time.",
                 skipped.recovery_point
             ));
         }
         if point.taken.is_none() {
             self.spinner.note(
-                "The deployed stack is too old to report when snapshots began, so the chosen \
-                 recovery point may have been taken after the time that you gave.",
+                "The deployed stack is too old to report snapshot start times, so the chosen \
+                 recovery point may have been taken after the time you specified.",
             );
         }
         Ok(point.recovery_point.to_string())
@@ -197,7 +197,9 @@ impl Session {
         let ResponseWithJson { response, json } = self.ask::<Restore>(event).await?;
         match response {
             Response::List(response) => Ok(ResponseWithJson { response, json }),
-            Response::Restore(_) => Err(OperationError::outside("the function returned no list")),
+            Response::Restore(_) => Err(OperationError::outside(
+                "the function did not return a list",
+            )),
         }
     }
 }

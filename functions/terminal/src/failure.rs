@@ -16,7 +16,7 @@ pub(super) const WRONG_CALL: u8 = 2;
 /// The error after Ctrl-C.
 pub(super) fn interrupted() -> OperationError {
     OperationError::outside(text![
-        "you stopped it. The work that had begun may be half done. To finish that work, ",
+        "interrupted. The operation may be partly done. To finish it, ",
         Remedy::again()
     ])
 }
@@ -24,7 +24,7 @@ pub(super) fn interrupted() -> OperationError {
 /// The same, before the first write.
 pub(super) fn interrupted_while_reading() -> OperationError {
     OperationError::outside(text![
-        "you stopped it, and nothing was changed. To begin anew, ",
+        "interrupted, and nothing was changed. To start over, ",
         Remedy::again()
     ])
 }
@@ -52,21 +52,21 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         .filter(|point| point.parse::<Timestamp>().is_ok());
     match kind {
         Kind::InvalidRequest => {
-            screen.otherwise("To see what is accepted", Line::help(&asked.command));
+            screen.otherwise("To see the usage", Line::help(&asked.command));
         }
         Kind::NoSuchMoment if asked.command == "objects log" => {
             let without_times = asked
                 .clone()
                 .without(field!(objects.since))
                 .without(field!(objects.until));
-            screen.otherwise("To see the log by its revisions", without_times);
+            screen.otherwise("To see the log by revision", without_times);
         }
         Kind::NoSuchRecoveryPoint if exact.is_some() => {
             let at = asked
                 .clone()
                 .flag(flag::AT, exact)
                 .without(field!(restore.recovery_point));
-            screen.otherwise("To take the last recovery point up to that time", at);
+            screen.otherwise("To use the last recovery point up to that time", at);
         }
         Kind::NoSuchRecoveryPoint
         | Kind::IncompleteRecoveryPoint
@@ -95,7 +95,7 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::WritesAtRisk
         | Kind::ZoneImpaired
         | Kind::AlreadyExported => {
-            screen.otherwise("To see how things stand", Line::status(cluster));
+            screen.otherwise("To see the current status", Line::status(cluster));
         }
         Kind::QuorumNotUp
         | Kind::NotOurs
@@ -113,6 +113,6 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::OtherCluster
         | Kind::NoSuchMoment
         | Kind::TooLittleTime
-        | Kind::AnswerTooLong => screen.otherwise("When that is corrected", asked.clone()),
+        | Kind::AnswerTooLong => screen.otherwise("After fixing that", asked.clone()),
     }
 }

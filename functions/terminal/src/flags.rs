@@ -43,7 +43,7 @@ pub(super) struct When {
     /// '2026-12-25 19:00'. A time without a UTC offset is local time
     #[arg(long, value_name = "TIME", conflicts_with_all = ["recovery_point", "snapshot"])]
     pub(super) at: Option<String>,
-    /// Uses exactly this recovery point. Give its time as `list` shows it [default: latest]
+    /// Uses this exact recovery point, by its time as shown by `list` [default: latest]
     #[arg(long, value_name = "POINT", value_parser = point, hide_short_help = true)]
     recovery_point: Option<WhichPoint>,
 }
@@ -106,7 +106,7 @@ pub(super) fn pair<T, E: Display>(
     move |text| {
         let (member, value) = text
             .split_once('=')
-            .ok_or("write a member, `=` and a value, such as a=…")?;
+            .ok_or("expected member=value, such as a=…")?;
         let member = Member::parse(member.trim()).map_err(|why| why.to_string())?;
         Ok((member, read(value.trim()).map_err(|why| why.to_string())?))
     }

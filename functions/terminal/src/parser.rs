@@ -14,13 +14,13 @@ use super::screen::WIDTH;
 #[derive(Debug, Parser)]
 #[command(name = "etcd-backup", version, max_term_width = WIDTH, after_help = "\
 Examples:
-  etcd-backup status             # Am I safe? If not, it says what to run
-  etcd-backup backup --keep      # A recovery point before a risky change
-  etcd-backup recover            # Brings a lost etcd back. It asks first
-  etcd-backup undelete -n shop   # Brings a deleted namespace back
-  etcd-backup objects log        # What was deleted or changed, and when?
+  etcd-backup status             # Check backup health and what to do next
+  etcd-backup backup --keep      # Pin a backup before a risky change
+  etcd-backup recover            # Recover a lost etcd (asks first)
+  etcd-backup undelete -n shop   # Restore a deleted namespace
+  etcd-backup objects log        # Show deletions and changes over time
 
--h shows the usual flags of a command, and --help all of them.")]
+Use -h for a command's common flags, or --help for all of them.")]
 pub(super) struct Arguments {
     #[command(subcommand)]
     pub(super) command: Commands,

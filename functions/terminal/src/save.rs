@@ -106,7 +106,7 @@ fn keep(path: &Path, what: &str) -> io::Result<()> {
     }
     drop(writeln!(
         io::stderr(),
-        "{} had {what}.\nThat is now in {}",
+        "{} contained {what}.\nSaved as {}",
         path.display(),
         kept.display()
     ));

@@ -33,7 +33,7 @@ pub(super) fn read(path: &Path) -> Result<Map<String, Value>, InvalidInput> {
 fn read_file(path: &Path) -> Result<Saved, InvalidInput> {
     let file = File::open(path).map_err(|error| match last_kept(path) {
         Some(kept) => format!(
-            "{error}. An earlier file of this name was moved aside, to {}",
+            "{error}. An earlier file with this name was moved to {}",
             kept.display()
         ),
         None => error.to_string(),
@@ -67,21 +67,21 @@ fn object(text: &str) -> Result<Saved, InvalidInput> {
         Ok(Value::Object(object)) => return Ok(object),
         Ok(_) => return Err("is not a JSON object".to_owned().into()),
         Err(_) if text.is_empty() => {
-            return Err("is empty: the command that was to write it has failed"
+            return Err("is empty: the command that should have written it failed"
                 .to_owned()
                 .into());
         }
         Err(error) => error,
     };
     let cause = if text.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{a0}']) {
-        ". An editor or a chat has put typographic quotes or spaces into it"
+        ". An editor or chat app has inserted typographic quotes or spaces"
     } else if text.starts_with("{\\rtf") {
         ". It was saved as rich text: save it as plain text"
     } else if !text.starts_with('{') {
-        ". Text from the screen and YAML cannot be read: write the file with --save FILE, or with \
+        ". Screen output and YAML are not supported: write the file with --save FILE, or with \
          --json"
     } else if error.is_eof() {
-        ". Its end is missing"
+        ". It is truncated"
     } else {
         ""
     };
@@ -97,7 +97,7 @@ pub(super) fn parse_event<E: DeserializeOwned>(
     let is_known = |key: &str| fields.iter().any(|field| field.name.as_str() == key);
     if let Some(unknown) = saved.keys().find(|key| !is_known(key)) {
         return Err(OperationError::invalid(format!(
-            "the file has the field `{unknown}`, which this command does not take"
+            "the file has a field that this command does not accept: `{unknown}`"
         )));
     }
     let read = serde_path_to_error::deserialize(Value::from(saved));
@@ -157,7 +157,7 @@ pub(super) fn event(
         .get("refusals")
         .and_then(|refusals| refusals[0]["type"].as_str())
     {
-        Some(refusal) => format!("its plan was refused ({refusal}). Make a new plan"),
+        Some(refusal) => format!("its plan was refused ({refusal}). Create a new plan"),
         None if mode == Mode::Undo => {
             "this command takes the file that `apply --save` wrote".to_owned()
         }
@@ -205,8 +205,8 @@ mod tests {
                 "Ready: etcd main can be restored.",
                 "write the file with --save",
             ),
-            ("mode: apply", "YAML cannot be read"),
-            ("{\"mode\": \"app", "Its end is missing"),
+            ("mode: apply", "YAML are not supported"),
+            ("{\"mode\": \"app", "It is truncated"),
             ("{\"mode\": 1,\n}", "trailing comma at line 2"),
             (" \r\n", "is empty"),
         ] {

@@ -130,8 +130,8 @@ impl Session {
         );
         if matches!(request, Request::Verify(_)) && self.has_stack.get() {
             // The function would find the verdicts, and not raise the alarms that belong to them.
-            let why = "a stack is deployed. Let its function read the snapshots, so that its \
-                       alarms learn of the verdicts: add --invoke, and ";
+            let why = "a stack is deployed. Use its function to verify the snapshots, so that the \
+                       results can trigger its alarms: add --invoke, and ";
             return Err(OperationError::invalid(text![why, Remedy::again()]));
         }
         Ok(operation.respond(event, self.run()).await?.into())
@@ -158,19 +158,20 @@ impl Session {
     ) -> Result<Value, OperationError> {
         if let Some(name) = self.settings.keys().next() {
             let why = format!(
-                "--{}: with --invoke, the deployed function has its own settings. ",
+                "--{}: with --invoke, the deployed function uses its own settings. ",
                 flag_of(name)
             );
             return Err(OperationError::invalid(text![
                 why,
-                "Leave that out, and ",
+                "Remove that flag, and ",
                 Remedy::again()
             ]));
         }
         let functions = Functions::new(self.sdk().await?);
         let name = self.deployed_name(function);
-        self.spinner
-            .progress(Progress::Waiting(&format!("the function {name} works")));
+        self.spinner.progress(Progress::Waiting(&format!(
+            "the {name} function is running"
+        )));
         let (_introduced, response) =
             tokio::join!(self.introduce(), lambda::invoke(&functions, &name, event));
         response
@@ -234,8 +235,8 @@ impl Session {
         let Lenient { config, ignored } = Lenient::read(lookup, may_ignore)?;
         if let Some(ignored) = ignored {
             self.spinner.note(&format!(
-                "The stack's function {name} has a wrong setting, which this command ignores. \
-                 Correct the stack's parameter: {ignored}"
+                "Ignoring an invalid setting of the {name} function. Correct the stack parameter: \
+                 {ignored}"
             ));
         }
         Ok(config)
@@ -252,7 +253,7 @@ impl Session {
             let region = self.options.region.as_deref();
             let trusted = ca_bundle::trusted(profile).await.inspect_err(|why| {
                 self.spinner.note(&format!(
-                    "{why}. So only this machine's own certificate authorities are trusted"
+                    "{why}. Only the system's certificate authorities will be trusted"
                 ));
             });
             clients::load_for(profile, region, trusted.unwrap_or_default()).await

@@ -51,7 +51,7 @@ fn local_zone() -> Option<TimeZone> {
 pub(super) fn in_local_zone(time: Timestamp) -> Option<String> {
     let local = time.to_zoned(local_zone()?);
     let (utc, own) = (time.strftime("%H:%M"), local.strftime("%H:%M %Z"));
-    (!local.offset().is_zero()).then(|| format!("Times are in UTC. {utc} UTC is {own} for you"))
+    (!local.offset().is_zero()).then(|| format!("Times are in UTC. {utc} UTC is {own} local time"))
 }
 
 impl Session {

@@ -42,64 +42,61 @@ impl Badge {
 
     pub(crate) fn word(self) -> &'static str {
         match self {
-            Self::Sound => "sound",
-            Self::Staged => "sound, in two stages",
-            Self::Unread => "not read yet",
+            Self::Sound => "verified",
+            Self::Staged => "verified, two stages",
+            Self::Unread => "unverified",
             Self::Damaged => "restorable, with damage",
             Self::Unreadable => "cannot be read",
             Self::Pending => "being copied",
             Self::Partial => "incomplete",
-            Self::Contradicts => "members do not fit together",
-            Self::Flawed => "does not count",
+            Self::Contradicts => "inconsistent members",
+            Self::Flawed => "ignored",
             Self::Corrupt => "corrupt",
-            Self::Doubtful => "doubtful",
+            Self::Doubtful => "untrusted",
         }
     }
 
     pub(crate) fn meaning(self) -> &'static str {
         match self {
-            Self::Sound => {
-                "Every member has a snapshot, and each was read and found sound. All can start \
-                 together."
-            }
+            Self::Sound => "Every member has a verified snapshot. All members can start together.",
             Self::Staged => {
-                "Every member has a snapshot, and each was read and found sound. Some must start \
-                 before the others: a restore takes two stages."
+                "Every member has a verified snapshot. Some members must start before the others, \
+                 so a restore takes two stages."
             }
             Self::Unread => {
-                "Every member has a snapshot, but not all snapshots were read and verified yet. \
-                 Have them read before you restore."
+                "Every member has a snapshot, but not all have been verified yet. Verify them \
+                 before you restore."
             }
             Self::Damaged => {
-                "Every member has a snapshot. One of them has damage that does not keep etcd from \
+                "Every member has a snapshot. One has damage that does not prevent etcd from \
                  starting."
             }
             Self::Unreadable => {
-                "Every member has a snapshot. This tool cannot read the file system of one of \
-                 them, so it cannot tell whether etcd would start from that snapshot."
+                "Every member has a snapshot. One has a file system that this tool cannot read, \
+                 so it is not known whether etcd would start from it."
             }
             Self::Pending => {
-                "The snapshots are taken, and EBS is still copying them. Wait for that, or take \
-                 an older point."
+                "EBS is still copying the snapshots. Wait for them to complete, or choose an \
+                 older point."
             }
             Self::Partial => {
-                "A member has no finished snapshot. The others can be restored if they are a \
+                "A member has no completed snapshot. The others can be restored if they form a \
                  quorum."
             }
             Self::Contradicts => {
-                "Each member's snapshot can be read, but the snapshots contradict each other or \
-                 voters are missing, so they would not form a working etcd cluster."
+                "Every snapshot is readable, but they are inconsistent with each other or voters \
+                 are missing, so they would not form a working etcd cluster."
             }
             Self::Flawed => {
-                "Every member has a snapshot, but the point has a flaw and does not count as a \
+                "Every member has a snapshot, but the point has a flaw and is ignored as a \
                  backup. Do not rely on it."
             }
             Self::Corrupt => {
-                "A member's snapshot does not hold an etcd that could start. Take another point."
+                "etcd could not start from one member's snapshot. Choose another point."
             }
             Self::Doubtful => {
-                "A snapshot has this tool's tags, but the tags cannot be trusted. It is restored \
-                 only if you name it."
+                "A snapshot has this tool's tags, but they cannot be trusted. It is restored only \
+                 if you specify it explicitly."
             }
         }
     }

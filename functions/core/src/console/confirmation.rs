@@ -7,8 +7,8 @@ use super::functions::ViewFunction;
 use super::words::list;
 
 /// What `verify` will do with a recovery point.
-pub(crate) const READ: &str = "Reads the snapshots of this point and stores the result in the \
-                               tags of each. No volume is touched.";
+pub(crate) const READ: &str =
+    "Verifies this point's snapshots and stores the results in their tags. No volumes are changed.";
 
 /// Describes what happens if the viewer sends this event to the same function again. `None` if that
 /// changes nothing.
@@ -25,9 +25,7 @@ pub(crate) fn again(called: ViewFunction, event: &Value) -> Option<String> {
         Some(Mode::Undo) => undone(&event),
         _ => return None,
     };
-    Some(format!(
-        "{what} What has been done already is not repeated."
-    ))
+    Some(format!("{what} Completed steps are not repeated."))
 }
 
 /// The volumes of the stage that the event is for, unless that is the first one. The event only
@@ -51,16 +49,16 @@ pub(crate) fn applied(apply: &Event) -> String {
     let etcd_cluster = etcd_cluster(apply);
     if apply.cut_over == Some(false) {
         return format!(
-            "This makes new volumes for {made} of {etcd_cluster}, and retires no volume. No \
-             member uses them. Delete them by hand when you are done."
+            "This creates new volumes for {made} of {etcd_cluster} without retiring any. No \
+             member will use them. Delete them manually when you are done."
         );
     }
     let retired = match apply.retire.as_deref() {
-        None | Some([]) => "no volume".to_owned(),
+        None | Some([]) => "no volumes".to_owned(),
         Some(volumes) => list(volumes),
     };
     format!(
-        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is \
+        "This creates new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is \
          deleted, and it can be undone."
     )
 }
@@ -68,8 +66,8 @@ pub(crate) fn applied(apply: &Event) -> String {
 /// What the next stage will do. `waiting`: its volumes.
 pub(crate) fn joined(waiting: &str, then: &Event) -> String {
     format!(
-        "This gives {} the volumes of the second stage: {waiting}. Only do this when the members \
-         of the first stage are healthy.",
+        "This gives {} its second-stage volumes: {waiting}. Only do this when the first-stage \
+         members are healthy.",
         etcd_cluster(then)
     )
 }
@@ -78,12 +76,12 @@ pub(crate) fn joined(waiting: &str, then: &Event) -> String {
 pub(crate) fn undone(undo: &Event) -> String {
     let new = list(undo.volumes.iter().flatten().map(|(_, volume)| volume));
     let given_back = match undo.old_volumes.as_deref() {
-        None | Some([]) => "gives no old volume back".to_owned(),
-        Some(old) => format!("gives kops' tags back to {}", list(old)),
+        None | Some([]) => "does not reinstate any old volumes".to_owned(),
+        Some(old) => format!("restores the kops tags on {}", list(old)),
     };
     format!(
-        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. \
-         The control-plane nodes must be down."
+        "This retires {new}, and {given_back}. All etcd writes since the restore will be lost. \
+         The control-plane nodes must be stopped."
     )
 }
 
@@ -111,22 +109,21 @@ mod tests {
         for (event, what) in [
             (
                 &apply,
-                "This makes new volumes for a, b and c of etcd main (k8s.example.com), and \
+                "This creates new volumes for a, b and c of etcd main (k8s.example.com), and \
                  retires vol-1 and vol-2.",
             ),
             (
                 &then,
-                "This gives etcd main (k8s.example.com) the volumes of the second stage: c's new \
-                 volume.",
+                "This gives etcd main (k8s.example.com) its second-stage volumes: c's new volume.",
             ),
             (
                 &undo,
-                "This retires vol-3, and gives kops' tags back to vol-1.",
+                "This retires vol-3, and restores the kops tags on vol-1.",
             ),
         ] {
             let told = again(ViewFunction::Restore, event).expect("a confirmation");
             assert!(
-                told.starts_with(what) && told.ends_with("is not repeated."),
+                told.starts_with(what) && told.ends_with("are not repeated."),
                 "{told}"
             );
         }

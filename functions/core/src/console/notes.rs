@@ -19,7 +19,7 @@ pub(crate) fn warnings(viewer: &Viewer, warnings: &[Warning]) -> Markup {
             @if warnings.len() > MOST_WARNINGS {
                 p class="soft" {
                     (count(warnings.len() - MOST_WARNINGS, "more warning")) ". To see them all, send " code { "{}" }
-                    " to the function " code { "plan" } "."
+                    " to the " code { "plan" } " function."
                 }
             }
         }
@@ -31,7 +31,7 @@ pub(super) fn doubtful_snapshots(doubtful: &[&DoubtfulSnapshot]) -> Markup {
     html! {
         ul class="notes" {
             @for snapshot in doubtful {
-                li { span class="id" { (snapshot.snapshot) } ", of " (at(snapshot.started)) ": " (prose(&snapshot.why)) }
+                li { span class="id" { (snapshot.snapshot) } ", taken " (at(snapshot.started)) ": " (prose(&snapshot.why)) }
             }
         }
     }

@@ -59,10 +59,9 @@ pub fn point(
             .collect();
         let gone = html! {
             @if doubtful.is_empty() {
-                p { "There is no such recovery point any more. Retention may have deleted it \
-                     since." }
+                p { "This recovery point no longer exists. It may have been pruned." }
             } @else {
-                p { "This recovery point does not count any more. Its snapshots still exist:" }
+                p { "This recovery point is now ignored. Its snapshots still exist:" }
                 (doubtful_snapshots(&doubtful))
             }
         };
@@ -113,8 +112,8 @@ fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &PointDetails) 
     );
     html! {
         div class="actions" {
-            (viewer.call_once_confirmed(ViewFunction::Verify, &event, ButtonStyle::Normal, "Read it now", READ))
-            (viewer.call(ViewFunction::Plan, &plan, ButtonStyle::Primary, "Plan a restore"))
+            (viewer.call_once_confirmed(ViewFunction::Verify, &event, ButtonStyle::Normal, "Verify now", READ))
+            (viewer.call(ViewFunction::Plan, &plan, ButtonStyle::Primary, "Plan a manual restore"))
             @if is_restorable && viewer.can_recover() {
                 (viewer.call(ViewFunction::Recover, &roll_back, ButtonStyle::Normal, "Roll back to this point"))
             }
@@ -150,7 +149,7 @@ fn members(point: &ListedPoint) -> Markup {
             "Snapshot",
             "Volume",
             "Size",
-            "What was found",
+            "Result",
             "Raft position",
         ],
         &rows,
@@ -173,9 +172,9 @@ fn row(member: &ListedMember) -> Markup {
                     Some(found) => {
                         (found.verdict)
                         @if let Some(reason) = &found.reason { ": " (foreign(reason)) }
-                        @if let Some(time) = found.at { div class="soft" { "read " (at(time)) } }
+                        @if let Some(time) = found.at { div class="soft" { "checked " (at(time)) } }
                     },
-                    None => "not read yet",
+                    None => "unverified",
                 }
             }
             td {
@@ -212,7 +211,7 @@ pub(crate) fn kept(reasons: &BTreeSet<KeepReason>) -> String {
     let mut words: Vec<&str> = reasons.iter().map(|reason| word(*reason)).collect();
     words.dedup();
     if words.is_empty() {
-        "the next backup deletes it".to_owned()
+        "next backup will delete it".to_owned()
     } else {
         words.join(", ")
     }
@@ -221,32 +220,32 @@ pub(crate) fn kept(reasons: &BTreeSet<KeepReason>) -> String {
 fn word(reason: KeepReason) -> &'static str {
     match reason {
         KeepReason::KeepLast => "one of the newest points",
-        KeepReason::KeepWithin => "young enough",
+        KeepReason::KeepWithin => "keep-within",
         KeepReason::Pinned => "pinned",
-        KeepReason::Locked => "a snapshot of it is locked",
+        KeepReason::Locked => "has a locked snapshot",
         KeepReason::LocksUnknown => "locked snapshots could not be listed",
         KeepReason::NewestComplete => "newest complete",
-        KeepReason::NewestVerified => "newest sound",
-        KeepReason::VolumeReplaced => "last point of a volume that was replaced",
+        KeepReason::NewestVerified => "last verified",
+        KeepReason::VolumeReplaced => "last point of a replaced volume",
         KeepReason::ReplacementVolume => "first point of a new volume",
-        KeepReason::DataReplaced => "last point before etcd's data were replaced",
+        KeepReason::DataReplaced => "last point before etcd's data was replaced",
         KeepReason::ReplacementData => "first point with new data",
-        KeepReason::WouldStayIfSound => "kept as long as it would be if it were sound",
+        KeepReason::WouldStayIfSound => "kept as long as an intact point would be",
         KeepReason::MayBeLastGood => "may be the last point before a loss",
         KeepReason::ShowsDamage => "shows where damage began",
-        KeepReason::ByHand => "taken by hand within the last day",
-        KeepReason::AcceptsDeletion => "shows that the cluster was deleted on purpose",
+        KeepReason::ByHand => "manual backup, under a day old",
+        KeepReason::AcceptsDeletion => "records an intentional cluster deletion",
         KeepReason::ThisRun => "just taken",
-        KeepReason::Recovery => "a recovery has used it",
-        KeepReason::RestoreUnderWay => "a restore of it is under way",
-        KeepReason::AcceptsMembers => "shows that members were removed on purpose",
-        KeepReason::History => "needed to read the history up to a point that --fresh took",
+        KeepReason::Recovery => "used by a recovery",
+        KeepReason::RestoreUnderWay => "restore in progress",
+        KeepReason::AcceptsMembers => "records an intentional member removal",
+        KeepReason::History => "needed for the history up to a --fresh point",
         KeepReason::Pending => "being copied",
         KeepReason::RecentPartial => "incomplete, but less than a day old",
         KeepReason::NoCompletePoint => "there is no complete point",
-        KeepReason::NotDeletable => "EC2 does not allow its deletion yet",
-        KeepReason::MemberFailed => "nothing is deleted while a member has no snapshot",
-        KeepReason::DoubtfulSnapshots => "nothing is deleted while there are doubtful snapshots",
+        KeepReason::NotDeletable => "EC2 does not allow deletion yet",
+        KeepReason::MemberFailed => "pruning is paused: a member has no snapshot",
+        KeepReason::DoubtfulSnapshots => "pruning is paused: there are untrusted snapshots",
         KeepReason::PruneOff => "pruning is off",
         KeepReason::MaxPrune => "a later backup deletes it",
         KeepReason::KeepHourly => "hourly",
@@ -265,7 +264,7 @@ pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&Text>) 
         &result.etcd_cluster,
         Some(result.recovery_point),
     );
-    let title = html! { "Read: " (at(result.recovery_point)) " of etcd " (result.etcd_cluster) ", " (result.cluster) };
+    let title = html! { "Verification: " (at(result.recovery_point)) " of etcd " (result.etcd_cluster) ", " (result.cluster) };
     let rows = html! {
         @for member in &result.members {
             tr {
@@ -281,13 +280,14 @@ pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&Text>) 
     let body = html! {
         @if let Some(failure) = failure {
             div class="box warn" {
-                span class="state" { (Badge::Partial.shape()) span { "Not all snapshots were read" } }
+                span class="state" { (Badge::Partial.shape()) span { "Not all snapshots could be \
+                    read" } }
                 p { (prose(failure)) }
                 div class="actions" { (viewer.again("Try again", ButtonStyle::Normal)) }
             }
         }
         (set_order(&result.set))
-        (table("Members", &["Member", "Snapshot", "What was found"], &rows))
+        (table("Members", &["Member", "Snapshot", "Result"], &rows))
         div class="actions" { (viewer.open(&place, ButtonStyle::Primary, "Back to the point")) }
         (warnings(viewer, &result.warnings))
     };
@@ -309,13 +309,13 @@ fn found(verdict: Verdict) -> Markup {
 pub fn refused(viewer: &Viewer, why: &Text) -> String {
     let why = html! { p { (prose(first_line(why))) } };
     let body = html! {
-        (notice(Badge::Partial, "This was not done", &why))
+        (notice(Badge::Partial, "The request was not completed", &why))
         div class="actions" { (viewer.again("Try again", ButtonStyle::Primary)) }
     };
     page(
         viewer,
         &json!({}),
-        &html! { "Not done" },
+        &html! { "Not completed" },
         &viewer.home(),
         &body,
     )

@@ -32,11 +32,11 @@ pub fn interrupted(viewer: &Viewer, why: &Text, result: &RestoreResult) -> Strin
         .any(|part| matches!(part, Part::Do(Remedy::Again(_))));
     let stopped = html! {
         div class="box bad" {
-            span class="state" { (Badge::Partial.shape()) span { "It stopped before the end" } }
+            span class="state" { (Badge::Partial.shape()) span { "Stopped before completion" } }
             p { (prose(why)) }
             @if continues {
-                p { "Continue sends the same event again. The function goes on where it stopped, \
-                     and repeats nothing." }
+                p { "Continue sends the same event again. The function resumes where it stopped, \
+                     without repeating any steps." }
                 div class="actions" {
                     (viewer.again("Continue", ButtonStyle::Primary))
                     (undo(viewer, result, ButtonStyle::Normal))
@@ -64,7 +64,7 @@ fn shown(viewer: &Viewer, result: &RestoreResult, first: &Markup) -> String {
         @if !result.refusals.is_empty() { (refusals(viewer, result)) }
         (members(&result.members, result.outcome))
         @if !result.next_steps.is_empty() {
-            h3 { "What you do, in this order" }
+            h3 { "Follow these steps in order" }
             @let buttons = buttons(viewer, result);
             (checklist(result.next_steps.iter().map(|step| with_buttons(step, &buttons))))
             @if result.apply.is_some() || result.undo.is_some() { (rights(viewer)) }
@@ -80,9 +80,9 @@ fn shown(viewer: &Viewer, result: &RestoreResult, first: &Markup) -> String {
 fn title(result: &RestoreResult) -> &'static str {
     match result.outcome {
         Outcome::Planned => "Plan: restore",
-        Outcome::Applied if result.then.is_some() => "Restore under way:",
+        Outcome::Applied if result.then.is_some() => "Restore in progress:",
         Outcome::Applied => "Restored:",
-        Outcome::Undone => "Taken back:",
+        Outcome::Undone => "Undone:",
         Outcome::Interrupted => "Not finished:",
     }
 }
@@ -106,14 +106,13 @@ impl Headline {
         let is_accepted = result.acceptance.as_ref().is_none_or(Acceptance::is_ok);
         Some(match result.outcome {
             Outcome::Interrupted => return None,
-            Outcome::Planned if result.refusals.is_empty() => Self::new(
-                Badge::Sound,
-                "Nothing stands in the way. Nothing has been changed yet",
-            ),
-            Outcome::Planned => Self::new(Badge::Partial, "Something stands in the way"),
+            Outcome::Planned if result.refusals.is_empty() => {
+                Self::new(Badge::Sound, "Ready to apply. Nothing has been changed yet")
+            }
+            Outcome::Planned => Self::new(Badge::Partial, "The restore is blocked"),
             Outcome::Applied | Outcome::Undone if !is_accepted => Self::new(
                 Badge::Doubtful,
-                "Done, but kops' programs do not accept the volumes as they are",
+                "Done, but kops components will not accept the volumes as they are",
             ),
             Outcome::Applied => Self::of_apply(result),
             Outcome::Undone => Self::of_undo(result),
@@ -124,7 +123,7 @@ impl Headline {
         match (result.stage, result.of_stages) {
             (None, _) => Self::new(
                 Badge::Sound,
-                "The volumes for inspection are made. Delete them by hand when you are done",
+                "The inspection volumes were created. Delete them manually when you are done",
             ),
             (Some(stage), Some(stages)) if stage < stages => Self::new(
                 Badge::Pending,
@@ -168,7 +167,8 @@ fn state(result: &RestoreResult) -> Markup {
 fn accepted(acceptance: &Acceptance, outcome: Outcome) -> Markup {
     html! {
         p class="soft" {
-            @if outcome == Outcome::Planned { "What kops' programs will find when it is done" } @else { "What kops' programs find now" }
+            @if outcome == Outcome::Planned { "What kops components will find afterwards" } @else { "What \
+                kops components find now" }
         }
         dl class="facts" {
             div { dt { "protokube" } dd { (prose(acceptance.protokube.as_str())) } }
@@ -180,7 +180,7 @@ fn accepted(acceptance: &Acceptance, outcome: Outcome) -> Markup {
 
 fn refusals(viewer: &Viewer, result: &RestoreResult) -> Markup {
     html! {
-        h3 { "What stands in the way" }
+        h3 { "What blocks the restore" }
         ul class="notes" { @for refusal in &result.refusals { li { (prose(&refusal.message)) } } }
         div class="actions" {
             (viewer.again("Plan again", ButtonStyle::Primary))
@@ -204,10 +204,11 @@ fn way_out(viewer: &Viewer, result: &RestoreResult) -> Markup {
     let point = naming(&result.cluster, &result.etcd_cluster, result.recovery_point);
     html! {
         @if is_there(RefusalKind::MemberClaimed) && viewer.asked[replace] != json!(true) {
-            (viewer.call(ViewFunction::Plan, &replacing, ButtonStyle::Normal, "Plan to replace the volumes that are there"))
+            (viewer.call(ViewFunction::Plan, &replacing, ButtonStyle::Normal, "Plan to replace \
+                the existing volumes"))
         }
         @if is_there(RefusalKind::PositionUnknown) && result.recovery_point.is_some() {
-            (viewer.call_once_confirmed(ViewFunction::Verify, &point, ButtonStyle::Normal, "Read the point now", READ))
+            (viewer.call_once_confirmed(ViewFunction::Verify, &point, ButtonStyle::Normal, "Verify now", READ))
         }
     }
 }
@@ -237,7 +238,7 @@ fn buttons(viewer: &Viewer, result: &RestoreResult) -> Buttons {
         ViewFunction::Restore,
         &viewer.asked,
         ButtonStyle::Normal,
-        "Ask EC2 whether policies allow it",
+        "Check policies with a dry run",
     );
     Buttons {
         ask: Some(ask),
@@ -257,9 +258,10 @@ fn rights(viewer: &Viewer) -> Markup {
     html! {
         @if let Some(functions) = &viewer.functions {
             p class="soft" {
-                "Apply, Next stage and Undo call the function " code { (functions.name(ViewFunction::Restore)) } " with your own permissions. "
-                "If CloudWatch says that you are not authorized, nothing was done: ask somebody \
-                 who may call it."
+                "Apply, Next stage and Undo invoke the " code { (functions.name(ViewFunction::Restore)) } " function \
+                    with your own permissions. "
+                "If CloudWatch says that you are not authorized, nothing was changed: ask someone \
+                 who has permission to invoke it."
             }
         }
     }
@@ -283,14 +285,14 @@ fn members(members: &[MemberReport], outcome: Outcome) -> Markup {
                 td { (id(&member.snapshot, "nothing: this member only loses its volume")) }
                 td { (member.zone.as_deref().unwrap_or_default()) }
                 td { (id(&member.old_volume, "none")) }
-                td { (id(&member.new_volume, if planned { "to be made" } else { "none" })) }
+                td { (id(&member.new_volume, if planned { "planned" } else { "none" })) }
                 td { @if let Some(stage) = member.stage { (stage) } }
             }
         }
     };
     html! {
         h3 { (count(members.len(), "member")) }
-        (table("Members", &["Member", "Made from", "Zone", "Old volume", "New volume", "Stage"], &rows))
+        (table("Members", &["Member", "Source", "Zone", "Old volume", "New volume", "Stage"], &rows))
     }
 }
 
@@ -306,16 +308,16 @@ fn what_it_does(result: &RestoreResult) -> Markup {
 
 fn done(step: &StepReport) -> Markup {
     let what = match step.step {
-        StepName::Create => "Make a volume",
-        StepName::Wait => "Wait until it can be used",
+        StepName::Create => "Create a volume",
+        StepName::Wait => "Wait until it is available",
         StepName::Retire => "Retire",
-        StepName::Tag => "Give it the member's tags",
-        StepName::Accept => "See what protokube, etcd-manager and kops find",
+        StepName::Tag => "Add the member's tags",
+        StepName::Accept => "Check what protokube, etcd-manager and kops find",
     };
     let state = match step.state {
         StepState::Planned => "to do",
         StepState::Done => "done",
-        StepState::Already => "was done already",
+        StepState::Already => "already done",
     };
     html! {
         (what)

@@ -29,7 +29,7 @@ pub(crate) fn accepted<'a>(fields: impl IntoIterator<Item = &'a Field>, from_aws
         .map(|field| format!("\"{}\": {}", field.name.as_str(), field.kind))
         .collect();
     format!(
-        "accepted by hand, all optional: {{{}}}{from_aws}",
+        "accepted fields, all optional: {{{}}}{from_aws}",
         fields.join(", ")
     )
 }

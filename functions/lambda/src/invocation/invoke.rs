@@ -25,7 +25,8 @@ pub async fn invoke(
 /// Reads a function's response. That of a much older or newer version may have another form.
 pub fn read_response<A: DeserializeOwned>(response: &Value) -> Result<A, OperationError> {
     A::deserialize(response).map_err(|_| {
-        let why = "the stack has another version than this program, which cannot read its response";
+        let why =
+            "cannot read the response, because the stack and this program are different versions";
         OperationError::outside(why).after(Done::Other(response.clone()))
     })
 }

@@ -16,7 +16,7 @@ const OF_A_RESPONSE: [&str; 4] = ["summary", "outcome", "apply", "then"];
 /// The events of a response that go on with a restore. Nobody means `undo` by mistake.
 const NEXT_EVENTS: [&str; 2] = ["apply", "then"];
 
-const ALARM_ENDS: &str = "If this error raises an alarm, that alarm ends by itself";
+const ALARM_ENDS: &str = "If this error triggers an alarm, it will clear automatically";
 
 /// How a function is used in the Lambda console.
 pub(crate) struct ByHand {
@@ -40,7 +40,7 @@ impl ByHand {
         }
         let message = if fields.contains_key(SAMPLE_FIELD) {
             let first_event = self.first_event;
-            format!("{first_event}. You have sent the console's sample event instead")
+            format!("{first_event}. You sent the console's sample event instead")
         } else if fields.len() > 1 && is_a_response(fields) {
             about_a_response::<E>(fields)
         } else {
@@ -68,14 +68,14 @@ fn is_a_response(fields: &Map<String, Value>) -> bool {
 }
 
 fn about_a_response<E: DeserializeOwned + Display>(response: &Map<String, Value>) -> String {
-    const WHAT: &str = "This is a whole response, and not an event";
+    const WHAT: &str = "This is a whole response, not an event";
     for key in NEXT_EVENTS {
         if let Some(event) = response.get(key)
             && let Ok(event) = E::deserialize(event)
         {
             return format!(
-                "{WHAT}. First do what its `summary` and `next_steps` say, and then send only \
-                 the event under `{key}`: {event}"
+                "{WHAT}. First follow its `summary` and `next_steps`, then send only the event \
+                 under `{key}`: {event}"
             );
         }
     }

@@ -108,7 +108,8 @@ pub(crate) async fn serve<F: Function>(
 
 fn warning_of(ignored: &InvalidConfiguration) -> Warning {
     let message = format!(
-        "{ignored}. Until the stack's parameters are corrected, the function ignores what is wrong"
+        "{ignored}. Until the stack's parameters are corrected, the function ignores the invalid \
+         settings"
     );
     Warning::new(WarningType::SettingIgnored, message)
 }

@@ -20,7 +20,7 @@ fn backed_up(result: &BackupResult) -> Summary {
         Summary::new("No snapshot was taken.")
     } else {
         Summary::new(format!(
-            "Backed up: the recovery point {} has {} of {}.",
+            "Backed up: recovery point {} has {} of {}.",
             result.slot,
             count(snapshots, "snapshot"),
             count(result.recovery_points.len(), "etcd cluster")

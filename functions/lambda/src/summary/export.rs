@@ -9,7 +9,7 @@ use super::nothing_to_do;
 pub(crate) fn of(response: &Response) -> Summary {
     match response {
         Response::Export(result) => Summary::new(format!(
-            "Exported: {} of {}, as of {}, is now the backup {} in the store.",
+            "Exported: {} of {}, as of {}, is now backup {} in the store.",
             result.etcd_cluster, result.cluster, result.recovery_point, result.backup
         )),
         Response::Restore(result) => of_restore(result),
@@ -17,7 +17,7 @@ pub(crate) fn of(response: &Response) -> Summary {
             let is_backup = |entry: &&Listed| matches!(entry, Listed::Backup(_));
             let backups = result.backups.iter().filter(is_backup).count();
             Summary::new(format!(
-                "Listed {} of the store, and {}.",
+                "Listed {} in the store, and {}.",
                 count(backups, "backup"),
                 count(result.backups.len() - backups, "recovery point")
             ))
@@ -41,7 +41,7 @@ fn of_restore(result: &RestoreResponse) -> Summary {
     }
     if result.outcome == Outcome::Commanded {
         return Summary::new(format!(
-            "The command is written: etcd-manager will restore {what}. Follow `next_steps`."
+            "Command written: etcd-manager will restore {what}. Follow `next_steps`."
         ));
     }
     Summary::new(format!(

@@ -14,13 +14,13 @@ pub(crate) fn of(response: &Response) -> Summary {
             differences.changed.len()
         ),
         Response::Find(found) => format!(
-            "Found {} in the recovery point {}.",
+            "Found {} in recovery point {}.",
             count(found.objects.len(), "object"),
             found.source.recovery_point
         ),
         Response::List(inventory) => {
             let objects: u64 = inventory.objects.iter().map(|kind| kind.count).sum();
-            format!("Counted the objects by kind and namespace: {objects} in all.")
+            format!("Counted the objects by kind and namespace: {objects} in total.")
         }
         Response::Log(log) => format!(
             "The history has {}, {} and {}.",

@@ -29,17 +29,16 @@ pub(crate) struct Try {
     /// Does not ask for confirmation
     #[arg(long)]
     yes: bool,
-    /// Runs no test, and only deletes the volumes and snapshots that earlier runs of `try` have
-    /// left in this region. If another `try` is still running, its volumes and snapshots are
-    /// deleted too
+    /// Only deletes the volumes and snapshots left in this region by earlier `try` runs, including
+    /// any run that is still in progress. Does not run a test
     #[arg(long)]
     clean_up: bool,
-    /// Also tests `export`. The exported test database is not deleted afterwards from the S3
-    /// location in the stack's parameter `Store`
+    /// Also tests `export`. The exported test database is not deleted from the stack's `Store`
+    /// location in S3
     #[arg(long)]
     with_export: bool,
     /// Also makes one backup of the test cluster fail on purpose, so that you can check that the
-    /// stack's email about the failure arrives
+    /// stack's failure email arrives
     #[arg(long)]
     with_mail: bool,
 }
@@ -98,17 +97,17 @@ impl Try {
         session.spinner.clear();
         let mut screen = Screen::default();
         screen.say(format!(
-            "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. That \
-             cluster is backed up, read, restored and deleted, {how}. That takes some minutes, \
-             and costs less than $0.01. This test stops early if a dry run of EC2 shows that you \
-             lack a permission to clean up"
+            "This creates {cluster}, a test cluster with a 1 GiB volume and no instances. It will \
+             be backed up, verified, restored and deleted {how}. The test takes a few minutes and \
+             costs less than $0.01. It stops early if an EC2 dry run shows that you lack \
+             permission to clean up"
         ));
         // Nobody has to read it.
         drop(print(&mut io::stderr(), &screen, session));
         if self.yes {
             return Ok(());
         }
-        drop(write!(io::stderr(), "Go on? [y/N] "));
+        drop(write!(io::stderr(), "Continue? [y/N] "));
         match read_response().await.as_deref() {
             Some("y" | "yes") => return Ok(()),
             Some(_) => {}
@@ -154,15 +153,15 @@ fn screen(report: &Report) -> Screen {
     let mut screen = match failed {
         Some(step) => Screen::new(
             Tone::Bad,
-            format!("Failed: the trial ended at the step \"{}\"", step.name),
+            format!("Failed: the trial stopped at the \"{}\" step", step.name),
         ),
         None => Screen::new(Tone::Good, "It works in your account"),
     };
     let rows = report.steps.iter().map(row);
-    screen.table(None, ["STEP", "STATE", "TIME", "FOUND"], rows);
+    screen.table(None, ["STEP", "STATE", "TIME", "RESULT"], rows);
     for step in &report.steps {
         if step.state != State::Ok && !step.message.is_empty() {
-            screen.say(format!("About \"{}\": {}", step.name, step.message));
+            screen.say(format!("Step \"{}\": {}", step.name, step.message));
         }
     }
     if report.has_left_something() {

@@ -24,13 +24,13 @@ pub fn unconfirmed_recovery(viewer: &Viewer, event: &Event) -> Option<String> {
     }
     let why = html! {
         @if typed.is_empty() {
-            p { "You have not typed the cluster's name." }
+            p { "You did not type the cluster name." }
         } @else {
-            p { code { (foreign(typed)) } " is not the cluster's name." }
+            p { code { (foreign(typed)) } " does not match the cluster name." }
         }
     };
     let body = html! {
-        (notice(Badge::Partial, "This has started nothing", &why))
+        (notice(Badge::Partial, "Nothing was started", &why))
         (form(viewer, event))
     };
     let plan_again = viewer.plan_recovery_again(&Fields::default(), ButtonStyle::Normal);
@@ -50,7 +50,7 @@ pub(super) fn form(viewer: &Viewer, apply: &Event) -> Markup {
     let event = sent(apply);
     html! {
         form class="actions" method="dialog" {
-            label for="evb-name" { "To go on, type the cluster's name, " code { (foreign(cluster)) } }
+            label for="evb-name" { "To confirm, type the cluster name, " code { (foreign(cluster)) } }
             input type="text" id="evb-name" name=(TYPED_NAME) autocomplete="off" spellcheck="false";
             (viewer.call(ViewFunction::Recover, &event, ButtonStyle::Primary, "Start"))
             (viewer.call_on_enter(ViewFunction::Recover, &event))

@@ -20,10 +20,10 @@ pub fn recovery(viewer: &Viewer, response: &Response) -> String {
         Outcome::Planned => ("Plan", planned(viewer, response)),
         Outcome::Waiting => ("No plan yet", waiting(viewer, response)),
         Outcome::Refused => ("Refused", refused(viewer, response)),
-        Outcome::Started | Outcome::Running => ("Under way", running(viewer, response)),
+        Outcome::Started | Outcome::Running => ("In progress", running(viewer, response)),
         Outcome::Stopped => ("Stopped", stopped(viewer, response)),
         Outcome::Recovered | Outcome::Undone | Outcome::Withdrawn => {
-            ("Ended", ended(viewer, response))
+            ("Finished", ended(viewer, response))
         }
     };
     let subject = match response.way {
@@ -44,12 +44,12 @@ pub fn recovery(viewer: &Viewer, response: &Response) -> String {
 pub fn recovery_error(viewer: &Viewer, why: &Text) -> String {
     let why = html! { p { (prose(first_line(why))) } };
     let body = html! {
-        (notice(Badge::Partial, "This request has failed", &why))
+        (notice(Badge::Partial, "The request failed", &why))
         @if let Some(apply) = viewer.asked_of_recover().filter(needs_consent) {
             p { "It is safe to try again, because a plan starts only once." }
             (form(viewer, &apply))
         } @else {
-            p { "This does not affect a recovery that is under way." }
+            p { "This does not affect a recovery in progress." }
             div class="actions" { (viewer.again("Try again", ButtonStyle::Primary)) }
         }
     };
@@ -72,7 +72,7 @@ fn planned(viewer: &Viewer, plan: &Response) -> Markup {
                     (etcd.volumes) " of " (etcd.members)
                     @if etcd.change == Change::Restore { ", " span class="bad" { "no quorum" } }
                 }
-                td class="long" { (etcd.new_data(plan.way, viewer.now).as_deref().unwrap_or("its present volumes")) }
+                td class="long" { (etcd.new_data(plan.way, viewer.now).as_deref().unwrap_or("its current volumes")) }
             }
         }
     };
@@ -82,7 +82,7 @@ fn planned(viewer: &Viewer, plan: &Response) -> Markup {
     };
     html! {
         p { strong { (prose(plan.headline_of_proposal(viewer.now))) } }
-        (table("etcd clusters", &["etcd", volumes, "Gets the data of"], &rows))
+        (table("etcd clusters", &["etcd", volumes, "Data source"], &rows))
         (notice(Badge::Doubtful, "Before you start", &consequences))
         // A warning may be a reason not to press the button below it.
         (warnings(viewer, &plan.warnings))
@@ -95,7 +95,8 @@ fn probes(response: &Response) -> Markup {
     html! {
         @if !response.probes.is_empty() {
             p class="soft" {
-                "Planning has only taken temporary snapshots, which the recovery or a later plan deletes: "
+                "Planning only took temporary snapshots, which the recovery or a later plan will \
+                 delete: "
                 span class="id" { (foreign(&list(&response.probes))) }
             }
         }
@@ -104,9 +105,9 @@ fn probes(response: &Response) -> Markup {
 
 fn waiting(viewer: &Viewer, response: &Response) -> Markup {
     let body = html! {
-        p { "The plan needs a temporary snapshot of each member that has survived. EBS usually \
-             copies one in some minutes. Nothing starts until you confirm the plan." }
-        div class="actions" { (viewer.again("Look again", ButtonStyle::Primary)) }
+        p { "The plan needs a temporary snapshot of each surviving member. This usually takes a \
+             few minutes. Nothing starts until you confirm the plan." }
+        div class="actions" { (viewer.again("Check again", ButtonStyle::Primary)) }
     };
     html! {
         (notice(Badge::Pending, "Waiting for a snapshot", &body))
@@ -122,7 +123,7 @@ fn refused(viewer: &Viewer, response: &Response) -> Markup {
     };
     let plan_again = viewer.plan_recovery_again(&Fields::default(), ButtonStyle::Normal);
     html! {
-        (notice(Badge::Partial, "Something stands in the way", &reasons))
+        (notice(Badge::Partial, "Cannot continue", &reasons))
         (nodes(response))
         (warnings(viewer, &response.warnings))
         @if let Some(button) = plan_again { div class="actions" { (button) } }
@@ -133,7 +134,7 @@ fn refused(viewer: &Viewer, response: &Response) -> Markup {
 fn running(viewer: &Viewer, response: &Response) -> Markup {
     let headline = match &response.phase {
         Some(phase) => format!("Now: {}", foreign(phase)),
-        None => "It has started".to_owned(),
+        None => "Started".to_owned(),
     };
     let follow = response.execution.as_ref().map(|execution| Event {
         cluster: Some(response.cluster.clone()),
@@ -141,8 +142,8 @@ fn running(viewer: &Viewer, response: &Response) -> Markup {
         ..Event::default()
     });
     let body = html! {
-        p { "You can close this page. The stack goes on, and sends a mail to the alarm topic at \
-             the end. This view changes only when you press its button." }
+        p { "You can close this page; the result will be sent to the alarm topic. This view \
+             updates only when you choose Refresh." }
         @if let Some(follow) = follow {
             div class="actions" { (viewer.call(ViewFunction::Recover, &sent(&follow), ButtonStyle::Primary, "Refresh")) }
         }
@@ -155,11 +156,11 @@ fn running(viewer: &Viewer, response: &Response) -> Markup {
 
 fn stopped(viewer: &Viewer, response: &Response) -> Markup {
     let body = html! {
-        @if let Some(why) = &response.stopped { p { "The reason: " (viewer.prose(why)) } }
+        @if let Some(why) = &response.stopped { p { "Reason: " (viewer.prose(why)) } }
         (nodes(response))
     };
     html! {
-        (notice(Badge::Corrupt, "It stopped before the end", &body))
+        (notice(Badge::Corrupt, "Stopped before completion", &body))
         (warnings(viewer, &response.warnings))
         (ways_on(viewer, response))
     }
@@ -200,7 +201,7 @@ fn ended(viewer: &Viewer, response: &Response) -> Markup {
         @if has_started_etcd { (proof(viewer, response)) }
         (warnings(viewer, &response.warnings))
         @if !response.next_steps.is_empty() {
-            h3 { "What is left to do" }
+            h3 { "Next steps" }
             (checklist(steps.map(|step| viewer.prose(&step.whole()))))
         }
         @if can_be_undone { div class="actions" { (viewer.plan_recovery(&undo, ButtonStyle::Normal)) } }
@@ -222,11 +223,16 @@ fn proof(viewer: &Viewer, response: &Response) -> Markup {
             }
         }
     };
-    table("etcd clusters", &["etcd", "Data", "Proven to run"], &rows)
+    table(
+        "etcd clusters",
+        &["etcd", "Data", "Confirmed running"],
+        &rows,
+    )
 }
 
 fn link(execution: &Execution) -> Markup {
     html! {
-        div class="actions" { a class="name" href=(execution.link) { "The execution in Step Functions" } }
+        div class="actions" { a class="name" href=(execution.link) { "View the execution in Step \
+            Functions" } }
     }
 }

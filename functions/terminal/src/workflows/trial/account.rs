@@ -98,7 +98,7 @@ impl Account<'_> {
         };
         match self.ask::<Restore>(event).await? {
             Response::List(listed) => Ok(listed),
-            Response::Restore(_) => Err("it returned no list".into()),
+            Response::Restore(_) => Err("no list was returned".into()),
         }
     }
 }

@@ -54,7 +54,7 @@ impl Account<'_> {
         {
             Some(denied) => Err(denied.into()),
             None => Ok(Passed::not_tried(
-                "EC2 can check this only for a resource that exists, so the trial asks again later",
+                "EC2 can check this only for an existing resource, so the trial checks again later",
             )),
         }
     }
@@ -68,8 +68,8 @@ impl Account<'_> {
             && denied.meaning == Meaning::Denied
         {
             denied.message = text![
-                "your role may not write this tool's tags. It needs ec2:CreateTags for all \
-                 snapshots, and guard rails must name it in `Trusted`: {denied}"
+                "your role is not allowed to write this tool's tags. It needs ec2:CreateTags for \
+                 all snapshots, and any guardrails must list it in `Trusted`: {denied}"
             ];
         }
         asked
@@ -96,7 +96,7 @@ impl Account<'_> {
         self.may_mark(&first).await?;
         self.ec2.would_delete_snapshot(&first).await?;
         let message = match key {
-            Some(key) => format!("{first}, with the key of the etcd volumes: {key}"),
+            Some(key) => format!("{first}, with the etcd volumes' KMS key: {key}"),
             None => first.to_string(),
         };
         Ok(Passed::works(first, message))
@@ -126,7 +126,7 @@ impl Account<'_> {
     /// Returns the time of its recovery point. The stack's schedule may add a newer one.
     pub(super) async fn backup(&self, event: backup::Event) -> StepResult<Timestamp> {
         let backup::Response::Backup(taken) = self.ask::<Backup>(event).await? else {
-            return Err("it took nothing".into());
+            return Err("no snapshot was taken".into());
         };
         let id = taken
             .recovery_points
@@ -152,19 +152,12 @@ impl Account<'_> {
         for _ in 0..LOOKS {
             let points = self.list(cluster).await?.recovery_points;
             if points.iter().any(|point| point.verified.is_some()) {
-                return Ok(Passed::works(
-                    (),
-                    "verify has read the snapshot automatically",
-                ));
+                return Ok(Passed::works((), "the snapshot was verified automatically"));
             }
-            self.pause("EC2 notifies the stack of the snapshot, and `verify` reads it")
+            self.pause("the stack has not verified the snapshot yet")
                 .await;
         }
-        Err(
-            "no verdict came within a quarter of an hour: look at the log of verify, and at its \
-             queue"
-                .into(),
-        )
+        Err("no verdict after 15 minutes: check the `verify` function's log and queue".into())
     }
 
     /// Waits until CloudWatch has counted the trial's undo. The alarms get their metrics in the
@@ -172,14 +165,14 @@ impl Account<'_> {
     pub(super) async fn wait_for_metric(&self, since: Timestamp) -> StepResult {
         for _ in 0..LOOKS {
             if metrics::has_value(self.sdk, Metric::RestoresUndone, since).await? {
-                return Ok(Passed::works((), "CloudWatch has counted the undo"));
+                return Ok(Passed::works((), "CloudWatch recorded the undo"));
             }
-            self.pause("CloudWatch counts the undo").await;
+            self.pause("CloudWatch has not recorded the undo yet").await;
         }
         Err(
-            "CloudWatch did not count the undo within a quarter of an hour: look at the log of \
-             restore"
-                .into(),
+            "CloudWatch did not record the undo within 15 minutes: check the `restore` function's \
+             log"
+            .into(),
         )
     }
 
@@ -193,9 +186,9 @@ impl Account<'_> {
             match listed.first().map(|snapshot| snapshot.state) {
                 Some(SnapshotState::Completed) => return Ok(()),
                 Some(SnapshotState::Error) => return Err(format!("{snapshot} failed").into()),
-                _ => self.pause(&format!("EBS completes {snapshot}")).await,
+                _ => self.pause(&format!("EBS is copying {snapshot}")).await,
             }
         }
-        Err(format!("{snapshot} was not completed within a quarter of an hour").into())
+        Err(format!("{snapshot} did not complete within 15 minutes").into())
     }
 }

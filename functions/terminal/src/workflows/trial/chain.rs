@@ -170,7 +170,7 @@ impl<'a> Chain<'a> {
                 return Ok(passed.value);
             }
             Some(Err(StepError(why))) => note(State::Failed, &why),
-            None if name == CLEAN_UP => note(State::Stopped, "Something may be left"),
+            None if name == CLEAN_UP => note(State::Stopped, "Some resources may remain"),
             None => note(State::Stopped, ""),
         }
         Err(Ended)

@@ -38,7 +38,7 @@ pub(super) async fn clean_up(
 ) -> Result<usize, StepError> {
     if listing == ListingState::MayLag {
         sink.progress(Progress::Waiting(
-            "EC2 may take half a minute to list what was just made",
+            "EC2 may take 30 seconds to list new resources",
         ));
         sleep(UNTIL_LISTED).await;
     }
@@ -75,7 +75,7 @@ pub(super) async fn clean_up(
             last_failure = failure.to_string();
         }
         sink.progress(Progress::Waiting(
-            "EC2 is deleting the volumes and snapshots of the trial",
+            "EC2 is deleting the trial's volumes and snapshots",
         ));
         sleep(PAUSE).await;
         if denied_rounds == ENOUGH {
@@ -108,7 +108,7 @@ async fn delete(ec2: &Ec2, remains: &Remains) -> Vec<AwsError> {
 /// The sentence that names what the last listing showed.
 fn what_is_left(remains: &Remains) -> String {
     if remains.is_empty() {
-        return "What is left is not known".to_owned();
+        return "It is not known which resources remain".to_owned();
     }
     let snapshots = remains.snapshots.iter().map(ToString::to_string);
     let volumes = remains.volumes.iter().map(ToString::to_string);

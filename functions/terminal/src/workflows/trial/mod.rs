@@ -78,7 +78,7 @@ pub(crate) async fn clean_up_all(sdk: &SdkConfig, run: Run<'_>) -> Result<usize,
     let ec2 = connected(sdk).await?;
     let cleaning = clean_up(&ec2, Belongings::default(), ListingState::MayLag, run.sink);
     let cleaned = unless_stopped(cleaning).await;
-    let cleaned = cleaned.unwrap_or_else(|| Err("you stopped it".into()));
+    let cleaned = cleaned.unwrap_or_else(|| Err("interrupted".into()));
     cleaned.map_err(|step_result::StepError(why)| {
         OperationError::outside(text!["{why}. To delete the rest, ", Remedy::again()])
     })
@@ -109,7 +109,7 @@ impl<'a> Trial<'a> {
         let Worker { is_stack, how } = choose_worker(&functions, prefix).await;
         if (extras.export || extras.mail || extras.needs_stack) && !is_stack {
             let why = format!(
-                "--invoke, --with-export and --with-mail need the stack. This trial would work \
+                "--invoke, --with-export and --with-mail need the stack. This trial would run \
                  {how}"
             );
             return Err(OperationError::invalid(why));
@@ -186,12 +186,12 @@ async fn choose_worker(functions: &Functions, prefix: &str) -> Worker {
             _ => {
                 return Worker {
                     is_stack: true,
-                    how: format!("by the functions of {prefix}"),
+                    how: format!("by the {prefix} functions"),
                 };
             }
         },
-        Ok(None) => format!("there is no function {prefix}-backup"),
-        Err(why) => format!("the stack cannot be asked: {why}"),
+        Ok(None) => format!("there is no {prefix}-backup function"),
+        Err(why) => format!("the stack cannot be queried: {why}"),
     };
     Worker {
         is_stack: false,

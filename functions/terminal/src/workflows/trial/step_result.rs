@@ -81,7 +81,7 @@ pub(super) fn apply_event(plan: Response) -> Result<Event, StepError> {
     }
     match plan.refusals.first() {
         Some(refusal) => Err(refusal.message.as_str().into()),
-        None => Err("it returned no plan".into()),
+        None => Err("no plan was returned".into()),
     }
 }
 
@@ -89,6 +89,6 @@ pub(super) fn apply_event(plan: Response) -> Result<Event, StepError> {
 pub(super) fn restore_result(response: Response) -> Result<RestoreResult, StepError> {
     match response {
         Response::Restore(result) => Ok(*result),
-        Response::List(_) => Err("it returned a list".into()),
+        Response::List(_) => Err("a list was returned unexpectedly".into()),
     }
 }

@@ -60,7 +60,7 @@ impl TrialEtcd<'_> {
             .iter()
             .find_map(|point| point.members.first())
         else {
-            return Err("nothing was read".into());
+            return Err("nothing was verified".into());
         };
         let verdict = member.found.verdict;
         if verdict != Verdict::Ok {
@@ -82,7 +82,7 @@ impl TrialEtcd<'_> {
                 Ok(Passed::works((), point.state.name()))
             }
             _ => Err(StepError::with_warnings(
-                "it lists no complete recovery point",
+                "no complete recovery point is listed",
                 &listed.warnings,
             )),
         }
@@ -96,10 +96,7 @@ impl TrialEtcd<'_> {
             ..self.plan_event()
         };
         let plan = self.aws.ask::<Restore>(event).await?;
-        Ok(Passed::works(
-            apply_event(plan)?,
-            "nothing stands in the way",
-        ))
+        Ok(Passed::works(apply_event(plan)?, "ready to apply"))
     }
 
     /// Returns the event that undoes it.
