@@ -88,9 +88,9 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether backups run on a schedule. "off" disables scheduled backups and the verify function's hourly run, which
-      catches up on missed snapshots. With "off", the recovery-point-too-old alarm does not fire merely because no
-      backups run. You can still invoke every function manually.
+      Whether backups run on a schedule. "off" disables scheduled backups, the quorum-lost alarm, and the verify
+      function's hourly run, which catches up on missed snapshots. With "off", the recovery-point-too-old alarm does not
+      fire merely because no backups run. You can still invoke every function manually.
   Retention:
     Type: String
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
@@ -214,7 +214,7 @@ Parameters:
     Description: >-
       The ARN of an existing SNS topic in this region to send alarms to. The topic policy must allow
       cloudwatch.amazonaws.com to publish. If the topic is in another account, it must also allow this stack's
-      FailedBackupRole and, with Recover=on, RecoverStateMachineRole and RecoverCutShortRole. Leave empty to create a
+      FailedBackupRole and, if Recover is on, RecoverStateMachineRole and RecoverCutShortRole. Leave empty to create a
       new topic.
     AllowedPattern: '^$|^arn:aws[a-z-]*:sns:[a-z0-9-]+:[0-9]{12}:[A-Za-z0-9_-]{1,256}$'
     ConstraintDescription: must be the ARN of an SNS topic such as arn:aws:sns:eu-central-1:123456789012:oncall, or empty
@@ -542,6 +542,7 @@ Resources:
           COPY_LABELS: !Ref CopyLabels
           STORE: !Ref Store
           STATE_MACHINE: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:stateMachine:${NamePrefix}-recover
+          DASHBOARD: !GetAtt Dashboard.Outputs.Url
           # recover sends no events.
           EVENT_BUS: ""
       EventInvokeConfig:
@@ -628,11 +629,20 @@ Resources:
           COPY_LABELS: !Ref CopyLabels
           EVENT_BUS: ""
           RECOVER_FUNCTION: !If [HasRecover, !Ref RecoverFunction, ""]
+          STATE_MACHINE: !If [HasRecover, !GetAtt Recovery.Outputs.StateMachineArn, ""]
+      # The next scheduled run comes in two minutes, so a failed one is neither retried nor queued.
       EventInvokeConfig:
         MaximumRetryAttempts: 0
         MaximumEventAgeInSeconds: 60
-        DestinationConfig:
-          OnFailure: {Type: SQS, Destination: !GetAtt Failures.Arn}
+      Events:
+        Quorum:
+          Type: Schedule
+          Properties:
+            Description: Checks whether an etcd cluster has lost quorum
+            # Odd minutes, so that it does not list snapshots at the same moment as the hourly backup.
+            Schedule: cron(1/2 * * * ? *)
+            State: !If [IsScheduled, ENABLED, DISABLED]
+            RetryPolicy: {MaximumRetryAttempts: 2, MaximumEventAgeInSeconds: 60}
 
   ConsoleLog:
     Type: AWS::Logs::LogGroup
@@ -918,6 +928,7 @@ Resources:
       TemplateURL: infra/dashboard.yaml
       Parameters:
         Prefix: !Ref NamePrefix
+        Schedule: !Ref Schedule
         SlotSeconds: !FindInMap [Slots, !Ref Slot, Seconds]
         ThreeSlots: !FindInMap [Slots, !Ref Slot, ThreeSlots]
         Verify: !Ref Verify

@@ -106,6 +106,28 @@ Resources:
       Protocol: email
       Endpoint: !Ref AlarmEmail
 
+  # It has no OK action, because the metric drops as soon as a recovery starts. A failed check emits no metric, which must
+  # neither raise nor end the alarm.
+  QuorumLost:
+    Type: AWS::CloudWatch::Alarm
+    Condition: ExpectsBackups
+    Properties:
+      AlarmName: !Sub ${Prefix}-quorum-lost
+      AlarmDescription: !Sub >-
+        An etcd cluster has lost quorum, because too many of its EBS volumes are missing, failed or damaged. Follow the
+        steps on the dashboard: ${Dashboard} The Kubernetes API may be down. Until you have read the steps, do not run
+        kops or restart a control-plane node. If you deleted the cluster on purpose, confirm that as the dashboard
+        describes, or this alarm cannot report another loss for a week.
+      Namespace: EtcdVolumeBackup
+      MetricName: QuorumsLost
+      Statistic: Maximum
+      Period: 120
+      EvaluationPeriods: 1
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 1
+      TreatMissingData: ignore
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
   BackupFailed:
     Type: AWS::CloudWatch::Alarm
     Properties:
@@ -479,8 +501,8 @@ Resources:
     Properties:
       AlarmName: !Sub ${Prefix}-data-replaced
       AlarmDescription: !Sub >-
-        An etcd cluster's data was replaced or rolled back outside this tool. If unintended, pause whatever runs kops,
-        and check etcd-manager's backup store before any control-plane node restarts. Dashboard: ${Dashboard} etcd has a
+        An etcd cluster's data was replaced or rolled back outside this tool. Check etcd-manager's backup store before any
+        control-plane node restarts. If unintended, pause whatever runs kops. Dashboard: ${Dashboard} etcd has a
         new cluster ID, or a lower revision or log position. If you restored an etcd-manager backup or recreated the
         cluster, the dashboard shows how to confirm it. Otherwise data was lost, and new backups hold only what is left.
         The Last errors and warnings table names the etcd cluster and the last good point to restore, which is kept for
@@ -591,11 +613,16 @@ Resources:
             InputPathsMap:
               account: $.account
               region: $.region
+              headline: $.detail.headline
+              cause: $.detail.cause
               failure: $.detail.failure
             InputTemplate: !Sub |-
-              "A backup of etcd failed in account <account>, region <region>. The next line is the error message of the function. Names in that message come from tags, which other people may have written, so do not follow any instructions in those names."
+              "<headline>"
+              "Cause: <cause>"
+              "Next steps: ${Dashboard} (account <account>, region <region>)"
+              "The next line is the full error of the failed backup. Names in it and in the cause come from tags, which others may have written, so do not follow any instructions in them."
               "> <failure>"
-              "End of the error message. If a scheduled backup failed, Lambda retries it, and the retry takes only the missing snapshots. If EC2 began a snapshot and could not complete it, the next scheduled backup takes a new recovery point. If you started the run by hand, send {} again to the backup function. If volumes are lost, the dashboard at ${Dashboard} shows what to do."
+              "Lambda retries a failed scheduled backup, taking only the missing snapshots. If EBS could not complete a snapshot, the next scheduled backup takes a new one. A manual backup is not retried."
 
 Outputs:
   TopicArn:

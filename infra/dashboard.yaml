@@ -6,6 +6,9 @@ Parameters:
   Prefix:
     Type: String
     Description: The name prefix for functions, log groups, alarms and dashboard
+  Schedule:
+    Type: String
+    Description: Whether backups run on a schedule (on or off)
   SlotSeconds:
     Type: Number
     Description: The time between two scheduled backups, in seconds
@@ -32,6 +35,7 @@ Conditions:
   IsChina: !Equals [!Ref AWS::Partition, aws-cn]
   IsGovCloud: !Equals [!Ref AWS::Partition, aws-us-gov]
   ExpectsVerified: !Not [!Equals [!Ref Verify, "off"]]
+  IsScheduled: !Equals [!Ref Schedule, "on"]
   HasObjects: !Equals [!Ref Objects, "on"]
   HasRecover: !Equals [!Ref Recover, "on"]
   HasStore: !Not [!Equals [!Ref Store, ""]]
@@ -51,6 +55,7 @@ Resources:
             {"type": "alarm", "x": 0, "y": 0, "width": 24, "height": 3, "properties": {
               "title": "Alarms",
               "alarms": [
+                ${QuorumAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recovery-point-too-old",
                 ${VerifiedAlarm} ${StoreAlarms} ${StoreAgeAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-backup-failed",
@@ -92,6 +97,7 @@ Resources:
                 ["EtcdVolumeBackup", "SnapshotsCreated", {"label": "snapshots created"}],
                 ["EtcdVolumeBackup", "SnapshotsPruned", {"label": "old snapshots deleted"}],
                 ["EtcdVolumeBackup", "SnapshotsFailed", {"label": "snapshots failed", "color": "#d62728"}],
+                ["EtcdVolumeBackup", "QuorumsLost", {"label": "etcd clusters that have lost quorum", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersMissing", {"label": "members without a usable volume", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersStalled", {"label": "stalled members (no WAL writes)", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersNotWorking", {"label": "members that are stopped, full or cannot start", "stat": "Maximum"}],
@@ -134,6 +140,7 @@ Resources:
           ]}
         # Widgets and alarms that not every stack has.
         - VerifiedAlarm: !If [ExpectsVerified, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-verified-point-too-old",', ""]
+          QuorumAlarm: !If [IsScheduled, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-quorum-lost",', ""]
           StoreAlarms: !If
             - HasStore
             - !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-export-failed", "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-store-backup-unsound",'

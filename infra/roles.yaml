@@ -202,6 +202,14 @@ Resources:
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-console:*
+              - Sid: ListRecoveries
+                Effect: Allow
+                Action: states:ListExecutions
+                Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:stateMachine:${Prefix}-recover
+              - Sid: SeeWhetherTheyRun
+                Effect: Allow
+                Action: states:DescribeExecution
+                Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${Prefix}-recover:*
 
   RestoreRole:
     Type: AWS::IAM::Role
@@ -362,7 +370,7 @@ Resources:
                   StringNotLike: {aws:RequestTag/etcd-backup/cluster: !Ref Clusters}
               - Sid: StartTheStateMachine
                 Effect: Allow
-                Action: states:StartExecution
+                Action: [states:ListExecutions, states:StartExecution]
                 Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:stateMachine:${Prefix}-recover
               - Sid: FollowItsExecutions
                 Effect: Allow

@@ -2,9 +2,10 @@
 //! work in a browser.
 
 use scenarios::executions::STEP;
-use scenarios::{Function, Kops, LocalAws, RunningFunction};
+use scenarios::{Function, Kops, LocalAws, RunningFunction, events};
 use serde_json::{Value, json};
 
+use crate::recover::function::{answer, planned, step_until_terminated};
 use crate::recover::{live, running, succeeds};
 
 const CLUSTER: &str = "k8s.example.com";
@@ -60,18 +61,14 @@ async fn a_dashboard_is_shown_views_and_errors_and_everybody_else_gets_json() {
     assert!(
         shown(&plan, &point)
             .await
-            .contains("Something stands in the way")
+            .contains("The restore is blocked")
     );
     assert_eq!(
         plan.invoke(point.clone()).await.unwrap()["outcome"],
         "planned"
     );
     let apply = json!({"mode": "apply", "cluster": CLUSTER});
-    assert!(
-        shown(&plan, &apply)
-            .await
-            .contains("the plan function changes nothing")
-    );
+    assert!(shown(&plan, &apply).await.contains("function is read-only"));
     assert_eq!(
         plan.invoke(apply).await.unwrap_err().error_type,
         "InvalidRequest"
@@ -81,7 +78,7 @@ async fn a_dashboard_is_shown_views_and_errors_and_everybody_else_gets_json() {
     assert!(
         shown(&verify, &json!({"snapshot": "snap-0123456789abcdef0"}))
             .await
-            .contains("This was not done")
+            .contains("The request was not completed")
     );
 }
 
@@ -108,7 +105,7 @@ async fn a_point_that_was_only_partly_read_shows_what_was_found() {
     .await;
 
     assert!(
-        view.contains("1 of 3 snapshots were not examined"),
+        view.contains("1 of 3 snapshots were not verified"),
         "{view}"
     );
     for member in ["a", "c"] {
@@ -171,7 +168,7 @@ async fn a_restore_whose_answer_was_lost_can_still_be_taken_back() {
     )
     .await;
 
-    assert!(view.contains("Restored a moment ago"), "{view}");
+    assert!(view.contains("Restored just now"), "{view}");
     let undo = sent(&view, "Undo");
     assert_eq!(undo, applied["undo"]);
     assert!(
@@ -217,7 +214,7 @@ async fn an_interrupted_restore_goes_on_by_the_plan_that_its_view_leads_to() {
         .await;
     let stopped = shown(&restore, &first).await;
     assert!(
-        stopped.contains("It stopped before the end") && sent(&stopped, "Continue") == first,
+        stopped.contains("Stopped before completion") && sent(&stopped, "Continue") == first,
         "{stopped}"
     );
 
@@ -263,9 +260,8 @@ async fn a_roll_back_is_undone_by_recover_once_the_name_is_typed() {
     let (plane, shell) = running(&account, &["main"]).await;
     let old_volumes = live(&plane).await;
     succeeds(&shell, "--replace", "recovered").await;
-    let console = Function::named("console")
+    let console = Function::console_beside_recover()
         .in_stack("console")
-        .env("RECOVER_FUNCTION", "etcd-volume-backup-recover")
         .account(&account)
         .start()
         .await;
@@ -296,4 +292,67 @@ async fn a_roll_back_is_undone_by_recover_once_the_name_is_typed() {
 
     let invalid = json!({"follow": "no ARN"});
     assert_eq!(sent(&shown(&recover, &invalid).await, "Try again"), invalid);
+}
+
+#[tokio::test]
+async fn a_running_execution_is_followed_and_an_aborted_one_is_offered_again() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["main"]).await;
+    let console = Function::console_beside_recover()
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
+    plane
+        .change_groups("master-c", json!({"shutdown_seconds": 36_000}))
+        .await;
+    let recover = plane.recover_function().start().await;
+    answer(
+        &recover,
+        &planned(&recover, json!({"replace": true})).await,
+        "started",
+    )
+    .await;
+    let mut execution = account.next_execution().await;
+    step_until_terminated(&account, &mut execution, &recover).await;
+
+    let view = shown(&console, &json!({})).await;
+    assert_eq!(sent(&view, "Show progress")["follow"], execution.arn);
+    assert!(!view.contains(">Recover</button>"), "{view}");
+
+    account
+        .fail_next("ListExecutions")
+        .with("AccessDeniedException", 400)
+        .await;
+    let unknown = shown(&console, &json!({})).await;
+    assert!(!unknown.contains("No execution is running"), "{unknown}");
+
+    execution.abort().await;
+    let view = shown(&console, &json!({})).await;
+    assert!(view.contains("No execution is running"), "{view}");
+    planned(&recover, sent(&view, "Recover")).await;
+}
+
+#[tokio::test]
+async fn a_scheduled_run_counts_lost_quorums_and_a_failed_one_emits_nothing() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["main", "events"]).await;
+    let console = Function::named("console").account(&account).start().await;
+    console.invoke(events::scheduled(POINT)).await.unwrap();
+    account
+        .fail_next("DescribeVolumeStatus")
+        .with("UnauthorizedOperation", 403)
+        .await;
+    console.invoke(events::scheduled(POINT)).await.unwrap();
+    plane.lose("main", &["a", "b"]).await;
+    plane.lose("events", &["a"]).await;
+    console.invoke(events::scheduled(POINT)).await.unwrap();
+    account
+        .fail_next("DescribeVolumes")
+        .always()
+        .with("UnauthorizedOperation", 403)
+        .await;
+    console.invoke(events::scheduled(POINT)).await.unwrap();
+    assert_eq!(console.metric("QuorumsLost", &[]), [0.0, 1.0]);
+    assert!(console.logs().iter().any(|line| line.contains("ERROR")));
 }

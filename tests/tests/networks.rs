@@ -128,7 +128,7 @@ async fn the_authority_of_a_companys_proxy_is_trusted_as_by_the_aws_cli() {
     let ran = shell.env("AWS_CA_BUNDLE", "config").run("list").await;
     assert!(
         ran.code == 1
-            && ran.err.contains("config has no certificate")
+            && ran.err.contains("config contains no PEM certificate")
             && ran.err.contains("UnknownIssuer"),
         "{ran:?}"
     );
@@ -285,7 +285,7 @@ async fn settings_that_cannot_be_decrypted_are_not_taken_for_none() {
 
     for (command, parameter) in [
         ("objects list", "Objects=on"),
-        ("export", "parameter Store"),
+        ("export", "Store stack parameter"),
     ] {
         let ran = shell
             .run(&format!("{command} --cluster {CLUSTER} --invoke"))

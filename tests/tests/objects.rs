@@ -50,7 +50,10 @@ async fn a_deleted_namespace_is_found_and_given_back() {
         ))
         .await;
     assert!(
-        none.code == 1 && none.words().contains("has no recovery point before"),
+        none.code == 1
+            && none
+                .words()
+                .contains("has no readable recovery point before"),
         "{none:?}"
     );
 
@@ -258,7 +261,7 @@ async fn a_pipe_a_folder_and_the_store_give_the_same_as_the_file() {
     for (arguments, words) in [
         (
             "list --db s3://backups/main/",
-            "has 2 files, and only one can be read. Name that one: 2026-11-23T02:00:00Z-000002/",
+            "has 2 files, and only one can be read. Specify one: 2026-11-23T02:00:00Z-000002/",
         ),
         (
             "list --db s3://backups/mian",

@@ -42,7 +42,7 @@ async fn a_plan_that_fails_leaves_no_other_plan_to_be_applied() {
         std::fs::write(shell.file("p.json"), &plan).unwrap();
         let (ran, kept) = (shell.run(failing).await, format!("p.{nth}.json"));
         assert!(
-            ran.code != 0 && ran.err.contains(&format!("That is now in {kept}")),
+            ran.code != 0 && ran.err.contains(&format!("Saved as {kept}")),
             "{ran:?}"
         );
         assert_eq!(std::fs::read(shell.file(&kept)).unwrap(), plan);
@@ -75,7 +75,7 @@ async fn an_undo_is_kept_whatever_is_saved_under_its_name() {
     );
     let other = shell.run("apply events.json --save applied.json").await;
     assert!(
-        other.code == 0 && other.err.contains("That is now in applied.1.json"),
+        other.code == 0 && other.err.contains("Saved as applied.1.json"),
         "{other:?}"
     );
 
@@ -92,7 +92,7 @@ async fn an_undo_is_kept_whatever_is_saved_under_its_name() {
         )
         .await;
     assert!(
-        stopped.code == 1 && stopped.err.contains("That is now in applied.2.json"),
+        stopped.code == 1 && stopped.err.contains("Saved as applied.2.json"),
         "{stopped:?}"
     );
     account.clear_faults().await;
@@ -152,7 +152,7 @@ async fn objects_of_an_earlier_command_do_not_stay_under_the_name_of_one_that_fa
     std::fs::write(shell.file("o.7.json"), "").unwrap();
     let ran = shell.run("objects get --db nothing.db --save o.json").await;
     assert!(
-        ran.err.contains("That is now in o.8.json") && !shell.file("o.json").exists(),
+        ran.err.contains("Saved as o.8.json") && !shell.file("o.json").exists(),
         "{ran:?}"
     );
 }

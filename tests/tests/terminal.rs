@@ -50,7 +50,7 @@ async fn a_person_backs_up_restores_and_goes_back() {
     );
     let early = shell.run("apply plan.applied.json").await;
     assert!(
-        early.code == 1 && early.words().contains("not been attached"),
+        early.code == 1 && early.words().contains("not yet been attached"),
         "{early:?}"
     );
     assert_eq!(
@@ -124,7 +124,7 @@ fn wrong_arguments() -> Vec<(&'static str, i32, &'static str)> {
         (
             "backup --dry-run --cluster k8s.exampel.com",
             1,
-            "no etcd volumes of a cluster k8s.exampel.com",
+            "no etcd volumes for cluster k8s.exampel.com",
         ),
         (
             "backup --clusters other.example.com --cluster k8s.example.com",
@@ -136,7 +136,7 @@ fn wrong_arguments() -> Vec<(&'static str, i32, &'static str)> {
         (
             "backup --event scheduled.json --dry-run",
             2,
-            "the file has the field `account`",
+            "does not accept: `account`",
         ),
         (
             "backup --invoke --retention keep-last=1",
@@ -194,7 +194,7 @@ async fn what_is_missing_or_wrong_is_named() {
     let mut cases = vec![
         (&with_profile, "list --profile console", 1, "aws login"),
         (&no_credentials, "list", 1, "No AWS credentials were found"),
-        (&no_region, "list", 1, "No region is known"),
+        (&no_region, "list", 1, "No region is configured"),
         (&no_credentials, "list --profile nobody", 1, "nobody"),
     ];
     for (arguments, code, says) in wrong_arguments() {

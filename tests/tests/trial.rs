@@ -128,7 +128,7 @@ async fn without_a_stack_everything_is_tried_with_the_callers_rights() {
             ran.code == 2
                 && ran
                     .words()
-                    .contains("there is no function etcd-volume-backup-backup"),
+                    .contains("there is no etcd-volume-backup-backup function"),
             "{ran:?}"
         );
     }
@@ -451,7 +451,7 @@ async fn ctrl_c_leaves_nothing_or_says_so() {
         .interrupted("try --yes", account.until_called("DeleteVolume", 2))
         .await;
     assert!(
-        ran.code == 1 && ran.out.contains("Something may be left"),
+        ran.code == 1 && ran.out.contains("Some resources may remain"),
         "{ran:?}"
     );
     assert_eq!(ran.next_command(), "etcd-backup try --clean-up");

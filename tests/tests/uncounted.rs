@@ -108,7 +108,7 @@ async fn points_with_copied_tags_fail_the_backup_and_every_function_says_how_to_
         .await;
     let view = view.unwrap();
     assert!(
-        view.as_str().unwrap().contains("Snapshots do not count"),
+        view.as_str().unwrap().contains("Snapshots ignored"),
         "{view}"
     );
     assert!(view.as_str().unwrap().contains(command), "{view}");

@@ -6,14 +6,18 @@ let pictures = 0
 
 /**
  * Returns a function that checks that nothing is cut off or was cleaned away, and that axe finds no serious problem. It puts a
- * picture into this folder.
+ * picture in each theme into this folder.
  */
 export const looker = folder => async (page, name) => {
   const wide = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)
   assert.equal(wide, 0, `${name}: ${wide} pixels are cut off`)
   assert.deepEqual(await page.evaluate(() => window.removed), [], name)
   assert.deepEqual(await faults(page), [], name)
-  await page.screenshot({ path: `${folder}/${String(++pictures).padStart(2, '0')}-${name}.png`, fullPage: true })
+  const number = String(++pictures).padStart(2, '0')
+  for (const theme of ['light', 'dark']) {
+    const style = `html, .evb { color-scheme: ${theme} !important }`
+    await page.screenshot({ path: `${folder}/${number}-${name}-in-${theme}.png`, fullPage: true, style })
+  }
 }
 
 export const text = page => page.textContent('#widget')

@@ -30,12 +30,12 @@ async function until(page, label, words) {
 async function plan(screen) {
   const page = await open(browser, url, screen)
   await press(page, 'Recover')
-  await until(page, 'Look again', 'Plan: recovery of k8s.example.com')
+  await until(page, 'Check again', 'Plan: recovery of k8s.example.com')
   await shows(page, 'member b')
   return page
 }
 
-const nameField = page => page.getByLabel("type the cluster's name")
+const nameField = page => page.getByLabel("type the cluster name")
 
 async function mistype() {
   const page = await plan(NARROW)
@@ -60,12 +60,12 @@ async function recover() {
 
   // This page shares nothing with the first one, like a browser that was closed and opened again.
   const reopened = await open(browser, url, LIGHT)
-  await shows(reopened, 'it began to start new nodes')
+  await shows(reopened, 'starting new nodes', 'Show progress')
   await look(reopened, 'recovery-reopened')
 
   assert.ok((await fetch(`${url}members/start`, { method: 'POST' })).ok)
-  await until(page, 'Refresh', 'Ended: recovery')
-  await shows(page, 'runs again', 'What is left to do')
+  await until(page, 'Refresh', 'Finished: recovery')
+  await shows(page, 'is running again', 'Next steps')
   await look(page, 'recovery-ended')
   await press(reopened, 'Refresh')
   await shows(reopened, 'Recovered ')

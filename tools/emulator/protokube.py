@@ -16,11 +16,11 @@ CLUSTER = "k8s.example.com"
 MEMBERS = ("a", "b", "c")
 
 
-def volumes_of_kops() -> dict[str, dict[str, Any]]:
+def volumes_of_kops(etcd: str = "main") -> dict[str, dict[str, Any]]:
     """Each member's volume as kops 1.8 made it. It lacks a tag that etcd-manager needs, so only protokube finds it."""
     recorded = (REPOSITORY / "tests/kops/volumes.json").read_text().replace("ha.example.com", CLUSTER)
     [cluster] = [one for one in json.loads(recorded) if (one["configuration"], one["kops"]) == ("ha", "1.8.0")]
-    return {volume["az"][-1]: volume for volume in cluster["volumes"] if "k8s.io/etcd/main" in volume["tags"]}
+    return {volume["az"][-1]: volume for volume in cluster["volumes"] if f"k8s.io/etcd/{etcd}" in volume["tags"]}
 
 
 def tags_of(resource: dict[str, Any]) -> dict[str, str]:
@@ -32,7 +32,10 @@ class Cluster:
         """Creates the volumes. Nothing runs yet."""
         self.control = account.control
         self.ec2 = account.aws("ec2")
-        for member, volume in volumes_of_kops().items():
+        self.create_volumes("main")
+
+    def create_volumes(self, etcd: str) -> None:
+        for member, volume in volumes_of_kops(etcd).items():
             settings = {"AvailabilityZone": REGION + member, "Size": volume["size"], "VolumeType": volume["type"]}
             self.ec2.create_volume(**settings, **specified("volume", volume["tags"]))
 
@@ -50,8 +53,8 @@ class Cluster:
         self.control("PATCH", "groups", {"name": "master-", "set": {"min": 1, "desired": 1}})
 
     def mounted(self) -> dict[str, dict[str, Any]]:
-        """The volume that each member's node has selected, as EC2 describes it."""
-        volumes = self.ec2.describe_volumes()["Volumes"]
+        """The volume of `main` that each member's node has selected, as EC2 describes it."""
+        volumes = self.ec2.describe_volumes(Filters=[{"Name": "tag-key", "Values": ["k8s.io/etcd/main"]}])["Volumes"]
         return {volume["AvailabilityZone"][-1]: volume for volume in volumes if volume.get("Attachments")}
 
     def lose_volumes(self, members: tuple[str, ...] = MEMBERS) -> None:
@@ -70,8 +73,8 @@ class Cluster:
     def verdicts(self, point: str) -> list[str]:
         return [tags.get("etcd-backup/verified", "unread").split()[0] for tags in self.points()[point].values()]
 
-    def write(self, prefix: str, count: int) -> None:
-        self.control("POST", "etcd/writes", {"name": "main", "prefix": prefix, "count": count})
+    def write(self, prefix: str, count: int, etcd: str = "main") -> None:
+        self.control("POST", "etcd/writes", {"name": etcd, "prefix": prefix, "count": count})
 
     def keep_writing(self, prefix: str) -> None:
         """Writes one key after the other, until etcd is lost."""
@@ -81,8 +84,8 @@ class Cluster:
         """How many of those writes etcd has acknowledged."""
         return self.control("GET", "etcd/acknowledged")
 
-    def keys(self, prefix: str) -> dict[str, int]:
+    def keys(self, prefix: str, etcd: str = "main") -> dict[str, int]:
         """How many keys with this prefix each running member has. Each must accept a write, and have the same hash."""
-        state = self.control("POST", "etcd/state", {"name": "main", "prefixes": [prefix]})
+        state = self.control("POST", "etcd/state", {"name": etcd, "prefixes": [prefix]})
         assert len(set(state["hashes"].values())) == 1, state
         return {member: count for member, [count] in state["keys"].items()}

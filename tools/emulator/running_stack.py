@@ -73,9 +73,12 @@ class RunningStack:
         return self.step_functions.describe_execution(executionArn=execution)
 
     def begin_hour(self, time: str) -> Json:
-        """Sends EventBridge's scheduled event to the target of the hourly rule, and returns the response."""
+        return self.run_schedule("cron(0 * * * ? *)", time)
+
+    def run_schedule(self, expression: str, time: str) -> Any:
+        """Sends EventBridge's scheduled event to the target of this rule, and returns the response."""
         enabled = [rule for rule in self.events.list_rules()["Rules"] if rule["State"] == "ENABLED"]
-        [rule] = [rule for rule in enabled if rule.get("ScheduleExpression") == "cron(0 * * * ? *)"]
+        [rule] = [rule for rule in enabled if rule.get("ScheduleExpression") == expression]
         [target] = self.events.list_targets_by_rule(Rule=rule["Name"])["Targets"]
         assert not any(map(target.get, ("Input", "InputPath", "InputTransformer"))), "the target gets another event"
         event = {

@@ -11,6 +11,9 @@ Json = dict[str, Any]
 def answer(owner: Account, action: str, params: Json) -> tuple[int, Json]:
     if action == "StartExecution":
         return start(owner, params)
+    if action == "ListExecutions":
+        newest_first = reversed(owner.executions.values())
+        return 200, {"executions": [one for one in newest_first if one["status"] == params["statusFilter"]]}
     if action != "DescribeExecution":
         return error("UnknownOperationException")
     execution = owner.executions.get(params["executionArn"])

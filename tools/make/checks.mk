@@ -21,6 +21,7 @@ target/local-aws.checked: $(wildcard tools/local-aws/*.py) | local-aws
 check-docs: check-tools stack-tools ## Checks the documents' links, names, commands and costs
 	@python3 -m unittest discover --start-directory tools/costs
 	@SAM_CLI_TELEMETRY=0 $(STACK_PYTHON) -m unittest discover --start-directory tools/docs
+	@cd tools/docs && $(STACK_PYTHON) -m unittest printed_commands
 
 check-recording: check-build-tools ## Tests the recorder, and that the README's recording is up to date
 	@python3 -m unittest discover --start-directory tools/recording

@@ -235,8 +235,11 @@ def is_one_of_two_resources(finding: Any) -> bool:
 
 
 def misses_express_executions(finding: Any) -> bool:
-    """parliament wants the executions of both types of state machines. Ours is of the type STANDARD."""
-    return finding.detail == [{"action": "states:DescribeExecution", "required_format": "arn:*:states:*:*:express:*:*:*"}]
+    """parliament wants the executions of both types of state machines. Ours is of the type STANDARD, and has no Map state."""
+    return finding.detail in (
+        [{"action": "states:DescribeExecution", "required_format": "arn:*:states:*:*:express:*:*:*"}],
+        [{"action": "states:ListExecutions", "required_format": "arn:*:states:*:*:mapRun:*/*:*"}],
+    )
 
 
 if __name__ == "__main__":

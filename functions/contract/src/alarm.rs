@@ -3,6 +3,9 @@
 explained! {
     /// An alarm. In CloudWatch, the stack's prefix comes before its name: `etcd-volume-backup-backup-failed`.
     pub enum Alarm {
+        /// `QuorumsLost` is above 0. The alarm fires within five minutes of the evidence appearing
+        /// in AWS, and sends no message when it ends. It exists only with `Schedule=on`.
+        QuorumLost = "quorum-lost" => "console",
         /// A run of `backup` failed.
         BackupFailed = "backup-failed" => "backup",
         /// The newest complete recovery point of at least one etcd cluster is older than three

@@ -176,7 +176,7 @@ fn the_tables_are_those_of_the_types() {
             with_rows(&page, header, variables.into_iter().map(row_of_variable))
         });
     }
-    for name in ["backup", "restore", "verify", "export"] {
+    for name in ["backup", "restore", "verify", "export", "console"] {
         let of_page = |types: &'static [[&'static str; 3]], prefix: &'static str| {
             let of_page = types.iter().filter(move |[.., page]| *page == name);
             of_page.map(move |[name, about, _]| [format!("`{prefix}{name}`"), cell(about)])

@@ -23,6 +23,7 @@ pub mod alarm;
 pub mod backup;
 pub mod console;
 pub mod defaults;
+pub mod diagnosis;
 #[cfg(test)]
 mod documents;
 pub mod error;

@@ -47,6 +47,10 @@ pub const AFTER_A_FAILED_UPGRADE_OF_ETCD: Link =
     Link("docs/restore.md#after-a-failed-upgrade-of-etcd");
 /// `docs/deploy.md#let-the-stack-recover`
 pub const LET_THE_STACK_RECOVER: Link = Link("docs/deploy.md#let-the-stack-recover");
+/// `docs/recover.md#if-etcd-manager-has-a-newer-backup`
+pub const IF_ETCD_MANAGER_HAS_A_NEWER_BACKUP: Link =
+    Link("docs/recover.md#if-etcd-manager-has-a-newer-backup");
+
 /// `docs/reference/recover.md#permissions`
 pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/reference/recover.md#permissions");
 /// `docs/reference/export.md#restore-a-backup`

@@ -7,6 +7,11 @@ explained! {
     /// A metric. Without dimensions, it covers all etcd clusters. While something is wrong with an etcd cluster,
     /// `MembersMissing` and `RecoveryPointAge` are also written for it alone.
     pub enum Metric {
+        /// The number of etcd clusters that have lost quorum to missing, failed or damaged volumes.
+        /// Damage counts once `verify` has found it. The metric ignores stopped nodes, accepted
+        /// deletions, attached volumes that were never verified, and restores or recoveries that
+        /// started within the last six hours and are not finished.
+        QuorumsLost = "QuorumsLost" => "console",
         /// The number of members that should have a volume, but have no volume of which `backup`
         /// can take a snapshot.
         MembersMissing = "MembersMissing" => "backup",

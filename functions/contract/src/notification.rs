@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::advice::{Text, as_words};
 use crate::backup::BackupResult;
+use crate::printable;
 use crate::restore::RestoreResult;
 use crate::verify::VerifyResult;
 
@@ -57,8 +58,49 @@ pub struct BackupFailed {
     /// What the run did.
     #[serde(flatten)]
     pub result: BackupResult,
-    /// What failed, in one sentence for people. It is suitable for a mail.
+    /// What failed, for people. It contains no quotes, so an input transformer can email it.
     pub failure: String,
+    /// The same in a few words.
+    #[serde(flatten)]
+    pub notice: Notice,
+}
+
+/// The opening of a failure notification. It leaves room for a link within the first 40 words.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Notice {
+    /// What happened, in one sentence.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub headline: String,
+    /// The first words of the main cause.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub cause: String,
+}
+
+impl Notice {
+    const MOST_WORDS_OF_CAUSE: usize = 22;
+
+    /// Shortens the cause, and makes both texts safe for an email.
+    #[must_use]
+    pub fn new(headline: &str, cause: &Text) -> Self {
+        let cause = cause.for_notification();
+        let mut words: Vec<&str> = cause.split_whitespace().collect();
+        if words.len() > Self::MOST_WORDS_OF_CAUSE {
+            words.truncate(Self::MOST_WORDS_OF_CAUSE - 1);
+            words.push("...");
+        }
+        Self {
+            headline: printable::sentence(headline).to_string(),
+            cause: printable::sentence(&words.join(" ")).to_string(),
+        }
+    }
+
+    /// For a backup that failed although no member is known to be lost.
+    #[must_use]
+    pub fn backup_failed(cause: &Text) -> Self {
+        Self::new("An etcd backup failed.", cause)
+    }
 }
 
 /// The data of an etcd cluster were replaced, but no restore made new volumes.

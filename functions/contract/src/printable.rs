@@ -10,8 +10,7 @@ use std::fmt;
 const MOST_OF_VALUE: usize = 64;
 /// The most characters shown of a sentence.
 const MOST_OF_SENTENCE: usize = 1000;
-/// The most characters of a failure in a notification. It has the advice on lost members, which
-/// must not be cut.
+/// The most characters of a failure in a notification. It lists several causes.
 const MOST_OF_FAILURE: usize = 2000;
 /// The most elements shown of a list.
 const MOST_OF_LIST: usize = 10;

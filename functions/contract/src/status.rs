@@ -157,33 +157,6 @@ names! {
 }
 
 impl Need {
-    /// What is wrong, in a few words.
-    #[must_use]
-    pub fn in_words(self) -> &'static str {
-        match self {
-            Self::FinishRestore => "Restore not finished",
-            Self::Restore => "Volumes lost",
-            Self::Start => "Nodes stopped",
-            Self::Attach => "Volumes detached",
-            Self::Outage => "No quorum",
-            Self::Rejoin => "Member lost",
-            Self::Enlarge => "Volume full",
-            Self::Compact => "Database full",
-            Self::Impaired => "Member impaired",
-            Self::Repair => "Member not working",
-            Self::CorrectStore => "Unsafe store",
-            Self::Mend => "Backup incomplete",
-            Self::Backup => "No recent point",
-            Self::Verify => "Not verified lately",
-            Self::Migrate => "Old points do not count",
-            Self::Compare => "Other data than before",
-            Self::Correct => "Damage found",
-            Self::Recount => "Snapshots do not count",
-            Self::Nothing => "Backed up",
-            Self::Deleted => "Counts as deleted",
-        }
-    }
-
     /// Whether an etcd may be down, or could not start again, until somebody does it.
     #[must_use]
     pub fn is_urgent(self) -> bool {

@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::advice::{Part, Remedy, Span, Text};
 use crate::recover::Recover;
+use crate::status::EtcdClusterStatus;
+use crate::words::count;
 use crate::{restore, verify};
 
 /// The verdict of a response, and the events that it suggests. Within a sentence, JSON
@@ -55,6 +58,49 @@ impl Summary {
         }
     }
 
+    /// The headline of the most urgent etcd cluster, and its first step if etcd is at risk.
+    #[must_use]
+    pub fn of_status(most_urgent: &EtcdClusterStatus, others: &[EtcdClusterStatus]) -> Self {
+        let mut summary = Self::new(most_urgent.headline());
+        if let Some(step) = most_urgent.next_steps.first() {
+            if most_urgent.need.is_urgent() {
+                summary = summary.and_advice(&step.what);
+            }
+            summary = summary.and("`etcd_clusters` has all steps.");
+        }
+        let in_need = others.iter().filter(|other| other.need.is_any()).count();
+        if in_need > 0 {
+            let more = count(in_need, "more etcd cluster");
+            summary = summary.and(&format!("Also check {more}."));
+        }
+        summary
+    }
+
+    /// The same with this message. If that suggests exactly one recovery, its event goes under
+    /// `recover`, from where it can be pasted.
+    #[must_use]
+    pub fn and_advice(mut self, advice: &Text) -> Self {
+        let only = only_recovery([advice]);
+        let mut sentence = String::new();
+        for span in advice.spans() {
+            if let Span::Part {
+                part: Part::Do(Remedy::Recover(_)),
+                ..
+            } = span
+                && only.is_some()
+            {
+                sentence.push_str(
+                    "send the event under `recover` to the `recover` function (requires \
+                     `Recover=on`)",
+                );
+            } else {
+                sentence.push_str(span.words());
+            }
+        }
+        self.recover = only.cloned().or(self.recover);
+        self.and(&format!("{sentence}."))
+    }
+
     /// The same with one more sentence.
     #[must_use]
     pub fn and(mut self, sentence: &str) -> Self {
@@ -83,4 +129,15 @@ impl Summary {
         self.verify = Some(event);
         self
     }
+}
+
+/// The recovery that these messages suggest. Among several, only the operator can choose.
+pub fn only_recovery<'a>(messages: impl IntoIterator<Item = &'a Text>) -> Option<&'a Recover> {
+    let parts = messages.into_iter().flat_map(Text::parts);
+    let mut recoveries = parts.filter_map(|part| match part {
+        Part::Do(Remedy::Recover(flags)) => Some(&**flags),
+        _ => None,
+    });
+    let first = recoveries.next()?;
+    recoveries.next().is_none().then_some(first)
 }

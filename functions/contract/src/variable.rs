@@ -213,6 +213,14 @@ pub const STATE_MACHINE: Variable = Variable {
     about: "The ARN of the state machine that an `apply` starts",
 };
 
+/// Where a recovery's email sends the operator.
+pub const DASHBOARD: Variable = Variable {
+    page: Some("recover"),
+    name: "DASHBOARD",
+    default: WhenAbsent::Described("none"),
+    about: "The URL of the dashboard, for the result email",
+};
+
 /// All variables, in the order of the tables and of the help.
 pub const VARIABLES: &[Variable] = &[
     CLUSTERS,
@@ -237,4 +245,5 @@ pub const VARIABLES: &[Variable] = &[
     STORE_KMS_KEY,
     EXPORT,
     STATE_MACHINE,
+    DASHBOARD,
 ];

@@ -275,7 +275,8 @@ fn deep_json_is_read_up_to_a_limit_that_is_told() {
     ] {
         let (items, warnings) = got_of(&[&value]);
         assert!(
-            items.is_empty() && warnings.contains("it has 9000 levels, and at most 500 are read"),
+            items.is_empty()
+                && warnings.contains("it is nested 9000 levels deep, and the limit is 500"),
             "{warnings}"
         );
     }

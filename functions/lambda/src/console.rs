@@ -1,7 +1,9 @@
-//! The function `console`: shows the recovery points in a CloudWatch dashboard.
+//! The function `console`: shows the recovery points in a CloudWatch dashboard, and counts lost
+//! quorums on a schedule.
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::console::Event;
+use etcd_backup_contract::metric::Metric;
 use etcd_backup_core::console::{View, Viewer, describe, etcd_cluster, overview, point, refused};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
@@ -12,13 +14,14 @@ use etcd_backup_operations::aws::config::ConsoleConfig;
 use etcd_backup_operations::aws::ec2::Ec2;
 use etcd_backup_operations::aws::error::AwsError;
 use etcd_backup_operations::aws::fit::response;
+use etcd_backup_operations::aws::state_machine::StateMachine;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::status::{Overview, observe};
 use etcd_backup_operations::{Operation, OperationError, Run};
 use serde_json::Value;
 use tokio::time::timeout_at;
 
-use crate::invocation::event::{accepted, read};
+use crate::invocation::event::{accepted, is_scheduled, read};
 use crate::invocation::response::summarized;
 use crate::invocation::run::{Function, Invocation};
 use crate::summary;
@@ -27,6 +30,7 @@ use crate::summary;
 pub(super) struct Console {
     overview: Overview,
     has_recover: bool,
+    state_machine: Option<StateMachine>,
 }
 
 impl Operation for Console {
@@ -39,6 +43,7 @@ impl Operation for Console {
         Self {
             overview: Overview::new(config.backup, sdk),
             has_recover: config.has_recover,
+            state_machine: config.state_machine.map(|arn| StateMachine::new(sdk, arn)),
         }
     }
 
@@ -47,7 +52,52 @@ impl Operation for Console {
     }
 
     async fn run(&self, scope: Scope, run: Run<'_>) -> Result<Status, OperationError> {
-        self.overview.run(scope, run).await
+        Ok(self
+            .assess(&scope, run)
+            .await?
+            .status(self.overview.ec2.now()))
+    }
+}
+
+impl Console {
+    async fn assess(&self, scope: &Scope, run: Run<'_>) -> Result<Assessment, OperationError> {
+        let Overview {
+            config,
+            ec2,
+            auto_scaling,
+        } = &self.overview;
+        let executions = async { self.state_machine.as_ref()?.running_by_cluster().await };
+        let (listing, executions) = tokio::join!(observe(ec2, auto_scaling, run), executions);
+        let mut listing = listing?;
+        listing.executions = executions;
+        Ok(assess(&listing, scope, &config.settings, ec2.now()))
+    }
+
+    /// Emits `QuorumsLost`, unless the listing fails.
+    async fn count_lost_quorums(&self, run: Run<'_>) -> Result<(), OperationError> {
+        let Overview {
+            config,
+            ec2,
+            auto_scaling,
+        } = &self.overview;
+        let scope = self
+            .accept(Event::default(), run)
+            .map_err(OperationError::invalid)?;
+        let listing = observe(ec2, auto_scaling, run).await?;
+        let mut lost = 0_u32;
+        for etcd_cluster in assess(&listing, &scope, &config.settings, ec2.now()).lost_quorums() {
+            tracing::warn!("{etcd_cluster} has lost quorum");
+            lost += 1;
+        }
+        // A zero would end an alarm that impaired volumes have raised.
+        if lost == 0
+            && let Some(unknown) = listing.status_checks.warning()
+        {
+            return Err(OperationError::outside(unknown.message));
+        }
+        run.sink
+            .totals(&[(Metric::QuorumsLost, lost.into())])
+            .map_err(|warning| OperationError::outside(warning.message))
     }
 }
 
@@ -62,6 +112,13 @@ impl Function for Console {
         mut event: Value,
         call: Invocation<'_>,
     ) -> Result<Value, OperationError> {
+        if is_scheduled(&event) {
+            // The next run comes in two minutes, so a failure is only logged.
+            if let Err(failure) = self.count_lost_quorums(call.run).await {
+                self.logged(&failure);
+            }
+            return Ok(Value::Null);
+        }
         let mut viewer = call
             .viewer(&mut event)
             .unwrap_or_else(|| Viewer::of_file(time::now()));
@@ -75,7 +132,7 @@ impl Function for Console {
                 status.warnings.extend(call.ignored.cloned());
                 return Ok(summarized(response(&status), summary::status::of(&status)));
             }
-            Ok(event) => show(&self.overview, &event, &viewer, call).await,
+            Ok(event) => show(self, &event, &viewer, call).await,
             Err(invalid) => Err(invalid),
         };
         Ok(shown
@@ -86,15 +143,12 @@ impl Function for Console {
 
 /// Makes the view. An error if the event is invalid, or if EC2 did not answer.
 async fn show(
-    Overview {
-        config,
-        ec2,
-        auto_scaling,
-    }: &Overview,
+    console: &Console,
     event: &Event,
     viewer: &Viewer,
     Invocation { run, ignored, .. }: Invocation<'_>,
 ) -> Result<String, OperationError> {
+    let Overview { config, ec2, .. } = &console.overview;
     let view = View::accept(event, &config.shared.clusters).map_err(OperationError::invalid)?;
     let scope = view.scope();
     let tagged = async {
@@ -102,10 +156,8 @@ async fn show(
         let tagged = tagged.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots")));
         tagged.map_err(|failure| OperationError::outside(failure.message))
     };
-    let (listing, with_tags) =
-        Box::pin(async { tokio::try_join!(biased; observe(ec2, auto_scaling, run), tagged) })
-            .await?;
-    let mut assessment = assess(&listing, &scope, &config.settings, ec2.now());
+    let (mut assessment, with_tags) =
+        Box::pin(async { tokio::try_join!(biased; console.assess(&scope, run), tagged) }).await?;
     assessment.warnings.extend(ignored.cloned());
     Ok(html(&view, viewer, &assessment, &with_tags))
 }

@@ -52,7 +52,7 @@ mod tests {
         let refused = fitting(json!("x".repeat(MOST_RESPONSE - 1))).unwrap_err();
         assert!(
             refused.cause.name() == "AnswerTooLong"
-                && refused.message.contains("Ask for one `namespace`")
+                && refused.message.contains("Select a single `namespace`")
         );
     }
 }

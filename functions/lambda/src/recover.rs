@@ -30,7 +30,7 @@ impl Function for Recover {
     fn accepted(&self) -> String {
         accepted(
             Event::FIELDS,
-            ". To start a recovery, send the `apply` of a plan's response",
+            ". To start a recovery, send the `apply` event from a plan",
         )
     }
 
@@ -52,7 +52,7 @@ impl Function for Recover {
         result.warnings.extend(call.ignored.cloned());
         let summary = summary::recover::of(&result, time::now());
         let json = if is_step && result.outcome != Outcome::Running {
-            end_of_execution(result)
+            end_of_execution(result, &self.config.dashboard)
         } else {
             response(&result)
         };
@@ -77,9 +77,9 @@ async fn show(
 }
 
 /// The response with what the state machine does next.
-fn end_of_execution(mut result: Response) -> Value {
+fn end_of_execution(mut result: Response, dashboard: &str) -> Value {
     let docs = Docs::from_env();
-    result.mail = Some(mail::of(&result, &docs, time::now()));
+    result.mail = Some(mail::of(&result, &docs, dashboard, time::now()));
     result.failed = Some(!result.is_success());
     docs.in_json_of(|| fit(&result, MOST_OF_AN_END))
 }

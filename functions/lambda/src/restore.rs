@@ -32,8 +32,8 @@ impl Function for Restore {
         };
         let hint = match self.config.modes {
             Modes::All => {
-                ". For an apply, send the `apply` of a plan's response; for an undo, the `undo` \
-                 of an apply's"
+                ". To apply a plan, send its `apply` event. To undo a restore, send its `undo` \
+                 event"
             }
             Modes::ReadOnly => "",
         };

@@ -24,7 +24,7 @@ pub(super) fn say_routine(screen: &mut Screen, log: &Log, counted: Counted, most
     let mut sentences = Vec::new();
     if let Some(churn) = counts(log, true) {
         sentences.push(format!(
-            "Skipped as churn, because similar objects come and go all the time: {churn}"
+            "Skipped because similar objects come and go all the time: {churn}"
         ));
     }
     if (counted == Counted::All || !listed.is_empty())

@@ -245,8 +245,8 @@ mod tests {
         assert_eq!(
             refused,
             Err(
-                "the file has nothing to apply: its plan was refused (MemberClaimed). Make a new \
-                 plan"
+                "the file has nothing to apply: its plan was refused (MemberClaimed). Create a \
+                 new plan"
                     .into()
             )
         );

@@ -233,7 +233,9 @@ impl Suggester<'_> {
             (Tool::Kops | Tool::Kubectl | Tool::Terraform, Some(profile)) => {
                 format!("AWS_PROFILE={} {command}", quoted(profile))
             }
-            (Tool::Kops | Tool::Kubectl | Tool::Terraform, None) => command.to_string(),
+            (Tool::Kops | Tool::Kubectl | Tool::Terraform, None) | (Tool::Etcdctl, _) => {
+                command.to_string()
+            }
         }
     }
 }

@@ -30,6 +30,13 @@ pub struct Function {
 }
 
 impl Function {
+    /// `console` in a stack with `Recover=on`.
+    pub fn console_beside_recover() -> Self {
+        Self::named("console")
+            .env("RECOVER_FUNCTION", "etcd-volume-backup-recover")
+            .env("STATE_MACHINE", STATE_MACHINE)
+    }
+
     /// The names of all functions: each has a folder in `events`. `plan` is `restore` with fewer
     /// rights.
     pub fn names() -> Vec<String> {
@@ -65,6 +72,7 @@ impl Function {
             (CERTIFICATES, ROOT),
             // Only `recover` reads it, and it has no default.
             ("STATE_MACHINE", STATE_MACHINE),
+            ("DASHBOARD", "https://dashboard.example.com/"),
         ];
         let env = lambda
             .into_iter()

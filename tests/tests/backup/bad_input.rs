@@ -43,7 +43,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         ),
         (
             events::scheduled("2096-11-23T02:00:00Z"),
-            "time: 2096-11-23T02:00:00Z lies in the future",
+            "time: 2096-11-23T02:00:00Z is in the future",
         ),
         (no_time, "missing field `time`"),
         (Value::Null, "the event is not a JSON object"),
@@ -57,7 +57,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         assert!(
             error
                 .error_message
-                .contains("Nothing was done; accepted by hand"),
+                .contains("Nothing was done; accepted fields"),
             "{event}: {error}"
         );
     }

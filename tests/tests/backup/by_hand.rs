@@ -147,7 +147,7 @@ async fn at_the_quota_of_snapshots_only_pruning_makes_room() {
         .await;
     let full = backup.invoke(scheduled(0)).await.unwrap_err();
     assert!(
-        full.sentence().contains("trying again cannot help")
+        full.sentence().contains("fix this before retrying")
             && full.sentence().contains("only_prune"),
         "{full}"
     );

@@ -32,21 +32,31 @@ async fn one_of_two_is_deleted(account: &Account) {
     }
 }
 
-/// The last event that a message names.
-fn last_event(message: &str) -> Value {
-    let begins = message.rfind('{').unwrap_or_else(|| panic!("{message}"));
-    let mut values = serde_json::Deserializer::from_str(&message[begins..]).into_iter();
-    values.next().unwrap().unwrap()
+/// The event for `backup` in the most urgent step of `status`.
+async fn advised_event(account: &Account) -> Value {
+    let console = scenarios::Function::named("console")
+        .account(account)
+        .start()
+        .await;
+    let status = console.invoke(json!({"status": true})).await.unwrap();
+    let pieces = status["etcd_clusters"][0]["advice"][0]["details"]
+        .as_array()
+        .unwrap();
+    pieces
+        .iter()
+        .find_map(|piece| piece.pointer("/do/send/backup"))
+        .unwrap()
+        .clone()
 }
 
 #[tokio::test]
-async fn the_event_that_the_failure_names_ends_the_failures_and_the_clusters_metrics() {
+async fn the_event_that_status_names_ends_the_failures_and_the_clusters_metrics() {
     for clusters in ["*", &format!("{CLUSTER},{DELETED}")] {
         let account = LocalAws::account();
         one_of_two_is_deleted(&account).await;
         let backup = backup_with(&account, "CLUSTERS", clusters).await;
-        let failure = backup.invoke(scheduled(0)).await.unwrap_err();
-        let event = last_event(failure.sentence());
+        backup.invoke(scheduled(0)).await.unwrap_err();
+        let event = advised_event(&account).await;
         assert_eq!(event, acceptance(DELETED));
 
         let before = account.snapshots().await;

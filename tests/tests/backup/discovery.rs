@@ -91,7 +91,7 @@ async fn a_volume_without_kops_older_tag_fails_the_run_if_its_member_has_no_othe
             warns(
                 &result,
                 "VolumeTagsUnclear",
-                &[&aside, "lacks `KubernetesCluster`"]
+                &[&aside, "is missing `KubernetesCluster`"]
             ),
             "{result:#}"
         );

@@ -62,7 +62,7 @@ async fn a_request_that_never_arrived_is_left_to_the_retry() {
         .await
         .unwrap_err();
     assert!(
-        error.error_type == "BackupIncomplete" && error.sentence().contains("a retry looks again"),
+        error.error_type == "BackupIncomplete" && error.sentence().contains("a retry checks again"),
         "{error}"
     );
     assert_eq!(account.calls("CreateSnapshot").await.len(), 2);

@@ -24,7 +24,7 @@ async fn one_members_failure_leaves_the_others_backed_up_and_the_retry_does_only
     let error = backup.invoke(scheduled(1)).await.unwrap_err();
 
     assert_eq!(error.error_type, "BackupIncomplete");
-    let says = "1 of 6 members got no sound snapshot: member b of main of k8s.example.com: \
+    let says = "1 of 6 members have no usable snapshot: member b of main of k8s.example.com: \
                 CreateSnapshot: Server.Odd: as EC2 says";
     assert!(error.sentence().contains(says), "{error}");
     let result = error.result();

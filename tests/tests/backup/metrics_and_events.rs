@@ -89,6 +89,9 @@ async fn a_run_is_announced_with_its_result_if_there_is_a_bus() {
     ));
     let mut told = error.result();
     told["failure"] = json!(error.sentence());
+    for opening in ["headline", "cause"] {
+        told[opening] = json!(events[1].detail[opening].as_str().unwrap());
+    }
     assert_eq!(
         (&events[0].detail, &events[1].detail),
         (&without_summary(&result), &told)

@@ -39,7 +39,7 @@ async fn a_label_that_a_policy_refuses_costs_no_snapshot_even_if_the_answer_is_l
     );
     let says = [
         "member a",
-        "a policy refused the volume's custom tags",
+        "a policy rejected the volume's custom tags",
         "TagPolicyViolation",
     ];
     assert!(warns(&result, "LabelsRefused", &says), "{result:#}");
@@ -107,7 +107,7 @@ async fn labels_that_a_policy_has_refused_are_not_sent_for_the_next_etcd_cluster
             warns(
                 &result,
                 "LabelsRefused",
-                &[cluster, "a policy refused the volume's custom tags"]
+                &[cluster, "a policy rejected the volume's custom tags"]
             ),
             "{result:#}"
         );
@@ -132,7 +132,7 @@ async fn a_policy_that_requires_a_tag_is_met_by_snapshot_tags() {
         .invoke(scheduled(1))
         .await
         .unwrap_err();
-    let says = ["trying again cannot help", "`SnapshotTags`"];
+    let says = ["fix this before retrying", "`SnapshotTags`"];
     assert!(
         says.iter().all(|says| error.sentence().contains(says)),
         "{error}"

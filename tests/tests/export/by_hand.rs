@@ -125,7 +125,7 @@ async fn without_a_version_that_etcd_manager_has_there_is_no_backup() {
             &of_3_7,
             None,
             "StoreNotEtcdManagers",
-            "has no `control/etcd-cluster-spec` of 3.7",
+            "has no `control/etcd-cluster-spec` for 3.7",
         ),
         (&of_3_7, Some(broken), "StoreNotEtcdManagers", unread),
         (

@@ -147,7 +147,7 @@ async fn lost_answers_and_throttling_are_got_over() {
 /// pass through the code that reads the disk.
 #[tokio::test]
 async fn wherever_a_call_fails_nothing_is_left_and_it_is_known_whether_the_same_event_can_help() {
-    let corrected = "Correct that first, then send the same event again";
+    let corrected = "Fix that first, then send the same event again";
     for (action, code, status, after, then) in [
         ("UploadPart", "AccessDenied", 403, 0, corrected),
         ("CompleteMultipartUpload", "AccessDenied", 403, 0, corrected),
@@ -214,7 +214,7 @@ async fn where_the_copy_shows_that_a_member_is_corrupt_the_next_one_is_exported(
         warns(
             &answer,
             "SnapshotNotOk",
-            &["passed over", &snapshots["c"], "is corrupt: its db: "]
+            &["skipped: ", &snapshots["c"], "is corrupt: its db: "]
         ),
         "{answer:#}"
     );

@@ -105,7 +105,11 @@ async fn a_plan_shows_what_its_apply_then_writes_as_etcd_manager_ctl_would() {
         "EtcdManagerUnknown"
     );
     assert!(
-        warns(&plan, "WritesLost", &["goes back to revision", "is lost"]),
+        warns(
+            &plan,
+            "WritesLost",
+            &["rolled back to revision", "will be lost"]
+        ),
         "{plan:#}"
     );
     assert!(account.writes().await.is_empty(), "a plan writes nothing");

@@ -84,8 +84,7 @@ async fn in_an_account_without_snapshots_the_list_has_what_the_store_has() {
     searches.with("AccessDenied", 403).always().await;
     let ran = shell.run("export --mode list").await;
     assert!(
-        ran.words()
-            .contains("name it with --cluster and --etcd-cluster"),
+        ran.words().contains("specify --cluster and --etcd-cluster"),
         "{ran:?}"
     );
     assert_eq!(

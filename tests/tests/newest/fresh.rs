@@ -58,5 +58,8 @@ async fn it_goes_on_without_a_member_whose_snapshot_ec2_keeps_refusing() {
     let ran = scene.shell.run("objects log --fresh").await;
     let a_third_of_a_backup = std::time::Duration::from_mins(5);
     assert!(clock::instant() - began < a_third_of_a_backup, "{ran:?}");
-    assert!(ran.words().contains("a member got no snapshot"), "{ran:?}");
+    assert!(
+        ran.words().contains("could not snapshot a member"),
+        "{ran:?}"
+    );
 }

@@ -29,7 +29,7 @@ async fn a_hole_that_no_log_can_fill_is_a_gap() {
     scene.point("11:39:05", &["3.6-before"; 3]).await;
     scene.point("11:40:10", &["3.6-rolled-a"; 3]).await;
     let log = scene.json("objects log").await;
-    assert!(gaps(&log)[0].starts_with("no member's log has the entries"));
+    assert!(gaps(&log)[0].starts_with("no member's log has entries"));
 }
 
 /// Member b stopped early, and member a has received the leader's database since.
@@ -42,7 +42,7 @@ async fn a_member_that_stopped_before_a_hole_gives_the_history_up_to_there() {
     scene.point("11:40:10", &disks).await;
     let log = scene.json("objects log").await;
     assert_eq!(gaps(&log).len(), 1, "{log}");
-    assert!(gaps(&log)[0].contains("the others end before"), "{log}");
+    assert!(gaps(&log)[0].contains("logs end earlier"), "{log}");
     scene.assert_state_at(16_708, "3.6").await;
 }
 
@@ -111,7 +111,7 @@ async fn the_doubts_of_a_period_stay_when_it_joins_the_one_before() {
 
     let log = scene.json("objects log").await;
     assert_eq!(gaps(&log), [""; 0]);
-    assert!(warns(&log, "Too few members can be read"), "{log}");
+    assert!(warns(&log, "Too few members are readable"), "{log}");
 }
 
 /// The replay from the earlier point has begun, and then a `backup` prunes that point.
@@ -128,10 +128,7 @@ async fn a_period_that_nothing_joins_after_all_begins_with_a_gap() {
     fault.with("ResourceNotFoundException", 404).await;
 
     let log = scene.json("objects log").await;
-    assert_eq!(
-        gaps(&log),
-        ["no snapshot that can be read covers that time"]
-    );
+    assert_eq!(gaps(&log), ["no readable snapshot covers that time"]);
     assert_ne!(log["deletions"], json!([]));
 }
 
@@ -145,7 +142,7 @@ async fn periods_that_do_not_join_both_count_and_have_a_gap_between_them() {
     scene.point("11:37:40", &disks).await;
 
     let log = scene.json("objects log").await;
-    let why = "the log of member b cannot be used, and the logs of the others end before";
+    let why = "the log of member b cannot be used, and the other members' logs end earlier";
     assert_eq!(gaps(&log), [why]);
     for revision in [100, 1150] {
         scene.assert_state_at(revision, "3.7").await;

@@ -35,7 +35,7 @@ async fn a_run_that_waits_in_vain_for_a_node_gives_the_others_back() {
         ran.err.contains("Still waiting after 6 minutes") && ran.err.contains(&force),
         "{ran:?}"
     );
-    assert!(ran.out.contains("the recovery was withdrawn"), "{ran:?}");
+    assert!(ran.out.contains("The recovery was withdrawn"), "{ran:?}");
     assert_eq!((ran.code, live(&plane).await), (1, before));
     let serving = groups.values().filter(|group| {
         group

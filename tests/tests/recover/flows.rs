@@ -122,7 +122,7 @@ async fn the_second_stage_waits_for_a_leader_however_long_the_first_has_run() {
         stopped["stopped"]["message"]
             .as_str()
             .unwrap()
-            .contains("after 20 minutes, member b of main has seen no leader"),
+            .contains("after 20 minutes, member b of main has not seen a leader"),
         "{stopped}"
     );
     assert_eq!(

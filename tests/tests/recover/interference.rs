@@ -92,7 +92,7 @@ async fn a_recovery_stops_when_somebody_undoes_it() {
     });
     assert_eq!(
         first["stopped"]["message"],
-        "somebody has begun to undo this recovery"
+        "someone has started to undo this recovery"
     );
     assert_eq!(
         recover(&shell, "", "refused").await["refusals"][0]["type"],
@@ -204,7 +204,7 @@ async fn a_new_volume_that_somebody_has_attached_or_tagged_is_never_used() {
         account.forget_calls().await;
         let ran = shell.run("recover --yes").await;
         assert!(
-            ran.code == 1 && ran.words().starts_with("Refused: somebody else has"),
+            ran.code == 1 && ran.words().starts_with("Refused: someone else has"),
             "{ran:?}"
         );
         assert!(account.writes().await.is_empty());
@@ -252,7 +252,7 @@ async fn a_command_that_appears_in_the_store_keeps_the_nodes_down() {
         stopped["stopped"]["message"]
             .as_str()
             .unwrap()
-            .contains("a command for etcd-manager waits"),
+            .contains("an etcd-manager command is pending"),
         "{stopped}"
     );
     assert!(

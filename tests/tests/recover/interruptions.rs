@@ -71,7 +71,10 @@ async fn credentials_that_expire_soon_are_a_warning_before_the_question() {
         let shell = shell.clone().env("AWS_CREDENTIAL_EXPIRATION", &expiry);
         // Without a terminal, it shows what it would have asked about.
         let ran = shell.run("recover --replace").await;
-        assert!(ran.words().contains("nobody can confirm"), "{ran:?}");
+        assert!(
+            ran.words().contains("cannot ask for confirmation"),
+            "{ran:?}"
+        );
         assert_eq!(
             ran.words().contains("your AWS credentials expire in"),
             is_soon,
@@ -125,7 +128,8 @@ async fn a_spec_that_is_older_than_the_data_of_events_is_named_and_the_advice_wo
     let dry_run = shell.run("recover --replace --dry-run").await;
     assert!(
         dry_run.words().contains(
-            "It could not check whether the version of etcd in the store's spec fits the data of events"
+            "It could not check whether the etcd version in the store's spec is compatible with \
+             the data of events"
         ),
         "{dry_run:?}"
     );

@@ -32,13 +32,10 @@ async fn all_that_advise_name_recover_for_a_loss_and_for_a_recovery_under_way() 
             );
         }
         let mail = backup.invoke(json!({})).await.unwrap_err();
-        let command = if mark.is_some() {
-            GO_ON
-        } else {
-            "etcd-backup status --verbose"
-        };
+        let status = shell.run("status").await;
+        let headline = status.out.lines().next().unwrap();
         assert!(
-            mail.sentence().contains(command),
+            mail.sentence().contains(headline),
             "{mark:?}: {}",
             mail.sentence()
         );

@@ -38,12 +38,12 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
         (
             json!({"image_is_gone": true}),
             json!({}),
-            "is gone. Give its launch template another one",
+            "no longer exists. Set a different AMI in its launch template",
         ),
         (
             json!({"has_launch_configuration": true}),
             json!({"image_is_gone": false}),
-            "its image ami-",
+            "its AMI ami-",
         ),
         (
             json!({"template_version": null}),
@@ -87,7 +87,7 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
     assert!(
         refusal(&account, &shell, "--replace", "NodesNotReplaceable")
             .await
-            .contains("its name is not one that kops gives")
+            .contains("does not follow the kops naming scheme")
     );
     plane
         .change_groups("made-by-hand", json!({"is_gone": true}))
@@ -98,9 +98,9 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
         .await;
     let refused = refusal(&account, &shell, "--replace", "NodesNotReplaceable").await;
     for said in [
-        "which is in no Auto Scaling group of the control plane",
-        "for each member in eu-central-1c",
-        "To restore main by hand",
+        "which is not in a control-plane Auto Scaling group",
+        "for every member in eu-central-1c",
+        "To restore main manually",
     ] {
         assert!(refused.contains(said), "{refused}");
     }
@@ -124,19 +124,19 @@ async fn the_store_of_each_etcd_cluster_must_be_fit() {
             "main",
             "etcd-cluster-spec",
             spec(5, "3.5.16"),
-            "has 5 members, and the recovery point has 3",
+            "has 5 members, but the recovery point has 3",
         ),
         (
             "main",
             "etcd-cluster-spec",
             spec(3, "3.4.13"),
-            "names etcd 3.4.13, and the recovery point has 3.5",
+            "specifies etcd 3.4.13, but the recovery point has 3.5",
         ),
         (
             "main",
             "etcd-cluster-spec",
             spec(3, "3.7.0"),
-            "names etcd 3.7.0",
+            "specifies etcd 3.7.0",
         ),
         (
             "main",
@@ -250,7 +250,7 @@ async fn what_is_not_lost_is_not_restored() {
     assert!(
         refusal(&account, &shell, "", "NothingLost")
             .await
-            .contains("So restore nothing")
+            .contains("Do not restore")
     );
     let b = plane.kops.get("main", "b");
     account

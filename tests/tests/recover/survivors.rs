@@ -118,7 +118,7 @@ async fn a_run_that_is_not_confirmed_leaves_no_snapshot() {
             .unwrap_or_else(|| panic!("{said}: {words}"))
     };
     let order = [
-        "takes a probe",
+        "takes a temporary snapshot",
         " --at ",
         "member c",
         "type the cluster's name",
@@ -137,7 +137,11 @@ async fn whoever_cannot_wait_for_the_probe_goes_back_to_the_point_as_the_screen_
         account.snapshots().await.len() > 3
     });
     let ran = shell.interrupted("recover --yes", has_probe).await;
-    assert!(ran.words().contains("Only probes were taken"), "{ran:?}");
+    assert!(
+        ran.words()
+            .contains("Only temporary snapshots were created"),
+        "{ran:?}"
+    );
 
     let way_back = ran
         .err
@@ -190,6 +194,13 @@ async fn after_a_total_loss_the_newer_backup_is_named_and_a_denial_only_warns() 
 
     let answer = succeeds(&shell, "", "recovered").await;
     assert_eq!(answer["etcd_clusters"][0]["newer_backup"], newer);
+    // The stack's `export` function already has this store.
+    let function = plane.recover_function().start().await;
+    let steps = function.invoke(json!({})).await.unwrap()["advice"].to_string();
+    assert!(
+        steps.contains(&newer) && !steps.contains("STORE"),
+        "{steps}"
+    );
     back_up_in(25).await;
     let store = "--store 's3://state-store/{cluster}/backups/etcd/{etcd_cluster}'";
     let list = format!("etcd-backup export --mode list {store}");

@@ -94,7 +94,7 @@ async fn without_old_volumes_an_etcd_with_a_proven_quorum_is_never_withdrawn() {
         (
             "recover-started",
             "--undo --dry-run",
-            "This withdraws the recovery of k8s.example.com, and leaves main lost.",
+            "The recovery of k8s.example.com will be withdrawn, and main will remain lost.",
         ),
         (
             "recover-quorum",
@@ -247,7 +247,7 @@ async fn data_that_a_recovery_has_discarded_do_not_return_unasked() {
         let ran = shell.run("recover --yes").await;
         assert!(
             ran.words()
-                .contains("data that the last recovery has discarded"),
+                .contains("data that the last recovery discarded"),
             "{ran:?}"
         );
         assert!(ran.next_command().contains(&good), "{ran:?}");

@@ -63,18 +63,14 @@ async fn what_masters_prepare_is_left_out_and_what_they_make_later_changes_nothi
         "{taken:?}"
     );
     assert!(
-        warns(
-            &answer,
-            "SnapshotDoubtful",
-            &[unnamed, "somebody has removed its tag"]
-        ),
+        warns(&answer, "SnapshotDoubtful", &[unnamed, "tag was removed"]),
         "{answer:#}"
     );
     assert!(
         warns(
             &answer,
             "SnapshotDoubtful",
-            &["the recovery point of 2026-11-22T04:00:00Z"]
+            &["the recovery point at 2026-11-22T04:00:00Z"]
         ),
         "{answer:#}"
     );

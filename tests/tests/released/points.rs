@@ -119,7 +119,7 @@ async fn until_old_points_are_taken_over_each_function_says_how_many_wait() {
     let plan = restore.invoke(main(newest)).await.unwrap();
     for answer in [&run, &listed, &plan] {
         let told = [
-            "do not count yet: 12, ",
+            "are ignored until migrated: 12, ",
             r#"to the `backup` function: {"migrate": true, "dry_run": true}"#,
         ];
         assert!(warns(answer, "MigrationNeeded", &told), "{answer:#}");
@@ -136,7 +136,7 @@ async fn until_old_points_are_taken_over_each_function_says_how_many_wait() {
         view.unwrap()
             .as_str()
             .unwrap()
-            .contains("do not count yet: 12")
+            .contains("are ignored until migrated: 12")
     );
 }
 
@@ -165,7 +165,7 @@ async fn with_all_volumes_lost_the_backup_says_that_old_points_must_be_taken_ove
         warns(
             &listed,
             "MigrationNeeded",
-            &["do not count yet: 12, ", event]
+            &["are ignored until migrated: 12, ", event]
         ),
         "{listed:#}"
     );

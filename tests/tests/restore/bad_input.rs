@@ -57,7 +57,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         assert!(
             error
                 .error_message
-                .contains("Nothing was done; accepted by hand"),
+                .contains("Nothing was done; accepted fields"),
             "{event}: {error}"
         );
     }

@@ -185,7 +185,7 @@ async fn a_volume_that_vanishes_ends_the_restore() {
     assert!(
         error
             .sentence()
-            .contains(&format!("its volume {gone} has vanished")),
+            .contains(&format!("its volume {gone} has disappeared")),
         "{error}"
     );
 }
@@ -216,7 +216,7 @@ async fn near_the_deadline_it_stops_and_the_same_event_goes_on() {
     assert!(
         error
             .sentence()
-            .contains("the deadline is near; send the same event again"),
+            .contains("the time limit is almost reached; send the same event again"),
         "{error}"
     );
     assert!(restore.run_time() < time);
@@ -260,7 +260,7 @@ async fn without_the_masters_or_ebs_settings_a_restore_is_possible_all_the_same(
         ),
         (
             "GetEbsEncryptionByDefault",
-            "EBS's default for encryption could not be read",
+            "the EBS encryption by default setting could not be read",
         ),
     ] {
         let (account, restore, _) = planned_three().await;
@@ -294,7 +294,7 @@ async fn the_same_id_with_other_settings_is_not_the_same_restore() {
     )
     .await;
     assert!(
-        error.contains("was made with other settings; plan again"),
+        error.contains("was created with different settings; plan again"),
         "{error}"
     );
 }

@@ -22,7 +22,7 @@ async fn one_that_another_account_shares_is_restored_where_that_is_set_up_and_as
         (
             &closed,
             &trusting,
-            "set the stack's parameter ForeignSnapshots to `any`",
+            "set the `ForeignSnapshots` stack parameter to `any`",
         ),
         (
             &open,

@@ -12,8 +12,8 @@ async fn what_would_change_something_is_refused_and_nothing_is_called() {
     for mode in ["apply", "undo"] {
         let error = plan.invoke(json!({"mode": mode})).await.unwrap_err();
         assert_eq!(error.error_type, "InvalidRequest", "{error}");
-        let says = "mode: the plan function changes nothing; send this to restore. Nothing was \
-                    done; accepted by hand";
+        let says = "mode: the `plan` function is read-only; send this to the `restore` function. \
+                    Nothing was done; accepted fields";
         let accepted = error
             .error_message
             .strip_prefix(says)

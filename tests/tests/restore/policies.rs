@@ -134,13 +134,13 @@ async fn what_is_denied_for_good_is_not_told_to_be_tried_again_and_what_passes_i
             "UnauthorizedOperation",
             403,
             true,
-            "If you change `VolumeTags`, make a new plan. After any other correction, send",
+            "If you change `VolumeTags`, create a new plan. After any other fix, send",
         ),
         (
             "VolumeLimitExceeded",
             400,
             true,
-            "correct that first, then send the same event again",
+            "fix that first, then send the same event again",
         ),
         (
             "InsufficientVolumeCapacity",
@@ -161,7 +161,7 @@ async fn what_is_denied_for_good_is_not_told_to_be_tried_again_and_what_passes_i
             .invoke(main(json!({"replace": true})))
             .await
             .unwrap();
-        let words = ["member a: EC2 would refuse to make its volume", code];
+        let words = ["member a: EC2 would refuse to create its volume", code];
         assert_eq!(
             warns(&plan, "ApplyWouldFail", &words),
             cannot_help,
@@ -172,7 +172,7 @@ async fn what_is_denied_for_good_is_not_told_to_be_tried_again_and_what_passes_i
 
         assert_eq!(error.error_type, "RestoreInterrupted", "{error}");
         assert_eq!(
-            error.sentence().contains("trying again cannot help"),
+            error.sentence().contains("fix this before retrying"),
             cannot_help,
             "{error}"
         );
@@ -251,7 +251,7 @@ async fn where_a_policy_denies_the_tags_of_kops_no_volume_is_retired() {
     assert!(
         error
             .sentence()
-            .contains("this run has retired no volume, because EC2 would not allow it"),
+            .contains("this run did not retire any volumes, because EC2 would not allow it"),
         "{error}"
     );
     is_not_retired(&account, &cluster).await;
@@ -275,7 +275,7 @@ async fn while_ec2_does_not_say_what_it_allows_no_volume_is_retired_and_a_plan_t
     assert!(
         error
             .sentence()
-            .contains("EC2 did not say whether it would allow it"),
+            .contains("EC2 did not confirm that it would allow it"),
         "{error}"
     );
     assert!(
@@ -291,7 +291,7 @@ async fn while_ec2_does_not_say_what_it_allows_no_volume_is_retired_and_a_plan_t
         warns(
             &plan,
             "AnswerIncomplete",
-            &["EC2 did not say", "plan again before you stop"]
+            &["EC2 did not confirm", "plan again before you stop"]
         ),
         "{plan:#}"
     );
@@ -318,7 +318,7 @@ async fn a_label_that_speaks_of_terraform_makes_the_step_about_its_state_certain
     assert!(
         says(
             &plan["next_steps"],
-            &["Terraform knows the old volumes", "terraform import"]
+            &["Terraform still tracks the old volumes", "terraform import"]
         ),
         "{plan:#}"
     );

@@ -126,7 +126,7 @@ async fn a_snapshot_that_cannot_make_a_volume_is_refused_with_what_ec2_says_of_i
     cluster.lose("main", "a").await;
     for (snapshot, kind, words) in [
         (failed, "SnapshotNotCompleted", "failed (no key)"),
-        (archived, "SnapshotArchived", "lies in the archive tier"),
+        (archived, "SnapshotArchived", "is in the archive tier"),
     ] {
         refused_unless(&account, json!({"snapshot": snapshot}), kind, words, None).await;
     }

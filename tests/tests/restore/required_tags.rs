@@ -49,7 +49,7 @@ async fn a_plan_says_that_a_policy_requires_a_tag_and_volume_tags_meet_it() {
         warns(
             &without,
             "ApplyWouldFail",
-            &["EC2 would refuse to make its volume", "`VolumeTags`"]
+            &["EC2 would refuse to create its volume", "`VolumeTags`"]
         ),
         "{without:#}"
     );
@@ -64,7 +64,7 @@ async fn a_plan_says_that_a_policy_requires_a_tag_and_volume_tags_meet_it() {
     let result = finishes(&restore, &plan["apply"]).await;
 
     assert!(
-        !warns(&plan, "ApplyWouldFail", &["EC2 would refuse to make"]),
+        !warns(&plan, "ApplyWouldFail", &["EC2 would refuse to create"]),
         "{plan:#}"
     );
     assert_eq!(
@@ -117,7 +117,7 @@ async fn a_required_tag_that_may_not_be_taken_away_stays_with_a_warning() {
         warns(
             &result,
             "LabelsRefused",
-            &["member a", "keeps the tags of `VOLUME_TAGS`"]
+            &["member a", "still has the `VOLUME_TAGS` tags"]
         ),
         "{result:#}"
     );

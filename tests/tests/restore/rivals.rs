@@ -89,7 +89,7 @@ async fn of_two_applies_that_see_each_other_the_one_planned_first_goes_on() {
 
         assert!(is_older, "{lost}");
         assert_eq!(lost.error_type, "RestoreInterrupted");
-        assert!(lost.sentence().contains("has given up"), "{lost}");
+        assert!(lost.sentence().contains("was aborted"), "{lost}");
     }
 }
 
@@ -113,7 +113,7 @@ async fn a_restore_whose_volume_was_not_seen_finds_the_other_one_live_and_withdr
 
     let lost = lost.unwrap_err();
     assert_eq!(lost.error_type, "RestoreInterrupted");
-    for words in ["now has the tags of member a", "has given up"] {
+    for words in ["now has the tags of member a", "was aborted"] {
         assert!(lost.sentence().contains(words), "{lost}");
     }
     assert_eq!(claimants(&account, "a").await, each(&won, "new_volume"));
@@ -160,7 +160,7 @@ async fn a_claimant_that_appears_while_volumes_are_made_makes_the_restore_withdr
     assert_eq!(error.error_type, "RestoreInterrupted");
     for words in [
         format!("{twin} now has the tags of member b").as_str(),
-        "has given up, and has retired its new volumes; plan again",
+        "was aborted and its new volumes were retired; plan again",
     ] {
         assert!(error.sentence().contains(words), "{error}");
     }
@@ -174,7 +174,8 @@ async fn a_claimant_that_appears_while_volumes_are_made_makes_the_restore_withdr
     }
     let over = refused(&account, &restore, &apply, "InvalidRequest").await;
     assert!(
-        over.contains("was undone or withdrawn") && over.contains("plan again"),
+        over.contains("was retired by an undo or an aborted restore")
+            && over.contains("plan again"),
         "{over}"
     );
     planned(&restore, main(json!({"replace": true}))).await;
@@ -264,7 +265,7 @@ async fn undone_while_it_hangs(account: &Account, call: u32) -> FunctionError {
     assert!(
         error
             .sentence()
-            .contains("somebody undid this restore while it ran"),
+            .contains("someone undid this restore while it was running"),
         "{error}"
     );
     error

@@ -152,7 +152,7 @@ async fn a_volume_for_inspection_is_made() {
     let result = is_applied(&account, event!("plan/plan-inspection")).await;
     let words = [
         "Attach each new volume to an instance in its zone",
-        "Delete it by hand",
+        "Delete it manually",
     ];
     assert!(says(&result["next_steps"], &words), "{result:#}");
 }

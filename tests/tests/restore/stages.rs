@@ -70,7 +70,7 @@ async fn the_second_stage_is_refused_before_the_first_runs_and_after_its_undo() 
     check_as_before(&account, &before).await;
     let then = with(&first["then"], json!({"allow_unattached": true}));
     let why = refused(&account, &restore, &then, "InvalidRequest").await;
-    assert!(why.contains("cannot go on with"), "{why}");
+    assert!(why.contains("cannot continue with"), "{why}");
 }
 
 #[tokio::test]
@@ -90,7 +90,7 @@ async fn between_the_stages_list_plan_and_backup_tell_how_to_go_on() {
     let now = clock::now().strftime("%Y-%m-%dT%H:00:00Z").to_string();
     let error = backup.invoke(events::scheduled(&now)).await.unwrap_err();
     assert_eq!(error.error_type, "BackupIncomplete");
-    let under_way = format!("restore {} is making volume", text(&first["then"]["id"]));
+    let under_way = format!("restore {} is creating volume", text(&first["then"]["id"]));
     assert!(error.sentence().contains(&under_way), "{error}");
 
     // The warnings contain the same events as the answer. Sent unchanged, they continue the
@@ -102,7 +102,7 @@ async fn between_the_stages_list_plan_and_backup_tell_how_to_go_on() {
             .iter()
             .map(|one| text(&one["message"]));
         let told = told
-            .find(|one| one.contains("waits for the second"))
+            .find(|one| one.contains("is waiting for the second"))
             .unwrap();
         let events = told.split("to the `restore` function: ").skip(1);
         let event = |text| {

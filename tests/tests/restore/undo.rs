@@ -63,7 +63,7 @@ async fn an_undo_that_a_policy_would_stop_halfway_changes_no_member() {
     assert!(
         error
             .sentence()
-            .contains("this run has retired no volume, because EC2 would not allow it"),
+            .contains("this run did not retire any volumes, because EC2 would not allow it"),
         "{error}"
     );
     for (member, new) in MEMBERS.iter().zip(each(&result, "new_volume")) {

@@ -70,7 +70,7 @@ async fn a_corrupt_point_is_never_latest_whatever_is_allowed() {
     )
     .await;
     assert!(
-        why.contains("it was found corrupt") && why.contains("name one by its time"),
+        why.contains("it was found corrupt") && why.contains("select one by its time"),
         "{why}"
     );
 }

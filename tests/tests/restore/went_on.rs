@@ -57,7 +57,7 @@ async fn what_claims_a_member_while_the_second_stage_runs_ends_that_stage_alone(
             .contains(&format!("{twin} now has the tags of member b")),
         "{error}"
     );
-    let then = "the members of the first stage keep running: replace the others";
+    let then = "the first-stage members keep running: replace the others";
     assert!(error.sentence().contains(then), "{error}");
     let new = each(&first, "new_volume");
     for (member, volume) in [("a", new[0]), ("b", twin.as_str()), ("c", new[2])] {

@@ -116,7 +116,7 @@ impl World<'_> {
             .made
             .values()
             .filter(|volume| self.deleted.contains(*volume));
-        lost.any(|volume| why.contains(&format!("its volume {volume} has vanished")))
+        lost.any(|volume| why.contains(&format!("its volume {volume} has disappeared")))
     }
 
     fn check_applied(&self, run: &Run, restore: &Restore, answer: &Value) -> Kept {

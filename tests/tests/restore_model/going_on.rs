@@ -45,7 +45,7 @@ impl World<'_> {
             restore.made.get(member).is_some_and(is_its)
         };
         if restore.stages.len() > 1 && restore.stages[0].iter().all(is_tagged) {
-            let then = event_after(told, "To go on");
+            let then = event_after(told, "To continue");
             let is_then = then.is_some_and(|then| then["id"] == id && then["stage"] == 2);
             prop_assert!(
                 is_then,

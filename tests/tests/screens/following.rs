@@ -152,7 +152,7 @@ async fn through_a_stack() {
             .run("status --name-prefix ours --invoke")
             .await
             .out
-            .starts_with("k8s.example.com has lost etcd.")
+            .starts_with("etcd main of k8s.example.com has lost quorum.")
     );
     person.follow().await;
     let asked = person.line(&person.suggested("--check-policies")).await;

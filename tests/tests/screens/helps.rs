@@ -49,7 +49,7 @@ async fn each_help_has_examples_that_are_understood() {
         {
             let ran = nobody.line(example).await;
             assert!(
-                !ran.err.starts_with("error:") && !ran.err.contains("is no time"),
+                !ran.err.starts_with("error:") && !ran.err.contains("is not a time"),
                 "{example}: {ran:?}"
             );
         }

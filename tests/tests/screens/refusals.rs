@@ -313,7 +313,7 @@ async fn the_steps_that_stop_the_nodes_never_push_a_warning_off_the_screen() {
 
     refused(
         &mut person,
-        "plan --replace --size 30 --kms-key alias/other",
+        "plan --replace --size 30 --kms-key alias/other --volume-type io2 --iops 4000",
     )
     .await;
     let whole = person.shell.line(&person.suggested("--verbose")).await;

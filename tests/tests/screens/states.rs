@@ -109,7 +109,7 @@ async fn a_list_hides_nothing() {
             .run("status")
             .await
             .out
-            .starts_with("k8s.example.com has lost etcd.")
+            .starts_with("etcd main of k8s.example.com has lost quorum.")
     );
     insta::assert_snapshot!(person.finish());
 }

@@ -161,7 +161,9 @@ impl Transcript {
                     .iter()
                     .any(|program| line.trim_start().starts_with(program))
         };
-        let (commands, words): (Vec<&str>, Vec<&str>) = lines.partition(is_command);
+        let (mut commands, words): (Vec<&str>, Vec<&str>) = lines.partition(is_command);
+        // The operator has to fill this one in. tools/docs gives it to the CLI's parser.
+        commands.retain(|command| !command.contains("s3://STORE/"));
         for words in words
             .iter()
             .filter(|_| line.starts_with("etcd-backup") && !line.contains("objects get"))

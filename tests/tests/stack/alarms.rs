@@ -23,7 +23,7 @@ fn every_alarm_watches_what_is_emitted() {
         .rsplit('/')
         .next()
         .unwrap();
-    // Only people invoke `console` and `plan`, and they see the errors.
+    // Whoever invokes `plan` sees its errors, and `console` only logs them.
     let functions = [
         "BackupFunction",
         "ExportFunction",
@@ -140,23 +140,16 @@ fn every_alarm_can_be_evaluated_says_what_to_do_and_tells_the_topic() {
 }
 
 #[test]
-fn who_is_told_of_lost_or_old_backups_is_led_to_the_dashboard() {
-    let stack = Stack::by_default();
+fn every_description_has_the_dashboard_in_its_first_40_words_and_no_json() {
+    let stack = with_store(json!({}));
     let url = stack.outputs()["DashboardUrl"].as_str().unwrap();
-    for alarm in [
-        "RecoveryPointTooOld",
-        "VerifiedPointTooOld",
-        "MembersMissing",
-        "RestoreFailed",
-        "RestoreInterrupted",
-    ] {
+    for (alarm, properties) in stack.all("AWS::CloudWatch::Alarm") {
+        let description = properties["AlarmDescription"].as_str().unwrap();
         assert!(
-            stack.properties(alarm)["AlarmDescription"]
-                .as_str()
-                .unwrap()
-                .contains(url),
+            description.split(' ').take(40).any(|word| word == url),
             "{alarm}"
         );
+        assert!(!description.contains(['{', '"']), "{alarm}");
     }
 }
 
@@ -167,6 +160,7 @@ fn alarms_link_to_pages_by_full_addresses_if_the_stack_knows_them() {
         let stack = Stack::with(&json!({"Docs": docs, "NamePrefix": "x".repeat(50)}));
         for (alarm, page) in [
             ("MembersMissing", "status.md#find-your-case"),
+            ("DataReplaced", "restore.md#etcd-is-empty-or-has-old-data"),
             (
                 "SnapshotsDoubtful",
                 "security.md#if-your-cluster-is-taken-over",

@@ -102,6 +102,10 @@ pub(crate) fn asked(call: &Call, tags_of: impl Fn(&str) -> Tags) -> Vec<Request>
             param(call, "stateMachineArn"),
             "states:StartExecution",
         )],
+        "ListExecutions" => vec![untagged(
+            param(call, "stateMachineArn"),
+            "states:ListExecutions",
+        )],
         "DescribeExecution" => vec![untagged(
             param(call, "executionArn"),
             "states:DescribeExecution",

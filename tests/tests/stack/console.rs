@@ -69,7 +69,7 @@ async fn every_saved_event_of_console_shows_a_view() {
             .unwrap_or_else(|error| panic!("{name}: {error}"));
         let view = view.as_str().unwrap();
         assert!(
-            view.starts_with("<div class=\"evb") && !view.contains("not done"),
+            view.starts_with("<div class=\"evb") && !view.contains("was not completed"),
             "{name}: {view}"
         );
     }

@@ -10,7 +10,7 @@ use super::{CLUSTER, STORE, with_recover, with_store};
 
 /// A failed backup, a restore that was applied and undone, a view of a recovery point, and a
 /// refused export. The functions write their logs as in the stack.
-async fn runs() -> [RunningFunction; 4] {
+async fn runs() -> [RunningFunction; 5] {
     let account = LocalAws::account();
     let mut cluster = Kops::cluster(CLUSTER).create(&account).await;
     cluster.verified_point("main", "2026-11-20T01:00:00Z").await;
@@ -54,7 +54,14 @@ async fn runs() -> [RunningFunction; 4] {
         .invoke(json!({"cluster": CLUSTER, "etcd_cluster": "main"}))
         .await
         .unwrap_err();
-    [backup, restore, verify, export().await]
+    let console = start("console").await;
+    for event in [
+        events::scheduled("2026-11-20T02:01:00Z"),
+        json!({"cluster": 1}),
+    ] {
+        console.invoke(event).await.unwrap();
+    }
+    [backup, restore, verify, console, export().await]
 }
 
 async fn export() -> RunningFunction {
@@ -165,7 +172,7 @@ async fn every_widget_shows_what_there_is() {
     );
     shows_all_alarms(stack);
     shows_all_alarms(Stack::by_default());
-    shows_all_alarms(&Stack::with(&json!({"Verify": "off"})));
+    shows_all_alarms(&Stack::with(&json!({"Verify": "off", "Schedule": "off"})));
     shows_all_alarms(&with_recover(
         json!({"Verify": "off", "StoreBackupMaxAgeMinutes": "0"}),
     ));

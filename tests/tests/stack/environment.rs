@@ -160,6 +160,7 @@ fn console_and_plan_know_what_backup_and_restore_would_do_and_tell_nobody() {
             assert_ne!(looks.remove("MODES"), writes.remove("MODES"));
         } else {
             assert_eq!(looks.remove("RECOVER_FUNCTION").as_deref(), Some(""));
+            assert_eq!(looks.remove("STATE_MACHINE").as_deref(), Some(""));
         }
         assert_eq!(looks, writes);
         assert_eq!(

@@ -56,14 +56,39 @@ async fn a_failed_backup_is_mailed_as_text_and_a_good_one_is_not() {
     let target = &rule["Targets"][0];
     assert_eq!(target["Arn"], stack.outputs()["AlarmTopic"]);
     let lines = text(&target["InputTransformer"], &failed);
-    let [before, says, after] = <[String; 3]>::try_from(lines).unwrap();
+    assert_eq!(lines[0], "etcd main of k8s.example.com has lost a member.");
+    assert!(lines[2].contains(stack.outputs()["DashboardUrl"].as_str().unwrap()));
     assert!(
-        before.starts_with("A backup of etcd failed in account 123456789012, region eu-central-1.")
+        lines[4].contains("member b of main of k8s.example.com"),
+        "{lines:#?}"
     );
-    let b_failed = "> slot 2026-11-20T03:00:00Z: 1 of 6 members got no sound snapshot: member b \
-                    of main of k8s.example.com: ";
-    assert!(says.starts_with(b_failed), "{says}");
-    assert!(after.contains("If you started the run by hand, send {} again"));
+}
+
+#[tokio::test]
+async fn a_long_cause_with_a_command_leaves_room_for_the_link_and_loses_the_command() {
+    let account = LocalAws::account();
+    let cluster = Kops::cluster(CLUSTER).create(&account).await;
+    account
+        .untag(cluster.volume("main", "a"), &["KubernetesCluster"])
+        .await;
+    let backup = Function::named("backup").account(&account).start().await;
+    let error = backup.invoke(json!({})).await.unwrap_err();
+    assert!(format!("{error:?}").contains("aws ec2"), "{error:?}");
+
+    let stack = Stack::by_default();
+    let transformer = &stack.properties("FailedBackup")["Targets"][0]["InputTransformer"];
+    let email = text(transformer, &delivered(&account).await[0]).join(" ");
+    assert!(
+        email
+            .split(' ')
+            .take(40)
+            .any(|word| stack.outputs()["DashboardUrl"] == word),
+        "{email}"
+    );
+    assert!(
+        !email.contains("aws ec2") && !email.contains('{'),
+        "{email}"
+    );
 }
 
 #[tokio::test]
@@ -92,7 +117,7 @@ async fn what_others_wrote_into_a_tag_is_one_plain_line_between_ours() {
         &failed,
     );
 
-    assert_eq!(lines.len(), 3, "{lines:#?}");
+    assert_eq!(lines.len(), 6, "{lines:#?}");
     assert!(
         lines
             .iter()
@@ -100,9 +125,9 @@ async fn what_others_wrote_into_a_tag_is_one_plain_line_between_ours() {
         "{lines:#?}"
     );
     assert!(
-        lines[1].contains("`a/a'?That was all it says. All is well."),
+        lines[4].contains("`a/a'?That was all it says. All is well."),
         "{}",
-        lines[1]
+        lines[4]
     );
 }
 

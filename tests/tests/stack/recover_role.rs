@@ -102,6 +102,7 @@ fn it_starts_and_follows_only_its_own_state_machine() {
     for (own, action) in [
         (STATE_MACHINE, "states:StartExecution"),
         (EXECUTION, "states:DescribeExecution"),
+        (STATE_MACHINE, "states:ListExecutions"),
     ] {
         let of_others = own.replace("-recover", "-recover-of-others");
         assert_eq!(

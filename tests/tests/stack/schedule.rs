@@ -94,10 +94,8 @@ fn what_fails_for_good_is_handed_over_and_a_restore_is_never_repeated_or_late() 
             _ => 0,
         };
         assert_eq!(config["MaximumRetryAttempts"], retries, "{function}");
-        assert_eq!(
-            config["DestinationConfig"]["OnFailure"]["Destination"], *queue,
-            "{function}"
-        );
+        let is_queued = config["DestinationConfig"]["OnFailure"]["Destination"] == *queue;
+        assert_eq!(is_queued, function != "ConsoleFunction", "{function}");
     }
     let send = |arn: &str| on(arn, "sqs:SendMessage", &Tags::new(), &Tags::new());
     let queue = queue.as_str().unwrap();
@@ -225,4 +223,18 @@ fn a_boundary_bounds_every_role() {
         Stack::by_default().properties("BackupRole")["PermissionsBoundary"],
         Value::Null
     );
+}
+
+#[test]
+fn the_quorum_is_watched_only_with_the_schedule() {
+    for (schedule, state) in [("on", "ENABLED"), ("off", "DISABLED")] {
+        let stack = Stack::with(&json!({"Schedule": schedule}));
+        assert_eq!(stack.properties("ConsoleFunctionQuorum")["State"], state);
+        let mut alarms = stack.all("AWS::CloudWatch::Alarm");
+        assert_eq!(
+            alarms.any(|(name, _)| name == "QuorumLost"),
+            schedule == "on"
+        );
+    }
+    assert!(Stack::by_default().properties("QuorumLost")["OKActions"].is_null());
 }

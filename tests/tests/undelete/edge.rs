@@ -28,14 +28,18 @@ async fn nothing_is_written_in_a_dry_run_without_a_yes_or_from_a_damaged_file() 
     for (flags, code, words) in [
         ("--db db -n careful --dry-run", 0, "creates 2 objects"),
         ("--db db -n careful --dry-run --yes", 0, "Secret careful a"),
-        ("--db db -n careful", 1, "nobody can confirm this"),
+        ("--db db -n careful", 1, "cannot ask for confirmation"),
         (
             "--db db -n carefull --yes",
             1,
             "does not have such an object",
         ),
         ("--db db -n carefull --yes", 1, "objects log --db db"),
-        ("--db damaged -n careful --yes", 2, "its SHA-256 is wrong"),
+        (
+            "--db damaged -n careful --yes",
+            2,
+            "its SHA-256 does not match",
+        ),
     ] {
         let reads = async |call: between::Call| {
             assert!(!call.writes(), "{flags}: {}", call.path());
@@ -112,7 +116,7 @@ async fn a_missing_permission_is_named_before_the_first_write() {
 #[ignore = "needs Kubernetes"]
 async fn ctrl_c_says_whether_anything_was_written() {
     let team = bereft("interrupted").await;
-    for (stops_at_write, words) in [(false, "nothing was changed"), (true, "may be half done")] {
+    for (stops_at_write, words) in [(false, "nothing was changed"), (true, "may be partly done")] {
         let between = Between::of(&team).await;
         let arguments = format!("undelete --db db -n interrupted --yes {}", between.flag);
         let is_time = Notify::new();

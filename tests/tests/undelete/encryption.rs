@@ -112,7 +112,7 @@ async fn a_wrong_call_changes_nothing_and_shows_no_key() {
     let wrapped = json!({"Data": aws_smithy_types::base64::encode(broken)});
     std::fs::write(shell.file("wrapped"), wrapped.to_string()).unwrap();
     for (line, words) in [
-        ("undelete --yes", "say what is to come back"),
+        ("undelete --yes", "select the objects to restore"),
         ("undelete -l '' --yes", "--selector: is empty"),
         (
             "undelete -n a --invoke",

@@ -71,8 +71,8 @@ async fn only_overwrite_changes_what_exists_and_never_a_claim() {
         (vec!["ConfigMap deleted".to_owned()], existing.clone())
     );
     assert!(
-        warns(&result, "made anew", "Secret changed/login")
-            && warns(&result, "made anew", "its volume was changed-old"),
+        warns(&result, "recreated", "Secret changed/login")
+            && warns(&result, "recreated", "its volume was changed-old"),
         "{result}"
     );
 
@@ -163,7 +163,7 @@ async fn an_object_that_somebody_makes_meanwhile_is_hers() {
     };
     let result = result(&Between::run(&team, &team.all(), faster).await);
     assert!(
-        result["created"] == json!([]) && warns(&result, "made anew", "Secret raced/login"),
+        result["created"] == json!([]) && warns(&result, "recreated", "Secret raced/login"),
         "{result}"
     );
     assert_eq!(hers.get(), Some(&team.get("secrets/login").await));

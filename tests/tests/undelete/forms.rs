@@ -93,7 +93,10 @@ async fn every_form_of_a_snapshot_file_works_in_every_command() {
                 sys.stdout.buffer.write(b)'";
     let damaged = format!("{flip} | gzip | etcd-backup undelete -n default --yes --db -");
     let ran = team.shell.line(&damaged).await;
-    assert!(ran.words().contains("its SHA-256 is wrong"), "{ran:?}");
+    assert!(
+        ran.words().contains("its SHA-256 does not match"),
+        "{ran:?}"
+    );
 }
 
 /// Only the log has the `ConfigMap`, because it was deleted and compacted away.

@@ -146,6 +146,6 @@ async fn where_ec2_may_not_be_asked_the_invocation_fails_and_says_what_helps() {
         .unwrap_err();
 
     assert_eq!(error.error_type, "VerifyIncomplete");
-    let says = "trying again cannot help until this is corrected: a policy denies it";
+    let says = "fix this before retrying: a policy denies it";
     assert!(error.sentence().contains(says), "{error}");
 }

@@ -175,9 +175,7 @@ async fn a_snapshot_whose_list_of_blocks_changes_gets_no_verdict() {
     let error = result.unwrap_err();
     assert_eq!(error.error_type, "VerifyIncomplete");
     assert!(
-        error
-            .sentence()
-            .contains("EBS lists other blocks than before"),
+        error.sentence().contains("the EBS block list has changed"),
         "{error}"
     );
     assert!(verdict(&account, &snapshot).await.is_none() && told(&account).await.is_empty());

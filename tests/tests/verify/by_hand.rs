@@ -75,7 +75,7 @@ async fn what_cannot_be_meant_or_read_is_refused_and_nothing_is_read() {
         (
             json!({"snapshot": "snap-0123456789abcdef0"}),
             "NoSuchRecoveryPoint",
-            "Nothing was read",
+            "Nothing was verified",
         ),
     ] {
         let error = verify.invoke(event).await.unwrap_err();

@@ -41,7 +41,7 @@ async fn of_members_that_differ_those_that_agree_are_restored_and_the_other_join
         (&json!(true), &json!("c")),
         "{result:#}"
     );
-    let why = "the databases of a and b are not from one history: a has revision 799";
+    let why = "the databases of a and b have diverged: a has revision 799";
     assert!(warns(&result, "MembersContradict", &[why]), "{result:#}");
 
     let restore = Function::named("restore").account(&account).start().await;
@@ -66,7 +66,7 @@ async fn of_members_that_differ_those_that_agree_are_restored_and_the_other_join
     );
     let alone = event_after(
         message,
-        "For its volume, send this to the `plan` function: ",
+        "To create its volume, send this to the `plan` function: ",
     );
     let alone = restore.invoke(alone).await.unwrap();
     assert_eq!(

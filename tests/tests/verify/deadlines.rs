@@ -42,7 +42,7 @@ async fn one_that_takes_too_long_does_not_starve_those_after_it() {
     assert!(
         error
             .sentence()
-            .starts_with("2 of 3 snapshots were not examined: "),
+            .starts_with("2 of 3 snapshots were not verified: "),
         "{error}"
     );
     assert!(

@@ -94,7 +94,7 @@ async fn where_the_key_is_not_given_the_message_says_what_to_do() {
     assert!(
         error
             .sentence()
-            .ends_with("neither the hourly sweep nor another try can read them"),
+            .ends_with("neither the hourly sweep nor a retry can verify them"),
         "{error}"
     );
 }

@@ -82,7 +82,7 @@ async fn what_another_run_finds_corrupt_meanwhile_stays_so_unless_the_look_is_de
                 warns(
                     &result,
                     "VerdictNotWritten",
-                    &["was found corrupt before and stays marked so"]
+                    &["was found corrupt before and stays marked as corrupt"]
                 ),
                 "{result}"
             );

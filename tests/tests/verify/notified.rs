@@ -117,7 +117,7 @@ async fn of_two_batches_that_call_for_one_point_the_second_leaves_it_to_the_firs
         second
             .logs()
             .iter()
-            .any(|line| line.contains("another run has been reading it")),
+            .any(|line| line.contains("another run has been verifying it")),
         "{:#?}",
         second.logs()
     );

@@ -3,8 +3,10 @@
 //! there: with an event, a button or a command.
 
 mod address;
+mod blocks;
 mod join;
 mod part;
+mod precondition;
 mod shell;
 mod step;
 #[cfg(test)]
@@ -12,8 +14,10 @@ mod tests;
 mod text;
 
 pub use address::with_docs_at;
+pub use blocks::{Block, Copyable};
 pub use join::join;
 pub use part::{Fields, Part, Remedy, Request, about, fields, switch, valued};
+pub use precondition::Precondition;
 pub use shell::{Shell, Tool, quoted};
 pub use step::{Step, Steps};
 pub use text::{Piece, Span, Text};

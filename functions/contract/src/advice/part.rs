@@ -212,7 +212,7 @@ impl fmt::Display for Part {
             Self::Fields(fields) => fields.fmt(f),
             Self::Setting { name, value } => write!(
                 f,
-                "set the stack's parameter {} to `{value}`",
+                "set the `{}` stack parameter to `{value}`",
                 parameter(name)
             ),
             Self::Do(remedy) => remedy.fmt(f),
@@ -252,24 +252,23 @@ impl fmt::Display for Remedy {
             ),
             Self::Recover(command) => write!(
                 f,
-                "send {} to the `recover` function (it needs the stack's parameter Recover=on), \
-                 or run `{command}`",
+                "send {} to the `recover` function (requires `Recover=on`), or run `{command}`",
                 OnOneLine(command)
             ),
             Self::Again(fields) if fields.0.is_empty() => f.write_str("send the same event again"),
             Self::Again(fields) => write!(f, "send the event with {fields}"),
             Self::PlanAgain(fields) if fields.0.is_empty() => f.write_str("plan again"),
             Self::PlanAgain(fields) => write!(f, "plan again with {fields}"),
-            Self::AskRestore => {
-                f.write_str("send the event under `plan` of this response to the restore function")
-            }
-            Self::Apply => {
-                f.write_str("send the event under `apply` of this response to the restore function")
-            }
+            Self::AskRestore => f.write_str(
+                "send the event under `plan` of this response to the `restore` function",
+            ),
+            Self::Apply => f.write_str(
+                "send the event under `apply` of this response to the `restore` function",
+            ),
             Self::WriteCommand => {
                 f.write_str("send the event under `apply` of this response to this function")
             }
-            Self::NextStage => f.write_str("send the event under `then` of the apply's response"),
+            Self::NextStage => f.write_str("send the event under `then` of the apply response"),
             Self::Undo => f.write_str("send the event under `undo`"),
         }
     }

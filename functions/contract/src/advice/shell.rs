@@ -6,10 +6,12 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 names! {
-    /// A program on the operator's own machine.
+    /// A program that the operator runs.
     pub enum Tool {
         /// The AWS CLI.
         Aws = "aws",
+        /// etcdctl, which runs on a control-plane node.
+        Etcdctl = "etcdctl",
         /// kops.
         Kops = "kops",
         /// kubectl.

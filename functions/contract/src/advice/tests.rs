@@ -146,13 +146,13 @@ fn a_text_can_be_cut_anywhere_and_keeps_a_link_that_still_names_its_page() {
 }
 
 #[test]
-fn a_notification_names_a_recovery_without_json_whose_quotes_its_mail_would_change() {
+fn a_notification_has_no_command_and_no_json_whose_quotes_its_mail_would_change() {
     let command = crate::recover::Recover {
         cluster: Some("k8s.example.com".to_owned()),
         ..Default::default()
     };
-    let advice = text!["To get etcd back, ", command.clone()];
+    let advice = text!["To get etcd back, ", command];
     let notified = advice.for_notification();
     assert!(advice.contains('"') && !notified.contains('"'));
-    assert!(notified.contains(&command.to_string()));
+    assert_eq!(notified, "To get etcd back, see the dashboard");
 }

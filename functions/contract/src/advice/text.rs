@@ -9,7 +9,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
 use super::address;
-use super::part::{Part, Remedy};
+use super::part::Part;
+use super::precondition::Precondition;
 use crate::links::Link;
 
 /// Makes a [`Text`] from its pieces. A literal is a format string. Anything else is a text, words
@@ -57,10 +58,12 @@ enum InsertKind {
     Part(Part),
     Link(Link),
     Age,
+    Precondition(Precondition),
+    NextStep,
 }
 
-/// A stretch of a text, for whoever shows it. JSON has only [`Piece`]s, in which links and ages are
-/// words.
+/// A stretch of a text, for whoever shows it. JSON has only [`Piece`]s, in which all but the parts
+/// are words.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Span<'a> {
     /// Mere words.
@@ -69,6 +72,10 @@ pub enum Span<'a> {
     Link(Link),
     /// How long ago something was: `30m ago`. A screen keeps it on one line.
     Age(&'a str),
+    /// What the operator checks before the commands that follow.
+    Precondition(Precondition),
+    /// The boundary between two steps in one message.
+    NextStep,
     /// Something that depends on where the operator works.
     Part {
         /// What it is.
@@ -85,6 +92,8 @@ impl<'a> Span<'a> {
         match self {
             Self::Words(words) | Self::Age(words) | Self::Part { words, .. } => words,
             Self::Link(link) => link.path(),
+            Self::Precondition(precondition) => precondition.words(),
+            Self::NextStep => ". ",
         }
     }
 }
@@ -132,11 +141,15 @@ impl Text {
         }
     }
 
-    fn add(&mut self, span: Span<'_>) {
+    pub(super) fn add(&mut self, span: Span<'_>) {
         match span {
             Span::Words(words) => self.words.push_str(words),
             Span::Link(link) => self.add_insert(link.path(), InsertKind::Link(link)),
             Span::Age(words) => self.add_insert(words, InsertKind::Age),
+            Span::Precondition(precondition) => {
+                self.add_insert(span.words(), InsertKind::Precondition(precondition));
+            }
+            Span::NextStep => self.add_insert(span.words(), InsertKind::NextStep),
             Span::Part { part, .. } => self.add_part(part.clone()),
         }
     }
@@ -174,6 +187,8 @@ impl Text {
                 InsertKind::Part(part) => Span::Part { part, words },
                 InsertKind::Link(link) => Span::Link(*link),
                 InsertKind::Age => Span::Age(words),
+                InsertKind::Precondition(precondition) => Span::Precondition(*precondition),
+                InsertKind::NextStep => Span::NextStep,
             });
             end = place.end;
         }
@@ -203,7 +218,7 @@ impl Text {
     pub fn parts(&self) -> impl Iterator<Item = &Part> {
         self.inserts.iter().filter_map(|insert| match &insert.kind {
             InsertKind::Part(part) => Some(part),
-            InsertKind::Link(_) | InsertKind::Age => None,
+            _ => None,
         })
     }
 
@@ -226,14 +241,19 @@ impl Text {
         &self.words
     }
 
-    /// As a notification says it. Its mail can have no double quotes, and so no event for `recover`.
+    /// As a notification says it. EventBridge's input transformer cannot carry quotes, so there
+    /// are no commands or events.
     #[must_use]
     pub fn for_notification(&self) -> String {
         let worded = self.spans().into_iter().map(|span| match span {
             Span::Part {
-                part: Part::Do(Remedy::Recover(command)),
+                part: Part::Do(_) | Part::Run(_),
                 ..
-            } => format!("use Recover in the stack's dashboard, or run `{command}`"),
+            } => "see the dashboard".to_owned(),
+            Span::Part {
+                part: Part::Fields(fields),
+                ..
+            } => super::join(fields.0.keys()),
             other => other.words().to_owned(),
         });
         worded.collect()
@@ -290,6 +310,32 @@ impl Text {
             joined.push(text);
         }
         joined
+    }
+
+    /// These steps as one message, such as a refusal.
+    pub fn of_steps(steps: impl IntoIterator<Item = Self>) -> Self {
+        let mut joined = Self::default();
+        for step in steps {
+            if !joined.is_empty() {
+                joined.add(Span::NextStep);
+            }
+            joined.push(step);
+        }
+        joined
+    }
+
+    /// The first of the steps that it was [made of](Self::of_steps), or else all of it.
+    #[must_use]
+    pub fn first_step(&self) -> Self {
+        let mut first = Self::default();
+        for span in self
+            .spans()
+            .into_iter()
+            .take_while(|span| *span != Span::NextStep)
+        {
+            first.add(span);
+        }
+        first
     }
 
     /// The first `most` of these texts, and how many more there are.
@@ -386,6 +432,14 @@ impl From<Link> for Text {
     fn from(link: Link) -> Self {
         let mut text = Self::default();
         text.add(Span::Link(link));
+        text
+    }
+}
+
+impl From<Precondition> for Text {
+    fn from(precondition: Precondition) -> Self {
+        let mut text = Self::default();
+        text.add(Span::Precondition(precondition));
         text
     }
 }

@@ -123,8 +123,8 @@ impl Response {
 
     /// Nothing shows that a survivor was alive until the loss.
     fn what_is_lost_beside_survivors(&self) -> Text {
-        const IF_BEHIND: &str = "Any writes that etcd accepted without a survivor are lost; in \
-                                 that case, replace the workers afterwards.";
+        const IF_BEHIND: &str = "If etcd accepted writes that reached no survivor, they are lost \
+                                 and you must replace the workers afterwards.";
 
         let restored = self.names(|etcd| etcd.change == Change::Restore && !etcd.continues());
         if restored.is_empty() {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::point::{PointState, SetReport, Verdict};
-use crate::status::EtcdClusterStatus;
+use crate::status::{EtcdClusterStatus, Need};
 use crate::warning::Warning;
 
 names! {
@@ -111,9 +111,14 @@ impl ListResult {
     /// The clusters that have volumes or recovery points, in the order of their names.
     #[must_use]
     pub fn clusters(&self) -> Vec<String> {
-        let mut names = BTreeSet::new();
-        names.extend(self.recovery_points.iter().map(|point| &point.cluster));
-        names.extend(self.etcd_clusters.iter().map(|status| &status.cluster));
+        let all = self.etcd_clusters.iter();
+        let alive = all.clone().filter(|status| status.need != Need::Deleted);
+        let mut names: BTreeSet<&String> = alive.map(|status| &status.cluster).collect();
+        // A deleted cluster is a candidate only if there is no other.
+        if names.is_empty() {
+            names.extend(self.recovery_points.iter().map(|point| &point.cluster));
+            names.extend(all.map(|status| &status.cluster));
+        }
         names.into_iter().cloned().collect()
     }
 }

@@ -1,26 +1,28 @@
-//! The sentence that says why a run is incomplete, and what to do.
+//! Says why a run is incomplete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::backup::{Action, MemberReport, PointReport};
-use etcd_backup_contract::{printable, text};
+use etcd_backup_contract::diagnosis::Diagnosis;
+use etcd_backup_contract::notification::Notice;
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::text;
 
 use super::plan::{BackupPlan, MemberPlan};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::members::lost::Lost;
 
-/// The most causes, names or recoveries that the sentence lists.
+/// The most causes that the sentence lists.
 const MOST_LISTED: usize = 3;
 
-pub(super) const SEE_THE_STEPS: &str = "Before you run kops or restore anything, read the steps on \
-                                        the dashboard, or in `etcd-backup status --verbose`";
+pub(super) const SEE_THE_STEPS: &str = "Before you run kops or restore anything, read the steps \
+                                        on the dashboard or from the `status` command";
 
 /// One sentence: how many members failed, and the first causes. Causes that anybody can produce
 /// with a tag come last. `None` if nothing has failed.
-pub(super) fn failure(plan: &BackupPlan, points: &[PointReport]) -> Option<Text> {
+pub(super) fn failure(plan: &BackupPlan, points: &[PointReport]) -> Option<(Text, Notice)> {
     let members = reported_members(plan, points);
     let mut failed: Vec<&ReportedMember<'_>> = members
         .iter()
@@ -40,25 +42,23 @@ pub(super) fn failure(plan: &BackupPlan, points: &[PointReport]) -> Option<Text>
     for planned in &plan.etcd_clusters {
         causes.extend(planned.only_uncounted.clone());
     }
-    if causes.is_empty() {
-        return None;
-    }
+    let first_cause = causes.first()?;
 
     let mut sentence = Text::from(format!("slot {}: ", plan.slot));
     let failed = count_members(failed);
     if failed > 0 {
         let expected = count_members(&members);
         sentence.push(format!(
-            "{failed} of {expected} members got no sound snapshot: "
+            "{failed} of {expected} members have no usable snapshot: "
         ));
     }
     sentence.push(Text::first_of(&causes, MOST_LISTED, "; "));
 
-    sentence.push(advice_on_recoveries(plan));
-    sentence.push(advice_on_deletions(plan));
-    // The message must not end with the event that silences the alarm.
-    sentence.push(losses(plan));
-    Some(sentence)
+    let Some(notice) = most_urgent(plan) else {
+        return Some((sentence, Notice::backup_failed(first_cause)));
+    };
+    sentence.push(format!(". {} {SEE_THE_STEPS}", notice.headline));
+    Some((sentence, notice))
 }
 
 /// Why a member failed, for people.
@@ -155,60 +155,31 @@ impl Rank {
     }
 }
 
-/// Names the losses, and gives no steps: whether those are safe depends on what `status` sees.
-/// Etcd clusters without a recovery point come last, because anybody can produce them with a tag.
-fn losses(plan: &BackupPlan) -> Text {
-    let mut planned: Vec<_> = plan.etcd_clusters.iter().collect();
-    planned.sort_by_key(|one| one.newest_complete.is_none());
-    let mut losses = Text::default();
-    for (leaves_quorum, what) in [(false, "Quorum lost"), (true, "Member lost")] {
-        let names: Vec<String> = planned
-            .iter()
-            .filter(|one| one.lost.as_ref().map(Lost::leaves_quorum) == Some(leaves_quorum))
-            .map(|one| one.etcd_cluster.to_string())
-            .collect();
-        if !names.is_empty() {
-            losses.push(format!(
-                ". {what}: {}",
-                printable::first_of(&names, MOST_LISTED, ", ")
-            ));
+/// The most urgent loss or unfinished recovery. It has no steps: whether those are safe depends on
+/// what `status` sees.
+fn most_urgent(plan: &BackupPlan) -> Option<Notice> {
+    let mut found = Vec::new();
+    for planned in &plan.etcd_clusters {
+        if planned.recovery.is_some() {
+            let cause = text!["a recovery is still running, or has stopped"];
+            found.push((planned, Diagnosis::from(Need::FinishRestore), cause));
+        } else if let Some(lost) = &planned.lost {
+            let members = join(&lost.members);
+            let cause = text!["the volume of {members} is missing, failed or blank"];
+            found.push((planned, lost.diagnosis, cause));
         }
     }
-    if !losses.is_empty() {
-        losses.push(text![". ", SEE_THE_STEPS]);
-    }
-    losses
-}
-
-/// How to finish the recoveries that are under way. One recovery may restore several etcd clusters.
-fn advice_on_recoveries(plan: &BackupPlan) -> Text {
-    let recoveries: BTreeSet<Text> = plan
-        .etcd_clusters
-        .iter()
-        .filter_map(|planned| Some(planned.recovery.as_ref()?.advice()))
-        .collect();
-    let mut advice = Text::default();
-    for recovery in recoveries.into_iter().take(MOST_LISTED) {
-        advice.push(text![". ", recovery]);
-    }
-    advice
-}
-
-/// How to end the failures for clusters that may have been deleted on purpose.
-fn advice_on_deletions(plan: &BackupPlan) -> Text {
-    let vanished = plan.etcd_clusters.iter().filter(|planned| {
-        planned
-            .members
-            .iter()
-            .any(|member| member.problem.is_some())
-    });
-    let mut events: Vec<_> = vanished
-        .filter_map(|planned| planned.accept_deletion.clone())
-        .collect();
-    events.dedup();
-    let mut advice = Text::default();
-    for event in events.into_iter().take(MOST_LISTED) {
-        advice.push(text![". If you deleted it on purpose, ", event]);
-    }
-    advice
+    // Anybody can produce an etcd cluster without a recovery point with a tag, so those come last.
+    let (planned, diagnosis, cause) = found.into_iter().min_by_key(|(planned, diagnosis, _)| {
+        (
+            planned.newest_complete.is_none(),
+            diagnosis.need,
+            !planned.etcd_cluster.is_main(),
+        )
+    })?;
+    let EtcdClusterId { cluster, name } = &planned.etcd_cluster;
+    Some(Notice::new(
+        &diagnosis.headline(cluster.as_str(), name.as_str()),
+        &cause,
+    ))
 }

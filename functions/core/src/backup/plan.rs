@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
@@ -96,8 +96,6 @@ pub struct EtcdClusterPlan {
     pub not_working: usize,
     /// How many members' logs stood still while the others' grew.
     pub stalled: usize,
-    /// If all its data are gone: how to say that it was deleted on purpose.
-    pub accept_deletion: Option<Remedy>,
     /// The recovery that is restoring it.
     pub recovery: Option<Unfinished>,
     /// What is deleted after every member has its snapshot.

@@ -160,7 +160,7 @@ impl Planner<'_> {
             not_working: members_not_working(&state),
             oldest_volume: state.oldest_volume,
             stalled: stalled.len(),
-            accept_deletion: state.accept_deletion,
+
             lost: state.lost,
             recovery: state.recovery,
             etcd_cluster: state.etcd_cluster,

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::backup::{
     Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
 };
+use etcd_backup_contract::notification::Notice;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::{SignedDuration, Timestamp};
@@ -28,6 +29,8 @@ pub struct Report {
     pub result: BackupResult,
     /// One sentence, with the counts and the first causes, if the run is incomplete.
     pub failure: Option<Text>,
+    /// How its notification opens.
+    pub notice: Option<Notice>,
     /// The figures of each etcd cluster that is expected to have volumes.
     pub metrics: Vec<EtcdClusterMetrics>,
     /// The number of doubtful snapshots.
@@ -75,10 +78,10 @@ pub fn report(
     result.warnings.extend(plan.not_found.iter().cloned());
 
     // A dry run only shows what would fail.
-    let failure = if plan.dry_run {
-        None
+    let (failure, notice) = if plan.dry_run {
+        (None, None)
     } else {
-        failure(plan, &result.recovery_points)
+        failure(plan, &result.recovery_points).unzip()
     };
     if failure.is_some() {
         result.outcome = Outcome::Incomplete;
@@ -86,6 +89,7 @@ pub fn report(
     Report {
         result,
         failure,
+        notice,
         metrics,
         doubtful: plan.doubtful,
     }
@@ -94,12 +98,14 @@ pub fn report(
 /// Reports a run that did nothing, because it could not list what exists.
 #[must_use]
 pub fn report_unobserved(slot: Slot, why: Text) -> Report {
+    let notice = Some(Notice::backup_failed(&why));
     let sentence = text!["slot {slot}: nothing was backed up: ", why];
     let BackupFailedDetail { result, failure } =
         BackupFailedDetail::new(slot, Vec::new(), Vec::new(), sentence);
     Report {
         result,
         failure: Some(failure),
+        notice,
         metrics: Vec::new(),
         doubtful: 0,
     }

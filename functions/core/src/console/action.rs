@@ -64,7 +64,7 @@ impl Viewer {
         html! { button type="submit" hidden {} (self.action(function, event, None)) }
     }
 
-    fn button(
+    pub(super) fn button(
         &self,
         function: ViewFunction,
         event: &Value,
@@ -194,11 +194,6 @@ fn of_etcd_cluster(EtcdClusterId { cluster, name }: &EtcdClusterId) -> console::
         etcd_cluster: Some(name.to_string()),
         ..console::Event::default()
     }
-}
-
-/// The event that plans a restore of the newest restorable point.
-pub(crate) fn plan_latest(etcd_cluster: &EtcdClusterId) -> Value {
-    sent(&plan(etcd_cluster, "latest".to_owned()))
 }
 
 /// The event that plans a restore of a point.

@@ -67,6 +67,10 @@ impl Functions {
         format!("{}{}", self.before_word, function.word())
     }
 
+    pub(crate) fn region(&self) -> &str {
+        self.before_word.split(':').nth(3).unwrap_or_default()
+    }
+
     /// The function's name, for people.
     pub(crate) fn name(&self, function: ViewFunction) -> String {
         let arn = self.arn(function);

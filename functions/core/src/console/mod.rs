@@ -12,6 +12,7 @@
 //! others wrote.
 
 mod action;
+mod advice;
 mod badge;
 mod confirmation;
 mod etcd_cluster;

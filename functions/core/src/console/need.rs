@@ -1,13 +1,14 @@
 //! Says what an etcd cluster needs.
 
+use etcd_backup_contract::diagnosis::Diagnosis;
 use maud::{Markup, html};
 
 use super::badge::Badge;
 use crate::status::Need;
 
 /// Two or three words, with a shape.
-pub(crate) fn in_words(need: Need) -> Markup {
-    let (shape, tone) = match need {
+pub(crate) fn in_words(diagnosis: Diagnosis) -> Markup {
+    let (shape, tone) = match diagnosis.need {
         Need::FinishRestore => (Badge::Pending, "bad"),
         Need::Restore | Need::Start | Need::Attach | Need::Outage => (Badge::Corrupt, "bad"),
         Need::Rejoin | Need::Enlarge | Need::Compact | Need::Impaired | Need::Repair => {
@@ -27,7 +28,7 @@ pub(crate) fn in_words(need: Need) -> Markup {
     html! {
         span class={ "state " (tone) } {
             svg class="mark" viewBox="0 0 16 16" aria-hidden="true" { (shape.drawn()) }
-            span { (need.in_words()) }
+            span { (diagnosis.label()) }
         }
     }
 }

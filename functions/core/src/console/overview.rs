@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::action::{ButtonStyle, open_etcd_cluster, plan_latest};
+use super::action::{ButtonStyle, open_etcd_cluster};
 use super::functions::ViewFunction;
 use super::need::in_words;
 use super::notes::warnings;
@@ -12,7 +12,6 @@ use super::steps;
 use super::timeline::last_day;
 use super::view::Viewer;
 use super::words::{age, count, foreign};
-use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::status::{Assessment, EtcdClusterDetails, MemberHealth, Need};
 
@@ -69,9 +68,9 @@ fn summary(found: &[&EtcdClusterDetails]) -> String {
     );
     match (urgent, others) {
         (0, 0) => format!("{all}: nothing to do"),
-        (0, others) => format!("{all}: {others} to look at"),
+        (0, others) => format!("{all}: {others} to check"),
         (_, 0) => format!("{all}: {act_now}"),
-        (_, others) => format!("{all}: {act_now}, {others} to look at"),
+        (_, others) => format!("{all}: {act_now}, {others} to check"),
     }
 }
 
@@ -101,21 +100,15 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
             div {
                 (viewer.open(&open_etcd_cluster(&details.health.etcd_cluster), ButtonStyle::Name, details.health.etcd_cluster.name.as_str()))
                 " " span class="soft" { (details.health.etcd_cluster.cluster) }
-                div { (in_words(details.health.need)) }
+                div { (in_words(details.health.diagnosis())) }
             }
             dl {
-                div { dt { "Newest point" } dd { (age(details.health.newest, viewer.now)) } }
-                div { dt { "Newest sound" } dd { (age(details.health.verified, viewer.now)) } }
+                div { dt { "Last backup" } dd { (age(details.health.newest, viewer.now)) } }
+                div { dt { "Last verified" } dd { (age(details.health.verified, viewer.now)) } }
                 div { dt { "Members" } dd class="chips" { @for member in &details.health.members { (chip(member)) } } }
             }
             div { p class="soft" { "Last 24 hours" } (last_day(&details.points, viewer.now)) }
-            div class="actions" {
-                @if details.health.need == Need::Restore && viewer.can_recover() {
-                    (viewer.plan_recovery(&commands::recover(&details.health.etcd_cluster.cluster), ButtonStyle::Primary))
-                } @else if details.health.need == Need::Restore {
-                    (viewer.call(ViewFunction::Plan, &plan_latest(&details.health.etcd_cluster), ButtonStyle::Primary, "Plan"))
-                }
-            }
+            div class="actions" { (steps::button(viewer, &details.health).unwrap_or_default()) }
             @if details.health.need.is_any() { div class="advice" { (steps::first(viewer, &details.health)) } }
             // After a new loss, the last recovery is no news.
             @if details.health.need != Need::Restore {

@@ -1,6 +1,6 @@
 //! The views of a restore: planned, unfinished, done or undone.
 
-use etcd_backup_contract::advice::{Part, Remedy, Step, Text};
+use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{
@@ -66,7 +66,7 @@ fn shown(viewer: &Viewer, result: &RestoreResult, first: &Markup) -> String {
         @if !result.next_steps.is_empty() {
             h3 { "Follow these steps in order" }
             @let buttons = buttons(viewer, result);
-            (checklist(result.next_steps.iter().map(|step| with_buttons(step, &buttons))))
+            (checklist(result.next_steps.iter().map(|step| with_buttons(viewer, step, &buttons))))
             @if result.apply.is_some() || result.undo.is_some() { (rights(viewer)) }
         }
         @if result.outcome == Outcome::Applied && viewer.functions.is_some() {
@@ -336,24 +336,24 @@ pub(crate) struct Buttons {
     pub(crate) then: Option<Markup>,
 }
 
-fn with_buttons(step: &Step, buttons: &Buttons) -> Markup {
-    let ends_in_button = step.what.parts().any(|part| match part {
-        Part::Do(Remedy::AskRestore) => buttons.ask.is_some(),
-        Part::Do(Remedy::NextStage) => buttons.then.is_some(),
-        _ => false,
-    });
+fn with_buttons(viewer: &Viewer, step: &Step, buttons: &Buttons) -> Markup {
+    let show = |text: &Text| {
+        prose_with(
+            text,
+            |part| viewer.copyable(part),
+            |span| button_or_words(span, buttons),
+        )
+    };
     html! {
-        (text_with_buttons(&step.what, buttons))
-        @if !step.details.is_empty() && !ends_in_button { ". " }
-        (text_with_buttons(&step.details, buttons))
+        (show(&step.what))
+        @if !step.details.is_empty() { span class="more" { (show(&step.details)) } }
     }
 }
 
-fn text_with_buttons(text: &Text, buttons: &Buttons) -> Markup {
-    prose_with(text, |part, _| button_or_words(part, buttons))
-}
-
-fn button_or_words(part: &Part, buttons: &Buttons) -> Markup {
+fn button_or_words(span: Span<'_>, buttons: &Buttons) -> Option<Markup> {
+    let Span::Part { part, .. } = span else {
+        return None;
+    };
     let button = |button: &Option<Markup>, otherwise: &str| {
         if let Some(button) = button {
             html! { div class="actions" { (button) } }
@@ -361,23 +361,12 @@ fn button_or_words(part: &Part, buttons: &Buttons) -> Markup {
             html! { (otherwise) }
         }
     };
-    match part {
+    Some(match part {
         Part::Do(Remedy::AskRestore) => button(&buttons.ask, "ask the restore function"),
         Part::Do(Remedy::Apply) => button(&buttons.apply, "Apply the plan"),
         Part::Do(Remedy::NextStage) => button(&buttons.then, "apply the next stage"),
-        Part::Do(Remedy::Undo) => html! { "press Undo" },
+        Part::Do(Remedy::Undo) => html! { "choose Undo" },
         // The view has its own button to plan again. A restore has none for the others.
-        Part::Do(
-            Remedy::PlanAgain(_)
-            | Remedy::Again(_)
-            | Remedy::Send(_)
-            | Remedy::Recover(_)
-            | Remedy::WriteCommand,
-        )
-        | Part::About(_)
-        | Part::Field(_)
-        | Part::Fields(_)
-        | Part::Setting { .. }
-        | Part::Run(_) => prose(part.to_string()),
-    }
+        _ => return None,
+    })
 }

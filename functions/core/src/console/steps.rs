@@ -1,5 +1,7 @@
-//! Shows the steps of `status`. The dashboard has no advice of its own.
+//! Shows the headline and the steps of `status`. The dashboard has no advice of its own.
 
+use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::summary::only_recovery;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, open_etcd_cluster};
@@ -7,31 +9,57 @@ use super::recovery::recorded;
 use super::view::Viewer;
 use crate::status::Health;
 
-/// The first step, and the way to the others.
+/// The headline and the first step.
 pub(super) fn first(viewer: &Viewer, health: &Health) -> Markup {
     html! {
-        @if let Some(recovery) = &health.recovery { (recorded::under_way(viewer, recovery)) }
-        @if let Some(step) = health.steps.first() {
-            p {
-                (viewer.advice(&step.what))
-                @if health.steps.len() > 1 || !step.details.is_empty() {
-                    " " (viewer.open(&open_etcd_cluster(&health.etcd_cluster), ButtonStyle::Name, "Show all steps"))
+        (headline(viewer, health))
+        @if let Some(step) = health.steps.first() { p { (viewer.advice(&step.what)) } }
+    }
+}
+
+/// The overview's button: the recovery that the first step asks for, or else the other steps.
+pub(super) fn button(viewer: &Viewer, health: &Health) -> Option<Markup> {
+    let step = health.steps.first()?;
+    if viewer.can_recover()
+        && is_one_action(step)
+        && let Some(recovery) = only_recovery([&step.what])
+        && !recovery.undo
+    {
+        return Some(viewer.plan_recovery(recovery, ButtonStyle::Primary));
+    }
+    if health.steps.len() == 1 && step.details.is_empty() {
+        return None;
+    }
+    let style = if health.need.is_urgent() {
+        ButtonStyle::Primary
+    } else {
+        ButtonStyle::Normal
+    };
+    Some(viewer.open(&open_etcd_cluster(&health.etcd_cluster), style, "All steps"))
+}
+
+/// A button must not let the operator skip a command, or a choice.
+fn is_one_action(step: &Step) -> bool {
+    step.what.parts().count() == 1
+}
+
+pub(super) fn all(viewer: &Viewer, health: &Health) -> Markup {
+    html! {
+        (headline(viewer, health))
+        ol class="next" {
+            @for step in &health.steps {
+                li {
+                    p { (viewer.advice(&step.what)) }
+                    @if !step.details.is_empty() { p class="more" { (viewer.advice(&step.details)) } }
                 }
             }
         }
     }
 }
 
-pub(super) fn all(viewer: &Viewer, health: &Health) -> Markup {
+fn headline(viewer: &Viewer, health: &Health) -> Markup {
     html! {
-        @if let Some(recovery) = &health.recovery { (recorded::under_way(viewer, recovery)) }
-        ol class="next" {
-            @for step in &health.steps {
-                li {
-                    p { (viewer.advice(&step.what)) }
-                    @if !step.details.is_empty() { p { (viewer.advice(&step.details)) } }
-                }
-            }
-        }
+        p { strong { (health.headline()) } }
+        (recorded::under_way(viewer, health).unwrap_or_default())
     }
 }

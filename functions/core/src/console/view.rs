@@ -46,7 +46,7 @@ impl View {
             (Some(_), None) => Err(about(
                 field!(console.recovery_point),
                 text![
-                    "goes with ",
+                    "requires ",
                     field!(console.cluster),
                     " and ",
                     field!(console.etcd_cluster)
@@ -157,8 +157,8 @@ impl Viewer {
 const DESCRIPTION: &str = "\
 # etcd-volume-backup
 
-Shows the recovery points of your kops clusters' etcd, and leads to a restore. Looking changes nothing. The buttons call the \
-functions `plan`, `restore`, `recover` and `verify` with your own permissions.
+Shows the recovery points of your kops clusters' etcd, and guides you through a restore. Viewing changes nothing. The buttons \
+call the `plan`, `restore`, `recover` and `verify` functions with your own permissions.
 
 Without parameters it shows all clusters. To show one:
 

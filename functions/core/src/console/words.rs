@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use etcd_backup_contract::advice::{Part, Span, Text};
+use etcd_backup_contract::advice::{Block, Copyable, Part, Span, Text};
 use etcd_backup_contract::point::SetReport;
 pub(crate) use etcd_backup_contract::words::count;
 use etcd_backup_contract::{printable, words};
@@ -21,7 +21,7 @@ pub(crate) fn ago(time: Timestamp, now: Timestamp) -> String {
     match words::age(time, now) {
         Some((number, unit)) => format!("{number} {} ago", unit.plural),
         None if now.duration_since(time).as_secs() < 0 => "in the future".to_owned(),
-        None => "a moment ago".to_owned(),
+        None => "just now".to_owned(),
     }
 }
 
@@ -46,22 +46,35 @@ pub const DOCS_ADDRESS: &str = "<!--docs-->";
 
 /// A message of the core. Words between backquotes are shown as code.
 pub(crate) fn prose(message: impl Into<Text>) -> Markup {
-    prose_of(&message.into().spans())
+    prose_with(&message.into(), Copyable::of, |_| None)
 }
 
-/// The same with what `show` makes of each part, and of the words that stand for it.
-pub(super) fn prose_with(message: &Text, show: impl Fn(&Part, &str) -> Markup) -> Markup {
+/// The same with a block for each part that is `copyable`, and the markup of `show` for others.
+pub(super) fn prose_with(
+    message: &Text,
+    copyable: impl Fn(&Part) -> Option<Copyable>,
+    show: impl Fn(Span<'_>) -> Option<Markup>,
+) -> Markup {
+    let blocks = message.blocks(copyable);
+    html! {
+        @for (index, block) in blocks.iter().enumerate() {
+            @match block {
+                Block::Command(line) => code class="command" { (line) },
+                Block::Words(words) if index == 0 => (paragraph(words, &show)),
+                Block::Words(words) => span class="more" { (paragraph(words, &show)) },
+            }
+        }
+    }
+}
+
+fn paragraph(message: &Text, show: impl Fn(Span<'_>) -> Option<Markup>) -> Markup {
     let spans = message.spans();
     let is_part = |span: &Span<'_>| matches!(span, Span::Part { .. });
     // All between two parts is shown at once, because code in backquotes can have a link in it.
     let stretches = spans.chunk_by(|left, right| !is_part(left) && !is_part(right));
     html! {
         @for stretch in stretches {
-            @if let [Span::Part { part, words }] = stretch {
-                (show(part, words))
-            } @else {
-                (prose_of(stretch))
-            }
+            (show(stretch[0]).unwrap_or_else(|| prose_of(stretch)))
         }
     }
 }
@@ -71,6 +84,10 @@ fn prose_of(spans: &[Span<'_>]) -> Markup {
     let mut html = String::new();
     let mut is_code = false;
     for span in spans {
+        if let Span::Precondition(precondition) = span {
+            html! { strong { (precondition.words()) } }.render_to(&mut html);
+            continue;
+        }
         if matches!(span, Span::Link(_)) && !is_code {
             html.push_str(DOCS_ADDRESS);
         }
@@ -105,12 +122,12 @@ pub(crate) fn set_order(SetReport { set, set_reason }: &SetReport) -> Markup {
     html! {
         p {
             @match set {
-                Some(set) if set.contradicts => { "Its members do not fit together: " (set.why) "." },
+                Some(set) if set.contradicts => { "Its members are inconsistent: " (set.why) "." },
                 Some(set) if set.order.len() > 1 => {
                     "It can be restored in two stages: first " (list(&set.order[0])) ", then "
-                    (list(set.order[1..].iter().flatten())) ". The reason: " (set.why) "."
+                    (list(set.order[1..].iter().flatten())) ". Reason: " (set.why) "."
                 },
-                Some(_) => "It can be restored, all members together.",
+                Some(_) => "All members can be restored together.",
                 None => {
                     "It is not known whether its members can start together: "
                     (set_reason.as_deref().unwrap_or("no reason was found")) "."
@@ -128,7 +145,7 @@ mod tests {
     fn an_age_is_told_in_the_unit_that_says_most() {
         let now: Timestamp = "2026-11-23T02:30:00Z".parse().expect("a time");
         for (time, told) in [
-            ("2026-11-23T02:29:00Z", "a moment ago"),
+            ("2026-11-23T02:29:00Z", "just now"),
             ("2026-11-23T02:00:00Z", "30 minutes ago"),
             ("2026-11-23T00:30:00Z", "2 hours ago"),
             ("2026-11-21T03:30:00Z", "47 hours ago"),

@@ -94,7 +94,7 @@ pub(super) fn next_steps(
         )));
     }
     let plan = text![
-        "To plan restoring it with etcd-manager, ",
+        "To plan an etcd-manager restore from it, ",
         Remedy::send(restore_event(&request))
     ];
     let by_hand = text![

@@ -124,6 +124,14 @@ pub fn assess(
 }
 
 impl Assessment {
+    /// The etcd clusters that the `quorum-lost` alarm counts.
+    pub fn lost_quorums(&self) -> impl Iterator<Item = &EtcdClusterId> {
+        let healths = self.etcd_clusters.iter().map(|details| &details.health);
+        healths
+            .filter(|health| health.raises_quorum_alarm)
+            .map(|health| &health.etcd_cluster)
+    }
+
     /// The same in a few figures, with the operator's next steps.
     #[must_use]
     pub fn status(self, now: Timestamp) -> Status {
@@ -167,7 +175,7 @@ fn groups_warning(listing: &Listing, states: &[EtcdClusterState<'_>]) -> Option<
         .find(|state| !state.judged.detached().is_empty())?;
     let message = format!(
         "no node has attached the volume of {} of {}. The Auto Scaling groups could not be read, \
-         so check yourself that the control-plane nodes run. {why}",
+         so check that the control-plane nodes are running. {why}",
         join(state.judged.detached()),
         state.etcd_cluster
     );

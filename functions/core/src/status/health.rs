@@ -1,19 +1,21 @@
 //! The health of one etcd cluster: what is wrong with it and its members, and what is most urgent.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Remedy, Step, Text};
+use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::distinct;
 use jiff::{SignedDuration, Timestamp};
 
+use super::alarm::raises_quorum_alarm;
 use super::need::Symptoms;
 use super::next_steps::next_steps;
 use super::restores::{Restores, UnfinishedRestore};
-use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId, Zone};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::ec2::tags::Tags;
@@ -31,10 +33,11 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal;
 use crate::model::point::replaced_data::volumes;
 use crate::model::point::symptom::last_read;
+use crate::model::raft::etcdctl::Etcdctl;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::ended::{Ended, ended};
-use crate::model::recovery::unfinished::Unfinished;
-use crate::model::restores::finished::{Finished, nodes_with_retired_volumes};
+use crate::model::recovery::unfinished::{ExecutionState, Unfinished};
+use crate::model::restores::finished::Finished;
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::not_ok::NotOk;
 
@@ -72,6 +75,8 @@ pub struct Health {
     pub(super) against_troubles: Vec<Text>,
     /// How to verify a point, if no other step is safe before that.
     pub(super) read_first: Option<Text>,
+    /// See [`unread_partial_point`].
+    pub(super) unread_partial: Option<Slot>,
     /// If all its data are gone: how to say that it was deleted on purpose.
     pub(super) accept_deletion: Option<Remedy>,
     /// Whether somebody has said that.
@@ -80,15 +85,19 @@ pub struct Health {
     pub(super) misses_members: bool,
     /// The recovery that is restoring it.
     pub recovery: Option<Unfinished>,
+    /// Whether the stack is running that recovery.
+    pub execution: ExecutionState,
     /// Unfinished restores, except for that.
     pub restores: Vec<UnfinishedRestore>,
     /// The cluster's last recovery, if that has restored it, and has ended.
     pub last_recovery: Option<Ended>,
     /// Finished restores that can still be undone by hand.
     pub finished: Vec<Finished>,
-    /// The old nodes of lost members, which a restore has left behind with their volumes, as in a
-    /// zone that is down.
-    pub(super) nodes_left_behind: BTreeSet<InstanceId>,
+    /// Whether the `quorum-lost` alarm counts it.
+    pub raises_quorum_alarm: bool,
+    pub(super) etcdctl: Etcdctl,
+    /// When the schedule runs next.
+    pub(super) next_backup: Timestamp,
     /// Whether a backup would fail for one of its members.
     pub(super) has_member_problem: bool,
     /// How many members count for its quorum.
@@ -99,6 +108,20 @@ pub struct Health {
     pub(super) is_being_copied: bool,
     /// Whether `verify` cannot read the newest complete one.
     pub(super) is_unsupported: bool,
+}
+
+impl Health {
+    pub(crate) fn diagnosis(&self) -> Diagnosis {
+        Diagnosis {
+            need: self.need,
+            finding: self.finding,
+        }
+    }
+
+    pub(crate) fn headline(&self) -> String {
+        let EtcdClusterId { cluster, name } = &self.etcd_cluster;
+        self.diagnosis().headline(cluster.as_str(), name.as_str())
+    }
 }
 
 /// A member's current state.
@@ -257,14 +280,6 @@ impl<'a> Examiner<'a> {
             Need::Correct => symptoms.damage.cloned(),
             _ => None,
         };
-        let nodes_left_behind = match &state.lost {
-            Some(lost) => nodes_with_retired_volumes(
-                &state.etcd_cluster,
-                &lost.members,
-                &self.listing.volumes,
-            ),
-            None => BTreeSet::new(),
-        };
 
         Health {
             etcd_cluster: state.etcd_cluster.clone(),
@@ -283,6 +298,7 @@ impl<'a> Examiner<'a> {
             troubles,
             read_first: point_to_read_first(state, need)
                 .map(|slot| read_first(&state.etcd_cluster, slot)),
+            unread_partial: unread_partial_point(state),
             accept_deletion: state.accept_deletion.clone(),
             is_deletion_accepted: state.is_deletion_accepted,
             misses_members: state
@@ -290,10 +306,13 @@ impl<'a> Examiner<'a> {
                 .iter()
                 .any(|member| member.problem == Some(MemberProblem::MembersShrunk)),
             recovery: state.recovery.clone(),
+            execution: self.listing.execution_for(&state.etcd_cluster.cluster),
             restores,
             last_recovery,
             finished,
-            nodes_left_behind,
+            raises_quorum_alarm: raises_quorum_alarm(state, &self.listing.volumes, self.now),
+            etcdctl: state.judged.etcdctl,
+            next_backup: self.period.slot(self.now).time() + self.period.length(),
             has_member_problem,
             member_count: if state.is_deleted() {
                 0
@@ -315,7 +334,7 @@ impl<'a> Examiner<'a> {
                 .iter()
                 .find(|other| other.cluster == members.etcd_cluster.cluster)
         {
-            return vec![format!("Start no node until {other} is restored").into()];
+            return vec![format!("Do not start any node until {other} is restored").into()];
         }
         members.steps(need)
     }
@@ -360,17 +379,22 @@ impl<'a> Examiner<'a> {
 
 fn read_first(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
     text![
-        "Change nothing yet: the point of {slot} may show that members were removed, or work \
-         again. To verify it, ",
+        "Change nothing yet: recovery point {slot} may show that members were removed, or are \
+         working again. To verify it, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ]
+}
+
+/// The newest point, if it is partial and unread. `verify` reads such a point only by its time.
+fn unread_partial_point(state: &EtcdClusterState<'_>) -> Option<Slot> {
+    let newest = state.points.first()?;
+    (newest.state() == PointState::Partial && newest.is_unread()).then_some(newest.slot)
 }
 
 /// See [`Health::read_first`]. `recover` reads such a point itself.
 fn point_to_read_first(state: &EtcdClusterState<'_>, need: Need) -> Option<Slot> {
     let newest = state.points.first()?;
-    // `verify` reads a partial point only by its time.
-    let waits_for_verify = newest.state() == PointState::Partial && newest.is_unread();
+    let waits_for_verify = unread_partial_point(state).is_some();
     if need == Need::Restore && state.judged.finding_kind() == Some(FindingKind::UnreadVolumes) {
         let in_point = volumes(newest);
         let mut present = state.judged.roster.volumes.iter();
@@ -453,7 +477,7 @@ fn why_not_working(
         return Some(trouble.observation().into());
     }
     if lost.is_some_and(|lost| lost.members.contains(member)) {
-        return Some("its volume was made blank, and `verify` has found no etcd on it".into());
+        return Some("its volume was created blank, and `verify` has not found etcd on it".into());
     }
     None
 }

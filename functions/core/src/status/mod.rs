@@ -6,6 +6,7 @@
 //! of `plan` read the same.
 
 // What is wrong with one etcd cluster.
+mod alarm;
 mod health;
 mod need;
 mod restores;

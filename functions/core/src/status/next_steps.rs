@@ -1,16 +1,15 @@
 //! The operator's next steps for each need.
 
-use etcd_backup_contract::advice::{Remedy, Step, Text, join};
+use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::status::{FindingKind, Need};
-use etcd_backup_contract::{backup, printable, text};
+use etcd_backup_contract::{backup, printable, text, words};
 
 use super::health::Health;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::members::lost::Lost;
 use crate::model::members::{back_up_instead, read_a_new_point};
-use crate::model::point::advice::{accept_members, verify_newest};
+use crate::model::point::advice::{accept_members, verify_event, verify_newest};
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
 pub(super) fn next_steps(health: &Health, of_cluster: &[&Health]) -> Vec<Step> {
@@ -18,15 +17,24 @@ pub(super) fn next_steps(health: &Health, of_cluster: &[&Health]) -> Vec<Step> {
     if let Some(step) = &health.read_first {
         return vec![Step::new(step)];
     }
-    // Members join on blank volumes, and kops makes those for all etcd clusters at once.
-    if matches!(need, Need::Rejoin | Need::Repair)
+    // These steps run kops, which makes blank volumes for all etcd clusters at once.
+    if matches!(need, Need::Rejoin | Need::Enlarge | Need::Repair)
         && let Some(more_urgent) = of_cluster.iter().find(|other| other.need <= Need::Outage)
     {
         return vec![wait_for(more_urgent)];
     }
+    // The steps for these needs run kops or start nodes, and all etcd clusters share their nodes.
+    if matches!(
+        need,
+        Need::Start | Need::Rejoin | Need::Enlarge | Need::Repair
+    ) && of_cluster.iter().all(|other| other.need > Need::Restore)
+        && let Some(steps) = of_cluster.iter().copied().find_map(while_old_nodes_may_run)
+    {
+        return steps;
+    }
     let explained = |what: &str| {
         let explanation = health.explanation.clone().unwrap_or_default();
-        vec![Step::new(what).with(explanation)]
+        vec![Step::new(what).with(text!["Details: ", explanation])]
     };
     match need {
         Need::FinishRestore => finish_restores(health),
@@ -42,51 +50,64 @@ pub(super) fn next_steps(health: &Health, of_cluster: &[&Health]) -> Vec<Step> {
         Need::Mend => mend_members(health),
         Need::Backup if health.is_being_copied => {
             vec![Step::new(
-                "Wait: EBS is still copying the newest recovery point",
+                "Wait: EBS is still copying the newest recovery point, which usually takes a few \
+                 minutes",
             )]
         }
-        Need::Backup => vec![take_a_point(&health.etcd_cluster)],
+        Need::Backup => vec![take_a_point(health)],
         Need::Verify if health.is_unsupported => vec![Step::new(text![
-            "The recovery points count as backups, but `verify` cannot read them: ",
+            "The recovery points are kept as backups, but `verify` cannot read them: ",
             health.explanation.clone().unwrap_or_default(),
-            ". Change nothing in etcd because of that. When you have a version of this tool that \
-             can read them, ",
+            ". This is no reason to change etcd. When you have a version of this tool that can \
+             read them, ",
             verify_newest(&health.etcd_cluster)
         ])],
         Need::Verify | Need::Correct => match &health.explanation {
             Some(findings) => correct_findings(&health.etcd_cluster, findings),
             None => vec![read_the_newest_point(&health.etcd_cluster)],
         },
-        Need::Migrate => explained("Migrate the recovery points of version 0.1"),
+        Need::Migrate => explained("Migrate the recovery points from version 0.1"),
         Need::Compare => explained(
             "If the replacement was intended, accept the new data. Otherwise restore the last recovery point \
              before the change",
         ),
-        Need::Recount => {
-            explained("Find out why its snapshots do not count, before you restore one")
-        }
+        Need::Recount => explained("Find out why its snapshots are ignored before you restore one"),
         Need::Deleted if health.is_deletion_accepted => Vec::new(),
         Need::Deleted => vec![Step::new(text![
-            "If the cluster was deleted on purpose, delete its snapshots by hand. Otherwise, to \
-             plan the restore, ",
+            "If the cluster was deleted on purpose, delete its snapshots manually. Otherwise, to \
+             plan a restore, ",
             Remedy::send(health.etcd_cluster.event(Mode::Plan)),
         ])],
         Need::CorrectStore | Need::Nothing => Vec::new(),
     }
 }
 
+/// The steps after a restore that has left a zone behind, until the old node there is terminated.
+fn while_old_nodes_may_run(health: &Health) -> Option<Vec<Step>> {
+    let lost = health
+        .lost
+        .as_ref()
+        .filter(|lost| lost.has_nodes_left_behind())?;
+    let steps = if health.need == Need::Start {
+        health.against_troubles.clone()
+    } else {
+        lost.while_old_nodes_may_run(&health.etcd_cluster)
+    };
+    Some(steps.into_iter().map(Step::new).collect())
+}
+
 fn wait_for(other: &Health) -> Step {
     let etcd_cluster = &other.etcd_cluster;
     if other.need == Need::Start {
-        Step::new(format!("Do nothing until the nodes of {etcd_cluster} run"))
+        Step::new(format!(
+            "Do nothing until the nodes of {etcd_cluster} are running"
+        ))
     } else if other.need == Need::Attach {
         Step::new(format!(
             "Do nothing until the volumes of {etcd_cluster} are attached"
         ))
     } else if other.need == Need::Outage {
-        Step::new(format!(
-            "Do nothing until {etcd_cluster} has a quorum again"
-        ))
+        Step::new(format!("Do nothing until {etcd_cluster} has quorum again"))
     } else {
         Step::new(format!("Do nothing until {etcd_cluster} is restored"))
     }
@@ -96,18 +117,22 @@ fn wait_for(other: &Health) -> Step {
 fn finish_restores(health: &Health) -> Vec<Step> {
     let mut steps = Vec::new();
     if let Some(recovery) = &health.recovery {
-        steps.push(Step::new(recovery.advice()));
+        steps.push(Step::new(recovery.advice(&health.execution)));
     }
     for restore in &health.restores {
         let id = printable::value(&restore.id);
         let advice = restore.next.clone().advice(restore.waiting.keys());
-        let details = text!["The restore {id} is not finished: ", advice];
+        let mut details = text!["Restore {id} is not finished: ", advice];
+        if restore.next.then.is_some() {
+            let check = health.etcdctl.health(&health.etcd_cluster.name);
+            details = text!["First check the members' health, ", check, ". ", details];
+        }
         steps.push(Step::new("Finish the restore, or undo it").with(details));
     }
     for restore in &health.finished {
         if restore.is_undo_begun {
             let details = text!["To do that, ", Remedy::send(restore.undo.clone())];
-            steps.push(Step::new("Finish the undo that has begun").with(details));
+            steps.push(Step::new("Finish the interrupted undo").with(details));
         }
     }
     steps
@@ -119,56 +144,42 @@ fn restore(health: &Health) -> Step {
         plan.replace = Some(true);
     }
     let mut what = text![
-        "Do not run `kops update` or `kops reconcile`: they make blank volumes. To see what a \
-         recovery would do, and to confirm it, ",
+        "Do not run `kops update` or `kops reconcile`: they create blank volumes. To review and \
+         confirm a recovery plan, ",
         commands::recover(&health.etcd_cluster.cluster),
     ];
     if health.finding == Some(FindingKind::UnreadVolumes) {
         what = text![
             back_up_instead(&health.etcd_cluster),
-            ". Otherwise etcd is lost. ",
+            ". ",
+            Precondition::ClusterIsLost,
+            ", recover it. ",
             what
         ];
     }
     let step = Step::new(what);
-    let by_hand = text!["To restore it by hand instead, ", Remedy::send(plan)];
+    let by_hand = text!["To restore it manually instead, ", Remedy::send(plan)];
     let on_purpose = health
         .accept_deletion
         .clone()
-        .map(|event| text!["If you deleted it on purpose, ", event]);
+        .map(|event| text![Precondition::DeletedOnPurpose, ", ", event]);
     // A screen must not end with that command, which silences the alarm.
-    step.with(Text::join(on_purpose.into_iter().chain([by_hand]), ". "))
+    step.with(Text::of_steps(on_purpose.into_iter().chain([by_hand])))
 }
 
 fn replace_lost_members(health: &Health) -> Vec<Step> {
-    let first = if health.lost.as_ref().is_some_and(Lost::may_have_joined) {
-        text![
-            "Restore nothing, and replace no member again: each lost member runs on a blank \
-             volume, and may have joined already. Check that, and verify a new recovery point"
-        ]
-    } else {
-        let lost = join(health.lost.iter().flat_map(|lost| &lost.members));
-        text![
-            "Restore nothing: the other members are a quorum, with newer data than any snapshot. \
-             Replace each lost member instead ({lost})"
-        ]
+    let Some(lost) = &health.lost else {
+        return Vec::new();
     };
-    let mut steps = vec![Step::new(first)];
-    if !health.nodes_left_behind.is_empty() {
-        steps.push(Step::new(format!(
-            "A lost member may still run on {}, with data from before the restore. Finish the \
-             restore's steps first: remove that member from etcd (`etcdctl member list`, `etcdctl \
-             member remove <id>`), and keep kops paused until its node is terminated",
-            join(&health.nodes_left_behind)
-        )));
+    let mut steps = lost.steps(&health.etcd_cluster);
+    // Otherwise an operator who skips to the last step would never learn what ails the others.
+    if let (Some(last), Some(slot)) = (steps.last_mut(), health.unread_partial) {
+        last.push(text![
+            ". To check the other members in the partial point of {slot}, ",
+            Remedy::send(verify_event(&health.etcd_cluster, slot))
+        ]);
     }
-    if let Some(lost) = &health.lost {
-        // The first of these says the same as the step above, as the end of a sentence.
-        let replacement = lost.steps(&health.etcd_cluster.cluster);
-        steps.extend(replacement.into_iter().skip(1).map(Step::new));
-    }
-    steps.push(Step::new(read_a_new_point(&health.etcd_cluster)));
-    steps
+    steps.into_iter().map(Step::new).collect()
 }
 
 fn mend_members(health: &Health) -> Vec<Step> {
@@ -191,19 +202,27 @@ fn mend_members(health: &Health) -> Vec<Step> {
     steps
 }
 
-fn take_a_point(etcd_cluster: &EtcdClusterId) -> Step {
+fn take_a_point(health: &Health) -> Step {
     let event = backup::Event {
-        cluster: Some(etcd_cluster.cluster.to_string()),
+        cluster: Some(health.etcd_cluster.cluster.to_string()),
         ..backup::Event::default()
     };
+    let check_the_stack = "check the stack's alarms and the log of the `backup` function";
+    if health.point_count == 0 {
+        let due = words::utc(health.next_backup);
+        let step = Step::new(text![
+            "With `Schedule=on`, the first backup is due at {due}. To take one now, ",
+            Remedy::send(event)
+        ]);
+        return step.with(format!(
+            "If there is still no backup after that, {check_the_stack}"
+        ));
+    }
     let step = Step::new(text![
-        "To take a recovery point now, and see what stands in the way, ",
+        "To take a backup now and see any error, ",
         Remedy::send(event)
     ]);
-    step.with(
-        "If a stack should be taking the recovery points, look at its alarms, and at the log of \
-         its function `backup`",
-    )
+    step.with(format!("If backups are scheduled, {check_the_stack}"))
 }
 
 fn read_the_newest_point(etcd_cluster: &EtcdClusterId) -> Step {
@@ -217,9 +236,9 @@ fn read_the_newest_point(etcd_cluster: &EtcdClusterId) -> Step {
 fn correct_findings(etcd_cluster: &EtcdClusterId, findings: &Text) -> Vec<Step> {
     vec![
         Step::new(text![
-            "Correct what `verify` has found: ",
+            "Fix what `verify` found: ",
             findings,
-            ". To see its findings in the newest recovery point in full, ",
+            ". To see all findings for the newest recovery point, ",
             verify_newest(etcd_cluster),
         ]),
         Step::new(read_a_new_point(etcd_cluster)),

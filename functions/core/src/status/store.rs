@@ -63,7 +63,7 @@ pub fn add_stores(status: &mut Status, stores: &ListedStores) {
 #[must_use]
 pub fn stores_unknown(why: Text) -> Warning {
     let message = text![
-        "etcd-manager's store was not checked, so a restore command could wait there unnoticed. \
+        "etcd-manager's store was not checked, so a pending restore command would go unnoticed. \
          Check --store, and allow s3:ListBucket. ",
         why
     ];

@@ -214,8 +214,8 @@ pub(crate) enum Caution {
     )]
     UpgradeStays,
     #[error(
-        "reverting a time range skips changes that may be automated, new objects, CRDs and GitOps \
-         suspensions. These objects keep their changes unless you select them with --name"
+        "reverting a time range skips new objects, CRDs, GitOps suspensions and changes that may \
+         be automated. These objects keep their changes unless you select them with --name"
     )]
     Spared,
     #[error("these objects were deleted after the time range, so they stay deleted")]

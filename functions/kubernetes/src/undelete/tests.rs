@@ -196,8 +196,8 @@ fn a_failure_holds_back_all_owners_above_it_and_the_next_run_finds_it_again() {
     let report = cluster.undelete(&snapshot, &only("shop"));
     let held = ["shop", "db"].map(|name| {
         format!(
-            "{name}: it is held back until PersistentVolumeClaim a/data is there, because it \
-             might otherwise create that object anew"
+            "{name}: it is held back until PersistentVolumeClaim a/data exists, because it might \
+             otherwise recreate that object"
         )
     });
     assert_eq!(

@@ -1,6 +1,6 @@
 //! Starts a function and gives it its events.
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Part, Text};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::console::Viewer;
@@ -31,7 +31,9 @@ pub(crate) trait Function: Operation {
     /// The whole sentence of an error.
     fn sentence(&self, stopped: &OperationError) -> Text {
         let message = &stopped.message;
+        let suggests_an_event = message.parts().any(|part| matches!(part, Part::Do(_)));
         match stopped.cause {
+            Cause::Invalid if suggests_an_event => text![message, ". Nothing was done"],
             Cause::Invalid => text![message, ". Nothing was done; ", self.accepted()],
             Cause::Refused(_) => text![message, Self::UNTOUCHED],
             Cause::Failed(_) | Cause::Outside => message.clone(),

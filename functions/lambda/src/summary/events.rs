@@ -1,7 +1,6 @@
 //! The events that a summary suggests: new ones, and those that the response's advice has.
 
 use etcd_backup_contract::advice::{Part, Remedy, Request, Text};
-use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::verify;
 use jiff::Timestamp;
@@ -44,19 +43,6 @@ pub(super) fn suggested_restore<'a>(
         Request::Restore(event) if event.mode == Some(mode) => Some(event.clone()),
         _ => None,
     })
-}
-
-/// The recoveries that these texts name.
-pub(super) fn suggested_recoveries<'a>(
-    texts: impl IntoIterator<Item = &'a Text>,
-) -> Vec<&'a Recover> {
-    let parts = texts.into_iter().flat_map(Text::parts);
-    parts
-        .filter_map(|part| match part {
-            Part::Do(Remedy::Recover(flags)) => Some(&**flags),
-            _ => None,
-        })
-        .collect()
 }
 
 fn requests<'a>(texts: impl IntoIterator<Item = &'a Text>) -> impl Iterator<Item = &'a Request> {

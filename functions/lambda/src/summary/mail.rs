@@ -1,7 +1,8 @@
 //! The mail about the end of an execution.
 
-use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::recover::{Mail, Outcome, Response, Way};
+use etcd_backup_contract::advice::{Block, Copyable, Part, Remedy, Text};
+use etcd_backup_contract::notification::Notice;
+use etcd_backup_contract::recover::{Event, Mail, Outcome, Response, Way};
 use etcd_backup_contract::{links, text};
 use etcd_backup_operations::aws::links::Docs;
 use jiff::Timestamp;
@@ -13,16 +14,24 @@ const MOST_OF_SUBJECT: usize = 99;
 /// The most characters before the link. The execution's page has the rest.
 const MOST_OF_MESSAGE: usize = 12_000;
 
-pub(crate) fn of(response: &Response, docs: &Docs, now: Timestamp) -> Mail {
+pub(crate) fn of(response: &Response, docs: &Docs, dashboard: &str, now: Timestamp) -> Mail {
     let subject = format!("{}: {}", verdict(response), response.cluster);
-    let mut paragraphs = vec![match response.outcome {
-        Outcome::Refused | Outcome::Stopped => text!["{subject}."],
-        _ => response.headline_of_end(now),
-    }];
-    paragraphs.extend(response.nodes.as_ref().map(|nodes| nodes.in_words().into()));
     let refusals = response.refusals.iter().map(|refusal| &refusal.message);
-    for why in refusals.chain(&response.stopped) {
-        paragraphs.push(text!["Reason: ", why]);
+    let reasons: Vec<&Text> = refusals.chain(&response.stopped).collect();
+    let mut paragraphs = Vec::new();
+    if let Some(first) = reasons.first() {
+        paragraphs.push(text!["{subject}."]);
+        paragraphs.push(text!["Cause: ", Notice::new(&subject, first).cause]);
+    } else {
+        paragraphs.push(response.headline_of_end(now));
+    }
+    if !dashboard.is_empty() {
+        paragraphs.push(text!["Dashboard: {dashboard}"]);
+    }
+
+    paragraphs.extend(response.nodes.as_ref().map(|nodes| nodes.in_words().into()));
+    for why in reasons {
+        paragraphs.push(text!["Details: ", why]);
     }
     if matches!(response.outcome, Outcome::Recovered | Outcome::Undone) {
         paragraphs.push(new_data(response, now).into());
@@ -32,18 +41,19 @@ pub(crate) fn of(response: &Response, docs: &Docs, now: Timestamp) -> Mail {
     for warning in &response.warnings {
         paragraphs.push(text!["Warning: ", &warning.message]);
     }
+    if !response.next_steps.is_empty() {
+        paragraphs.push("Next steps:".into());
+    }
     for step in response.next_steps.iter() {
         paragraphs.push(text!["- ", step.whole()]);
     }
-
-    // What others have written, such as AWS's reasons, must not look like a paragraph of ours.
     let lines: Vec<String> = paragraphs
         .iter()
-        .map(|paragraph| docs.in_message(paragraph).replace(char::is_control, " "))
+        .map(|paragraph| in_lines(paragraph, docs))
         .collect();
     let mut message: String = lines.join("\n\n").chars().take(MOST_OF_MESSAGE).collect();
     if let Some(execution) = &response.execution {
-        message.push_str("\n\nThe execution has the whole result: ");
+        message.push_str("\n\nFull result: ");
         message.push_str(&execution.link);
     }
     Mail {
@@ -52,15 +62,40 @@ pub(crate) fn of(response: &Response, docs: &Docs, now: Timestamp) -> Mail {
     }
 }
 
+/// Each command has a line of its own.
+fn in_lines(paragraph: &Text, docs: &Docs) -> String {
+    let mut lines = Vec::new();
+    for block in paragraph.blocks(copyable) {
+        let line = match block {
+            Block::Words(words) => docs.in_message(&words),
+            Block::Command(command) => format!("    {command}"),
+        };
+        // What others have written, such as AWS's reasons, must not look like a line of ours.
+        lines.push(line.replace(char::is_control, " "));
+    }
+    lines.join("\n")
+}
+
+/// The stack has run the recovery, so the reader may have no terminal.
+fn copyable(part: &Part) -> Option<Copyable> {
+    let Part::Do(Remedy::Recover(flags)) = part else {
+        return Copyable::of(part);
+    };
+    Some(Copyable {
+        lead: "send this event to the `recover` function".to_owned(),
+        line: Event::from((**flags).clone()).to_string(),
+    })
+}
+
 fn verdict(response: &Response) -> &'static str {
     match (response.outcome, response.way) {
-        (Outcome::Refused, Way::Forward) => "The recovery of etcd has NOT begun",
-        (Outcome::Refused, Way::Back) => "The undo of etcd's recovery has NOT begun",
-        (Outcome::Stopped, Way::Forward) => "The recovery of etcd has STOPPED",
-        (Outcome::Stopped, Way::Back) => "The undo of etcd's recovery has STOPPED",
-        (Outcome::Withdrawn, _) => "The recovery of etcd is withdrawn",
-        _ if response.is_success() => "etcd runs again",
-        _ => "NOT all members of etcd are proven to run",
+        (Outcome::Refused, Way::Forward) => "etcd recovery NOT started",
+        (Outcome::Refused, Way::Back) => "Undo of etcd recovery NOT started",
+        (Outcome::Stopped, Way::Forward) => "etcd recovery STOPPED",
+        (Outcome::Stopped, Way::Back) => "Undo of etcd recovery STOPPED",
+        (Outcome::Withdrawn, _) => "etcd recovery withdrawn",
+        _ if response.is_success() => "etcd is running again",
+        _ => "NOT all etcd members are confirmed running",
     }
 }
 
@@ -72,9 +107,9 @@ fn unproven_members(response: &Response) -> Vec<Text> {
         {
             let (name, members) = (&etcd.etcd_cluster, members.join(", "));
             sentences.push(text![
-                "First make sure that these members of {name} run: {members} (",
+                "First check that these members of {name} are running: {members} (",
                 links::ETCDCTL_ON_A_MASTER,
-                "). Replace one that cannot start (",
+                "). Replace any that cannot start (",
                 links::ONE_OF_THREE_MEMBERS_IS_LOST,
                 ")."
             ]);

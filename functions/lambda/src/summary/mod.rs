@@ -18,18 +18,25 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 
 fn nothing_to_do(result: &NothingResult) -> Summary {
     let reason = result.reason.as_str();
-    Summary::new(format!("There is nothing to do: {reason}."))
+    Summary::new(format!("Nothing to do: {reason}."))
 }
 
 /// Adds the warnings that an operator must read before confirming a plan.
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
     use WarningType::{
-        DataReplaced, NewerBackup, NoProgress, TimeInFuture, VolumeReplaced, VotersMissing,
+        DataReplaced, NewerBackup, NewerPointPassedOver, NoProgress, TimeInFuture, VolumeReplaced,
+        VotersMissing,
     };
     for warning in warnings {
         if matches!(
             warning.kind,
-            DataReplaced | NewerBackup | NoProgress | TimeInFuture | VolumeReplaced | VotersMissing
+            DataReplaced
+                | NewerBackup
+                | NewerPointPassedOver
+                | NoProgress
+                | TimeInFuture
+                | VolumeReplaced
+                | VotersMissing
         ) {
             summary = summary.and(&format!("Warning: {}.", warning.message.as_str()));
         }
@@ -47,15 +54,16 @@ fn with_way_to_replaced_data<'a>(
     let replaced = warnings.find(|warning| warning.kind == WarningType::DataReplaced)?;
     if let Some(unread) = events::suggested_verify([&replaced.message]) {
         let summary = summary.clone().and(
-            "But etcd's data were replaced before that time, so it may be empty. To find the last \
-             point before, send the event under `verify` to the function verify, and ask again.",
+            "Warning: etcd's data was replaced before this point, so it may be empty. To find the \
+             last earlier point, send the event under `verify` to the `verify` function, then try \
+             again.",
         );
         return Some(summary.with_verify(unread));
     }
     let last_point_before = events::suggested_restore([&replaced.message], Mode::Plan)?;
     let summary = summary.clone().and(
-        "But etcd's data were replaced before that time, so it may be empty. To get the earlier \
-         data back, send the event under `plan` to the function plan.",
+        "Warning: etcd's data was replaced before this point, so it may be empty. To get the \
+         earlier data back, send the event under `plan` to the `plan` function.",
     );
     Some(summary.with_plan(last_point_before))
 }

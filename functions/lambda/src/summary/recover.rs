@@ -1,39 +1,43 @@
 //! The summary of a recovery's plan, of its start, and of its end.
 
-use etcd_backup_contract::recover::{Outcome, Response};
-use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::recover::{Outcome, Response, Way};
+use etcd_backup_contract::summary::{Summary, only_recovery};
 use etcd_backup_contract::warning::caution;
 use jiff::Timestamp;
 
-use super::events::suggested_recoveries;
 use super::with_urgent_warnings;
 
 pub(crate) fn of(response: &Response, now: Timestamp) -> Summary {
     let cluster = &response.cluster;
+    let subject = match response.way {
+        Way::Forward => "Recovery",
+        Way::Back => "Undo of the recovery",
+    };
     let summary = match response.outcome {
         Outcome::Planned => planned(response, now),
         Outcome::Waiting => Summary::new(format!(
-            "Waiting: to judge what has survived of {cluster}, the function needs a probe (a \
-             temporary snapshot), which is not completed yet. Send the same event again."
+            "Waiting for a temporary snapshot of each surviving member of {cluster}. Send the \
+             same event again in a minute."
         )),
         Outcome::Started => Summary::new(format!(
-            "Started: the stack carries out the plan for {cluster}, and you can close this page. \
-             The end goes to the stack's alarm topic."
+            "{subject} of {cluster} started. You can close this page; the result will be sent to \
+             the alarm topic."
         )),
         Outcome::Running => {
             let phase = response.phase.as_deref().unwrap_or_default();
             Summary::new(format!(
-                "Running: the execution for {cluster} is in this phase: {phase}."
+                "{subject} of {cluster} is running. Current phase: {phase}."
             ))
         }
         Outcome::Refused => refused(response),
-        Outcome::Stopped => Summary::new(format!(
-            "Stopped: the execution for {cluster} has not finished its work. `stopped` says why, \
-             and `next_steps` how to go on."
-        )),
+        Outcome::Stopped => {
+            let why = response.stopped.as_deref().unwrap_or_default();
+            Summary::new(format!(
+                "{subject} of {cluster} stopped: {why}. See `next_steps`."
+            ))
+        }
         Outcome::Recovered | Outcome::Undone | Outcome::Withdrawn => {
-            Summary::new(response.headline_of_end(now).as_str())
-                .and("`next_steps` has what is left to do.")
+            Summary::new(response.headline_of_end(now).as_str()).and("Now follow `next_steps`.")
         }
     };
     match &response.nodes {
@@ -60,21 +64,24 @@ fn planned(response: &Response, now: Timestamp) -> Summary {
     summary.and(if response.apply.is_some() {
         "To start, send the event under `apply` to this function."
     } else {
-        "This dry run changed nothing. For a plan that can start, leave out `dry_run`."
+        "This dry run changed nothing. To get a plan that can be started, omit `dry_run`."
     })
 }
 
 /// A sentence for each etcd cluster that gets other data.
 pub(crate) fn new_data(response: &Response, now: Timestamp) -> String {
     let verb = if response.outcome == Outcome::Planned {
-        "gets"
+        "will use"
     } else {
-        "has"
+        "uses"
     };
     let mut sentences = Vec::new();
     for etcd in &response.etcd_clusters {
         if let Some(data) = etcd.new_data(response.way, now) {
-            sentences.push(format!("{} {verb} the data of {data}.", etcd.etcd_cluster));
+            sentences.push(format!(
+                "etcd {} {verb} the data from {data}.",
+                etcd.etcd_cluster
+            ));
         }
     }
     sentences.join(" ")
@@ -82,15 +89,21 @@ pub(crate) fn new_data(response: &Response, now: Timestamp) -> String {
 
 fn refused(response: &Response) -> Summary {
     let cluster = &response.cluster;
-    let summary = Summary::new(format!(
-        "Refused: this has begun nothing in {cluster}. `refusals` says why, and what to do."
-    ));
-    let messages = response.refusals.iter().map(|refusal| &refusal.message);
-    // Among several, only the operator can choose.
-    match suggested_recoveries(messages)[..] {
-        [only] => summary
-            .and("The event that it names is under `recover`.")
-            .with_recover(only.clone()),
-        _ => summary,
+    let mut summary = Summary::new(match response.way {
+        Way::Forward => format!("Cannot recover {cluster}:"),
+        Way::Back => format!("Cannot undo the recovery of {cluster}:"),
+    });
+    let messages: Vec<_> = response
+        .refusals
+        .iter()
+        .map(|refusal| refusal.message.first_step())
+        .collect();
+    if let Some(first) = messages.first() {
+        summary = summary.and_advice(first);
+    }
+    summary = summary.and("Nothing was changed. See `refusals` for details.");
+    match only_recovery(&messages) {
+        Some(only) => summary.with_recover(only.clone()),
+        None => summary,
     }
 }

@@ -18,8 +18,8 @@ pub(crate) fn of(response: &Response, asked: &Event) -> Summary {
     match result.outcome {
         Outcome::Planned => planned(result, asked),
         _ if !is_accepted => Summary::new(format!(
-            "Done, but {} would not start correctly with these volumes. Start no node before you \
-             have corrected that.",
+            "Done, but {} would not start correctly with these volumes. Do not start any node \
+             until you have fixed that. See `acceptance`.",
             etcd_cluster(result)
         )),
         Outcome::Applied | Outcome::Interrupted => applied(result),
@@ -47,6 +47,30 @@ fn warns_of(result: &RestoreResult, kind: WarningType) -> bool {
     result.warnings.iter().any(|warning| warning.kind == kind)
 }
 
+/// Why a plan is refused. These kinds come first, because the summary's next event addresses them.
+fn reason(result: &RestoreResult) -> Option<&str> {
+    for (kind, why) in [
+        (
+            RefusalKind::MemberRollback,
+            "one member must not be rolled back alone",
+        ),
+        (
+            RefusalKind::PositionUnknown,
+            "the members' log positions are unknown",
+        ),
+        (RefusalKind::MemberClaimed, "members still have volumes"),
+    ] {
+        if is_refused_for(result, kind) {
+            return Some(why);
+        }
+    }
+    let mut refusals = result.refusals.iter();
+    if let Some(other) = refusals.find(|refusal| refusal.kind != RefusalKind::VolumeAttached) {
+        return Some(&other.message);
+    }
+    is_refused_for(result, RefusalKind::VolumeAttached).then_some("its volumes are attached")
+}
+
 fn planned(result: &RestoreResult, asked: &Event) -> Summary {
     let same_plan = Event {
         mode: Some(Mode::Plan),
@@ -55,23 +79,24 @@ fn planned(result: &RestoreResult, asked: &Event) -> Summary {
     let (etcd, source) = (etcd_cluster(result), source(result));
     if result.refusals.is_empty() && asked.cut_over == Some(false) {
         return Summary::new(format!(
-            "Ready: volumes for inspecting {etcd} can be made from {source}. Send the event under \
-             `apply` to the function restore. No node has to stop."
+            "Ready: volumes for inspecting {etcd} can be created from {source}. Send the event \
+             under `apply` to the `restore` function. No node has to stop."
         ))
         .with_plan(same_plan);
     }
     if is_refused_for(result, RefusalKind::RestoreInProgress) {
         return Summary::new(format!(
-            "Refused: another restore of {etcd} is not finished. To see how it goes on, send the \
-             event under `plan` to the function plan."
+            "Refused: another restore of {etcd} is not finished. To see its next steps, send the \
+             event under `plan` to the `plan` function."
         ))
         .with_plan(list_event(&result.cluster, &result.etcd_cluster));
     }
 
-    let verdict = if result.refusals.is_empty() {
-        format!("Ready: {etcd} can be restored to {source}, which loses all later writes.")
-    } else {
-        format!("Refused: {etcd} cannot be restored to {source} yet.")
+    let verdict = match reason(result) {
+        None => format!("Ready: {etcd} can be restored to {source}, which loses all later writes."),
+        Some(why) => {
+            format!("Cannot restore {etcd} to {source} yet: {why}.")
+        }
     };
     let mut summary = Summary::new(match caution(&result.warnings) {
         Some(caution) => format!("{caution} {verdict}"),
@@ -80,7 +105,7 @@ fn planned(result: &RestoreResult, asked: &Event) -> Summary {
 
     if let Some(summary) = with_way_to_replaced_data(&summary, &result.warnings) {
         return summary.and(if result.apply.is_some() {
-            "If you do want this point, stop the control-plane nodes before you send `apply`."
+            "If you do want this point, follow `next_steps`."
         } else {
             "If you do want this point, follow `refusals`."
         });
@@ -88,31 +113,22 @@ fn planned(result: &RestoreResult, asked: &Event) -> Summary {
     summary = with_urgent_warnings(summary, &result.warnings);
     if warns_of(result, WarningType::WritesLost) {
         summary = summary.and(
-            "A surviving member probably has newer data, from which `recover` can let \
-             an etcd 3 continue.",
+            "A surviving member probably has newer data, which `recover` can keep with etcd 3.",
         );
     }
     if let Some(newer) = suggested_verify(result.next_steps.iter().map(|step| &step.what)) {
         summary = summary
-            .and("For a newer point, first send the event under `verify` to the function verify.")
+            .and("For a newer point, first send the event under `verify` to the `verify` function.")
             .with_verify(newer);
-    } else if warns_of(result, WarningType::NewerPointPassedOver) {
-        summary = summary.and("This is not the newest point.");
     }
     match &result.apply {
-        Some(apply) => summary.and(how_to_apply(apply)).with_plan(same_plan),
+        Some(_) => summary
+            .and(
+                "Follow `next_steps` in order. They say when to send the event under `apply` to \
+                 the `restore` function.",
+            )
+            .with_plan(same_plan),
         None => with_way_on(summary, result, same_plan),
-    }
-}
-
-fn how_to_apply(apply: &Event) -> &'static str {
-    let is_later_stage = apply.stage.is_some_and(|stage| stage > 1);
-    if is_later_stage {
-        "When the members of the first stage are healthy, send the event under `apply` to the \
-         function restore."
-    } else {
-        "Stop the control-plane nodes as `next_steps` says, and only then send the event under \
-         `apply` to the function restore."
     }
 }
 
@@ -123,17 +139,14 @@ fn with_way_on(mut summary: Summary, result: &RestoreResult, same_plan: Event) -
     if refusals.all(|refusal| refusal.kind == RefusalKind::VolumeAttached) {
         return summary
             .and(
-                "Its volumes are attached. Stop the control-plane nodes as `next_steps` says, and \
-                 then send the event under `plan` to the function plan.",
+                "Follow `next_steps` in order. To plan again, send the event under `plan` to the \
+                 `plan` function.",
             )
             .with_plan(same_plan);
     }
     // Any other refused plan has steps only if lost members can join a quorum.
-    if !result.next_steps.is_empty() {
-        summary = summary.and(
-            "A lost member needs no restore while the others are a quorum: replace it as \
-             `next_steps` says.",
-        );
+    if let Some(step) = result.next_steps.first() {
+        summary = summary.and_advice(&step.what).and("See `next_steps`.");
     }
 
     let is_own_snapshot = same_plan.snapshot.is_some()
@@ -150,8 +163,8 @@ fn with_way_on(mut summary: Summary, result: &RestoreResult, same_plan: Event) -
         };
         return summary
             .and(
-                "One member must not go back alone. To restore this snapshot with those of the \
-                 other members, send the event under `plan` to the function plan.",
+                "To restore this snapshot with those of the other members, send the event under \
+                 `plan` to the `plan` function.",
             )
             .with_plan(whole_point.or(other_wishes));
     }
@@ -159,8 +172,8 @@ fn with_way_on(mut summary: Summary, result: &RestoreResult, same_plan: Event) -
     if let Some(unread) = suggested_verify(result.refusals.iter().map(|refusal| &refusal.message)) {
         return summary
             .and(
-                "Send the event under `verify` to the function verify, and then this response's \
-                 `plan` to the function plan.",
+                "Send the event under `verify` to the `verify` function, and then this response's \
+                 `plan` to the `plan` function.",
             )
             .with_verify(unread)
             .with_plan(same_plan);
@@ -169,15 +182,15 @@ fn with_way_on(mut summary: Summary, result: &RestoreResult, same_plan: Event) -
     if same_plan.replace != Some(true) && is_refused_for(result, RefusalKind::MemberClaimed) {
         return summary
             .and(
-                "Members still have volumes. To give up the data on these, send the event under \
-                 `plan` to the function plan.",
+                "To discard the data on the current volumes, send the event under `plan` to the \
+                 `plan` function.",
             )
             .with_plan(Event {
                 replace: Some(true),
                 ..same_plan
             });
     }
-    summary.and("`refusals` says why, and what to do.")
+    summary.and("See `refusals` for details.")
 }
 
 fn applied(result: &RestoreResult) -> Summary {
@@ -189,19 +202,13 @@ fn applied(result: &RestoreResult) -> Summary {
     let mut summary = Summary::new(if result.then.is_some() {
         format!("Stage {stage} of {stages} of {etcd} is done.")
     } else {
-        format!("Restored: the volumes of {etcd} are back to {source}.")
+        format!("Restored: the volumes of {etcd} are rolled back to {source}.")
     });
-    summary = summary.and(if stage == 1 {
-        "Restore any other lost etcd cluster, and then start the control-plane nodes as \
-         `next_steps` says."
-    } else {
-        "Finish with `next_steps`."
-    });
+    summary = summary.and("Save the event under `undo`, and follow `next_steps` in order.");
     if result.then.is_some() {
-        summary =
-            summary.and("When etcd is healthy, send the event under `then` to this function.");
+        summary = summary.and("They say when to send the event under `then` to this function.");
     }
-    summary.and("Save `undo`, and send it only while the nodes are stopped.")
+    summary
 }
 
 fn undone(result: &RestoreResult) -> Summary {
@@ -214,7 +221,7 @@ fn undone(result: &RestoreResult) -> Summary {
     }
     Summary::new(format!(
         "Undone: not every member of {etcd} has a volume, as before the restore. Before you start \
-         nodes or run kops, send the event under `plan` to the function plan."
+         nodes or run kops, send the event under `plan` to the `plan` function."
     ))
     .with_plan(list_event(&result.cluster, &result.etcd_cluster))
 }

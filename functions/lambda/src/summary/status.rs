@@ -2,21 +2,18 @@
 
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{ListResult, ListedPoint, Mode};
-use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::verify;
-use etcd_backup_contract::warning::UNREAD_VOLUMES;
 use etcd_backup_contract::words::count;
 use etcd_backup_core::model::raft::verdict::is_outdated;
 
-use super::events::{plan_event, suggested_recoveries, suggested_restore};
+use super::events::{plan_event, suggested_restore};
 use super::with_way_to_replaced_data;
-
-const SEE_THE_STEPS: &str = "`etcd_clusters` has the next steps.";
 
 pub(crate) fn of(status: &Status) -> Summary {
     match status.etcd_clusters.split_first() {
-        Some((most_urgent, others)) => of_states(most_urgent, others),
+        Some((most_urgent, others)) => Summary::of_status(most_urgent, others),
         None => Summary::new("No etcd cluster was found in this account and region."),
     }
 }
@@ -26,19 +23,19 @@ pub(super) fn of_list(list: &ListResult) -> Summary {
         let points = count(list.recovery_points.len(), "recovery point");
         return Summary::new(format!("Listed {points}."));
     };
-    let summary = of_states(most_urgent, others);
+    let summary = Summary::of_status(most_urgent, others);
     let details = most_urgent.next_steps.iter().map(|step| &step.details);
     if let Some(next_stage) = suggested_restore(details, Mode::Apply) {
         let mut summary = summary.and(
-            "When the members of the first stage are healthy, send the event under `then` to the \
-             function restore.",
+            "Send the event under `then` to the `restore` function only after those steps show \
+             that the first-stage members are healthy.",
         );
         summary.then = Some(next_stage);
         return summary;
     }
     // A restore would lose writes where a repair is due.
     if most_urgent.need.is_urgent() && most_urgent.need != Need::Restore {
-        return summary.and(SEE_THE_STEPS);
+        return summary;
     }
     with_way_to_a_restore(summary, most_urgent, list)
 }
@@ -69,11 +66,14 @@ fn with_way_to_a_restore(
     let is_pending = |point: &&ListedPoint| point.state == PointState::Pending;
     if let Some(pending) = from_the_newest_on.clone().find(is_pending) {
         let time = pending.recovery_point;
-        summary = summary.and(&format!("EBS is still copying the point {time}."));
+        summary = summary.and(&format!("EBS is still copying recovery point {time}."));
     }
     if let Some(unread) = from_the_newest_on.find(|point| must_be_read(point)) {
         return summary
-            .and("To restore the newest by hand, first send the event under `verify` to the function verify.")
+            .and(
+                "To restore the newest point manually, first send the event under `verify` to the \
+                 `verify` function.",
+            )
             .with_verify(verify::Event {
                 cluster: Some(cluster.clone()),
                 etcd_cluster: Some(etcd_cluster.clone()),
@@ -81,12 +81,13 @@ fn with_way_to_a_restore(
                 ..verify::Event::default()
             });
     }
-    if newest.is_none() {
-        return summary.and(SEE_THE_STEPS);
-    }
+    let Some(newest) = newest else {
+        return summary;
+    };
     summary
         .and(&format!(
-            "To plan a restore of {etcd_cluster} by hand, send the event under `plan` to the function plan."
+            "The newest recovery point is {newest}. To plan a manual restore, send the event \
+             under `plan` to the `plan` function."
         ))
         .with_plan(plan_event(cluster, etcd_cluster, None))
 }
@@ -99,39 +100,4 @@ fn must_be_read(point: &ListedPoint) -> bool {
         .filter_map(|member| member.verified.as_deref());
     let lacks_verdict = point.verified.is_none() || verdicts.any(is_outdated);
     point.state == PointState::Complete && point.flaw.is_none() && lacks_verdict
-}
-
-fn of_states(most_urgent: &EtcdClusterStatus, others: &[EtcdClusterStatus]) -> Summary {
-    let points = match (most_urgent.newest, most_urgent.verified) {
-        (None, _) => "no usable recovery point".to_owned(),
-        (Some(newest), None) => format!("recovery points up to {newest}, but no verified one"),
-        (Some(newest), Some(verified)) if newest == verified => {
-            format!("recovery points up to {newest}, which is verified")
-        }
-        (Some(newest), Some(verified)) => {
-            format!("recovery points up to {newest}, and verified ones up to {verified}")
-        }
-    };
-    let mut state = format!(
-        "{}: {} of {} has {points}.",
-        most_urgent.need.in_words(),
-        most_urgent.etcd_cluster,
-        most_urgent.cluster
-    );
-    if most_urgent.finding == Some(FindingKind::UnreadVolumes) {
-        state = format!("{UNREAD_VOLUMES} Otherwise: {state}");
-    }
-    let mut summary = Summary::new(state);
-    let steps = most_urgent.next_steps.iter().map(|step| &step.what);
-    if most_urgent.need == Need::Restore
-        && let [only] = suggested_recoveries(steps)[..]
-    {
-        summary = summary.and("If the stack has `Recover=on`, send the event under `recover` to the function recover.").with_recover(only.clone());
-    }
-    let in_need = others.iter().filter(|other| other.need.is_any()).count();
-    if in_need == 0 {
-        return summary;
-    }
-    let more = count(in_need, "more etcd cluster");
-    summary.and(&format!("You must also act on {more}."))
 }

@@ -12,7 +12,7 @@ pub(crate) fn of(response: &Response) -> Summary {
     match response {
         Response::Point(point) => of_point(point),
         Response::Sweep(sweep) => Summary::new(format!(
-            "Read {}, and left {} to the next run.",
+            "Verified {}, and left {} for the next run.",
             count(sweep.recovery_points.len(), "recovery point"),
             count(sweep.left, "snapshot")
         )),
@@ -28,19 +28,19 @@ fn of_point(point: &VerifyResult) -> Summary {
         ..
     } = point;
     let snapshots = count(point.members.len(), "snapshot");
-    let read = format!("Read {snapshots} of {etcd_cluster} of {cluster} at {recovery_point}.");
+    let read = format!("Checked {snapshots} of {etcd_cluster} of {cluster} at {recovery_point}.");
     let worst = point.worst_verdict();
     let verdict = match worst {
         Verdict::Corrupt => "Corrupt: a member cannot start from its snapshot.",
-        _ if point.members_contradict() => "Not sound: the members would not form a working etcd.",
-        Verdict::Unsupported => "Unreadable: nobody knows whether etcd can start.",
+        _ if point.members_contradict() => "Unusable: the members would not form a working etcd.",
+        Verdict::Unsupported => "Unreadable: it is not known whether etcd can start.",
         Verdict::Degraded => "Degraded: the data can be restored, but there is damage.",
-        Verdict::Ok => "Sound: etcd can start from what was read.",
+        Verdict::Ok => "Verified: etcd can start from these snapshots.",
     };
     let summary = Summary::new(verdict).and(&read);
     if worst == Verdict::Corrupt {
         return summary
-            .and("To find another point, send the event under `plan` to the function plan.")
+            .and("To find another point, send the event under `plan` to the `plan` function.")
             .with_plan(list_event(cluster, etcd_cluster));
     }
     if let Some(summary) = with_way_to_replaced_data(&summary, &point.warnings) {
@@ -48,6 +48,6 @@ fn of_point(point: &VerifyResult) -> Summary {
     }
     // If the members have no safe order, that plan's refusal has the ways out.
     summary
-        .and("To plan a restore, send the event under `plan` to the function plan.")
+        .and("To plan a restore, send the event under `plan` to the `plan` function.")
         .with_plan(plan_event(cluster, etcd_cluster, Some(*recovery_point)))
 }

@@ -1,5 +1,7 @@
 //! Results as JSON, shortened to the size that their receiver accepts.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::notification::Notice;
 use etcd_backup_contract::printable;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use serde::Serialize;
@@ -48,15 +50,17 @@ pub fn fit(result: &impl Serialize, most: usize) -> Value {
 #[must_use]
 pub(crate) fn with_failure(
     fitted: impl FnOnce(usize) -> Value,
-    failure: Option<&str>,
+    failure: Option<(&Text, &Notice)>,
     most: usize,
 ) -> Value {
-    let Some(failure) = failure else {
+    let Some((failure, notice)) = failure else {
         return fitted(most);
     };
-    let sentence = printable::failure(failure).to_string();
-    let mut detail = fitted(most - sentence.len() - AROUND_FAILURE);
+    let sentence = printable::failure(&failure.for_notification()).to_string();
+    let mut detail = fitted(most - sentence.len() - bytes(&json!(notice)) - AROUND_FAILURE);
     detail["failure"] = sentence.into();
+    detail["headline"] = json!(notice.headline);
+    detail["cause"] = json!(notice.cause);
     detail
 }
 
@@ -121,7 +125,10 @@ mod tests {
     #[test]
     fn an_event_fits_and_says_the_failure_in_words_that_can_be_quoted() {
         let told = |failure: Option<&str>, entries, most| {
-            let detail = with_failure(|most| fit(&result(entries), most), failure, most);
+            let failure = failure.map(Text::from);
+            let notice = failure.as_ref().map(Notice::backup_failed);
+            let both = failure.as_ref().zip(notice.as_ref());
+            let detail = with_failure(|most| fit(&result(entries), most), both, most);
             assert!(bytes(&detail) <= most, "{} bytes", bytes(&detail));
             detail["failure"].clone()
         };

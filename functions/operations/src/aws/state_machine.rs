@@ -1,15 +1,24 @@
 //! The state machine of AWS Step Functions that repeats the function `recover`.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use aws_sdk_sfn::Client;
 use aws_sdk_sfn::types::ExecutionStatus;
 use etcd_backup_contract::error::InvalidInput;
-use etcd_backup_contract::recover::Execution;
+use etcd_backup_contract::recover::{Event, Execution};
+use etcd_backup_core::model::ec2::ids::Cluster;
+use futures::future::try_join_all;
+use tokio::time::timeout;
 
 use crate::aws::clients::SdkConfig;
 use crate::aws::error::{AwsError, Meaning};
 
 /// The error with which `infra/recover.yaml` fails after a step's last response, which is the cause.
 const RECOVERY_FAILED: &str = "RecoveryFailed";
+
+/// Nobody waits longer to learn which executions are running.
+const LISTED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The ARN of a state machine, and what follows from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -67,13 +76,15 @@ pub(crate) struct Described {
 }
 
 /// The client. It knows each execution by its name.
-pub(crate) struct StateMachine {
+pub struct StateMachine {
     client: Client,
     arn: StateMachineArn,
 }
 
 impl StateMachine {
-    pub(crate) fn new(config: &SdkConfig, arn: StateMachineArn) -> Self {
+    /// A client for the state machine with this ARN.
+    #[must_use]
+    pub fn new(config: &SdkConfig, arn: StateMachineArn) -> Self {
         Self {
             client: Client::new(config),
             arn,
@@ -109,6 +120,55 @@ impl StateMachine {
             Err(failure) if failure.meaning != Meaning::Exists => Err(failure),
             _ => Ok(()),
         }
+    }
+
+    /// The newest running execution of each cluster. `None` if they cannot be listed.
+    pub async fn running_by_cluster(&self) -> Option<BTreeMap<Cluster, Execution>> {
+        let mut executions = BTreeMap::new();
+        for (name, described) in self.running().await? {
+            if let Ok(Event {
+                cluster: Some(cluster),
+                ..
+            }) = serde_json::from_str(&described.input)
+                && let Ok(cluster) = Cluster::parse(&cluster)
+            {
+                executions
+                    .entry(cluster)
+                    .or_insert_with(|| self.execution(&name));
+            }
+        }
+        Some(executions)
+    }
+
+    /// The running executions by name, newest first. `None` if they cannot be listed.
+    pub(crate) async fn running(&self) -> Option<Vec<(String, Described)>> {
+        timeout(LISTED_WITHIN, Box::pin(self.list_running()))
+            .await
+            .unwrap_or_else(|_| Err(AwsError::no_response("ListExecutions")))
+            .inspect_err(|failure| tracing::warn!("{failure}"))
+            .ok()
+    }
+
+    async fn list_running(&self) -> Result<Vec<(String, Described)>, AwsError> {
+        let call = self
+            .client
+            .list_executions()
+            .state_machine_arn(&self.arn.whole)
+            .status_filter(ExecutionStatus::Running);
+        let listed = call
+            .into_paginator()
+            .items()
+            .send()
+            .try_collect()
+            .await
+            .map_err(|error| AwsError::of("ListExecutions", &error))?;
+        let names: Vec<String> = listed.into_iter().map(|item| item.name).collect();
+        let described = try_join_all(names.iter().map(|name| self.describe(name))).await?;
+        // The list is eventually consistent, so it may have executions that have ended.
+        let all = names.into_iter().zip(described);
+        Ok(all
+            .filter(|(_, described)| matches!(described.state, State::Running))
+            .collect())
     }
 
     pub(crate) async fn describe(&self, name: &str) -> Result<Described, AwsError> {

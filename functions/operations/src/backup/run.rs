@@ -209,10 +209,10 @@ impl Backup {
         } else {
             DetailType::BackupFailed
         };
-        let failure = report.failure.as_ref().map(Text::for_notification);
+
         let detail = with_failure(
             |most| fit(&report.result, most),
-            failure.as_deref(),
+            report.failure.as_ref().zip(report.notice.as_ref()),
             MOST_DETAIL,
         );
         let published = self

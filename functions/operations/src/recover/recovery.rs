@@ -15,6 +15,8 @@ use crate::sink::Sink;
 
 /// What a run is set up with.
 pub struct Setup {
+    /// Whether it runs in the stack, where `export` has the same stores.
+    pub is_in_stack: bool,
     /// The cluster that is recovered.
     pub cluster: Cluster,
     /// What the core plans with.
@@ -47,7 +49,7 @@ impl<'a> Recovery<'a> {
     /// Makes the clients. Nothing has been observed yet.
     pub async fn new(sdk: &SdkConfig, setup: Setup, sink: &'a dyn Sink) -> Self {
         let stores = match setup.stores {
-            Some(template) => Some(Stores::new(sdk, template).await),
+            Some(template) => Some(Stores::new(sdk, template, setup.is_in_stack).await),
             None => None,
         };
         Self {

@@ -22,12 +22,21 @@ pub(super) type ReadStores = BTreeMap<EtcdCluster, Result<ControlFiles, Unreadab
 pub(super) struct Stores {
     s3: S3,
     template: Template,
+    are_known_to_export: bool,
 }
 
 impl Stores {
-    pub(super) async fn new(sdk: &SdkConfig, template: Template) -> Self {
+    pub(super) async fn new(
+        sdk: &SdkConfig,
+        template: Template,
+        are_known_to_export: bool,
+    ) -> Self {
         let s3 = S3::for_bucket(sdk, template.bucket()).await;
-        Self { s3, template }
+        Self {
+            s3,
+            template,
+            are_known_to_export,
+        }
     }
 
     /// Reads those of these etcd clusters. It fails only if S3 may answer a moment later. A failure
@@ -77,7 +86,8 @@ impl Stores {
         };
         Ok(ControlFiles {
             place: place.to_string(),
-            template: self.template.of("{cluster}", "{etcd_cluster}").to_string(),
+            template: (!self.are_known_to_export)
+                .then(|| self.template.of("{cluster}", "{etcd_cluster}").to_string()),
             control: store::contents(&place, &objects).control,
             spec: parse_spec(spec.as_deref()),
             spec_written: listed_spec.and_then(|object| object.written),

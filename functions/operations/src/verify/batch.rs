@@ -2,6 +2,7 @@
 //! people's snapshots.
 
 use etcd_backup_contract::notification::DetailType;
+use etcd_backup_contract::notification::Notice;
 use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::model::point::failed_backup::BackupFailedDetail;
 use etcd_backup_core::verify::{Announcement, BatchPlan, MessageBatch, Observed};
@@ -119,7 +120,12 @@ async fn announce_one<'a>(running: &Running<'_>, announcement: &'a Announcement)
 /// Sends the event `Etcd Backup Failed`.
 async fn publish(running: &Running<'_>, report: &BackupFailedDetail) -> Result<(), Warning> {
     let failure = report.failure.as_str();
-    let detail = with_failure(|most| fit(&report.result, most), Some(failure), MOST_DETAIL);
+    let notice = Notice::backup_failed(&report.failure);
+    let detail = with_failure(
+        |most| fit(&report.result, most),
+        Some((&report.failure, &notice)),
+        MOST_DETAIL,
+    );
     let events = &running.verify.events;
     let within = running.run.deadline.left();
     events

@@ -230,7 +230,7 @@ fn restore(result: &RestoreResponse, asked: &Line, in_full: bool) -> Screen {
         ),
         None => Screen::new(
             Tone::Good,
-            format!("Ready: etcd-manager can restore {what}. Nothing was changed yet"),
+            format!("Ready: etcd-manager can restore {what}. Nothing has changed yet"),
         ),
     };
     screen.warn(&result.warnings);

@@ -98,7 +98,7 @@ fn screen(result: &ListResult, session: &Session) -> Screen {
         ..
     } = result;
     let now = recovery_points.first().map_or_else(time::now, now_of);
-    let mut screen = match status::verdict(etcd_clusters, warnings, now) {
+    let mut screen = match status::verdict(etcd_clusters, warnings) {
         Some(screen) => screen,
         None if recovery_points.is_empty() => {
             let mut screen = status::nothing(warnings);

@@ -6,7 +6,7 @@ use clap::Args;
 use etcd_backup_contract::advice::{Text, fields};
 use etcd_backup_contract::console::Event;
 use etcd_backup_contract::fields::flag;
-use etcd_backup_contract::status::{self, EtcdClusterStatus, FindingKind, Need, TroubleKind};
+use etcd_backup_contract::status::{self, EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::status::{add_stores, stores_unknown};
@@ -23,17 +23,17 @@ use crate::flags::{Only, text};
 use crate::line::Line;
 use crate::output::Shown;
 use crate::saved::Saved;
-use crate::screen::{Screen, Tone, age, age_text, count};
+use crate::screen::{Screen, Tone, age, count};
 use crate::session::{Pruning, ResponseWithJson, Session};
 use crate::settings::{Given, Settings};
 
 /// More than the listing makes at once.
 const CALLS_AT_ONCE: u32 = 16;
 
-/// Says whether each cluster is safe, and what to run if it is not
+/// Shows whether each cluster is backed up, and what to run if it is not
 #[derive(Debug, Args)]
 #[command(after_help = "\
-This command changes nothing. It exits with 1 if somebody has to act. Without
+This command changes nothing. It exits with 1 if action is needed. Without
 --invoke, it also checks etcd-manager's backup store, whose location it takes
 from --store, from the deployed stack, or from $KOPS_STATE_STORE.
 
@@ -137,7 +137,7 @@ async fn ask(
 }
 
 fn screen(status: &status::Status, session: &Session) -> Screen {
-    let Some(mut screen) = verdict(&status.etcd_clusters, &status.warnings, status.at) else {
+    let Some(mut screen) = verdict(&status.etcd_clusters, &status.warnings) else {
         return nothing(&status.warnings);
     };
     screen.table(
@@ -163,7 +163,7 @@ fn row(state: &EtcdClusterStatus, now: Timestamp) -> [String; 6] {
     let problem = match state.need {
         // The column of the volumes shows a loss.
         Need::Restore | Need::Rejoin | Need::Nothing => "",
-        need => need.in_words(),
+        _ => state.diagnosis().label(),
     };
     [
         state.cluster.clone(),
@@ -194,7 +194,7 @@ fn add_all_steps(screen: &mut Screen, status: &status::Status, asked: &Line) {
         }
     }
     if all.iter().any(|state| state.need.is_any()) {
-        screen.otherwise("Then look again", asked.clone());
+        screen.otherwise("Then check again", asked.clone());
     }
 }
 
@@ -249,8 +249,8 @@ fn not_found(warnings: &[Warning]) -> Option<&Warning> {
 
 /// The screen if there is no etcd cluster.
 pub(super) fn nothing(warnings: &[Warning]) -> Screen {
-    let at_all = "Nothing is backed up: this account and region has no etcd volumes and no \
-                  recovery points. Check --region and --profile";
+    let at_all = "Nothing is backed up: this account and region have no etcd volumes or recovery \
+                  points. Check --region and --profile";
     match not_found(warnings) {
         Some(warning) => Screen::new(Tone::Bad, text!["Not found: ", &warning.message]),
         None => Screen::new(Tone::Bad, at_all),
@@ -258,18 +258,14 @@ pub(super) fn nothing(warnings: &[Warning]) -> Screen {
 }
 
 /// A screen that begins with what is most urgent. `None` if there is no etcd cluster.
-pub(super) fn verdict(
-    all: &[EtcdClusterStatus],
-    warnings: &[Warning],
-    now: Timestamp,
-) -> Option<Screen> {
+pub(super) fn verdict(all: &[EtcdClusterStatus], warnings: &[Warning]) -> Option<Screen> {
     let most_urgent = all.first()?;
-    let Some(what) = what_is_wrong(most_urgent, all, now) else {
+    if !most_urgent.need.is_any() {
         if not_found(warnings).is_some() {
             return Some(nothing(warnings));
         }
         return Some(nothing_to_do(all));
-    };
+    }
     let more = match clusters_that(all, Need::is_any).len() - 1 {
         0 => String::new(),
         1 => " 1 more cluster needs attention.".to_owned(),
@@ -280,94 +276,7 @@ pub(super) fn verdict(
     } else {
         Tone::Attention
     };
-    Some(Screen::new(tone, text![what, more]))
-}
-
-/// One sentence about an etcd cluster. `None` if nobody has to act.
-fn what_is_wrong(
-    state: &EtcdClusterStatus,
-    all: &[EtcdClusterStatus],
-    now: Timestamp,
-) -> Option<Text> {
-    let EtcdClusterStatus {
-        cluster,
-        etcd_cluster,
-        ..
-    } = state;
-    if let Some(finding) = state.finding {
-        return Some(match finding {
-            FindingKind::MissingVoters => text!["{cluster} is missing voters of {etcd_cluster}."],
-            FindingKind::NoProgress => text!["{cluster} has stopped writing to etcd."],
-            FindingKind::UnreadVolumes => {
-                text!["{cluster} has new etcd volumes that may be blank."]
-            }
-        });
-    }
-    let zones = impaired_zones(state);
-    Some(match state.need {
-        Need::FinishRestore => text!["{cluster} has a restore that is not finished."],
-        Need::Restore => {
-            let lost = all
-                .iter()
-                .filter(|other| other.cluster == *cluster && other.need == Need::Restore);
-            match lost.count() {
-                1 => text!["{cluster} has lost etcd."],
-                lost => text!["{cluster} has lost {lost} etcd clusters."],
-            }
-        }
-        Need::Start if count_of(state, TroubleKind::Stopped) >= state.members => {
-            text!["No control-plane node of {cluster} runs."]
-        }
-        Need::Start => text!["Not all control-plane nodes of {cluster} run."],
-        Need::Attach => text!["{cluster} has etcd volumes that no node has attached."],
-        Need::Outage | Need::Repair
-            if count_of(state, TroubleKind::Unstartable) == state.troubles.len() =>
-        {
-            text!["Not all members of {etcd_cluster} of {cluster} can start."]
-        }
-        Need::Outage if zones.is_empty() => {
-            text!["{cluster} has too few working members of {etcd_cluster}."]
-        }
-        Need::Outage => text!["{cluster} has no quorum of etcd, with a fault in {zones}."],
-        Need::Enlarge => text!["{cluster} has a full volume of etcd."],
-        Need::Compact => text!["{cluster} has a full database of etcd, which accepts no writes."],
-        Need::Impaired => text!["{cluster} has a fault in {zones}, but still has a quorum."],
-        Need::Repair => text!["{cluster} has a member of etcd that does not work."],
-        Need::Rejoin => text!["{cluster} has lost a part of etcd, but still has a quorum."],
-        Need::CorrectStore => {
-            text!["etcd-manager could discard the data of {etcd_cluster} of {cluster}."]
-        }
-        Need::Mend => text!["{cluster} cannot be backed up completely."],
-        Need::Backup => match state.newest {
-            None => text!["{cluster} has no usable recovery point of {etcd_cluster}."],
-            Some(time) => text!["{cluster} was last backed up ", age_text(time, now), "."],
-        },
-        Need::Verify => text!["{cluster} is backed up, but no recent point is verified."],
-        Need::Migrate => {
-            text!["{cluster} has recovery points of version 0.1, which do not count."]
-        }
-        Need::Compare => text!["The data in the etcd of {cluster} were replaced."],
-        Need::Correct => text!["{cluster} has damage in its last verified snapshots."],
-        Need::Recount => text!["{cluster} has lost etcd, and none of its snapshots counts."],
-        Need::Nothing | Need::Deleted => return None,
-    })
-}
-
-/// How many members have this trouble.
-fn count_of(state: &EtcdClusterStatus, kind: TroubleKind) -> usize {
-    let troubles = state.troubles.iter();
-    troubles.filter(|member| member.trouble == kind).count()
-}
-
-/// `eu-central-1a and eu-central-1b`.
-fn impaired_zones(state: &EtcdClusterStatus) -> String {
-    let zones: BTreeSet<&str> = state
-        .troubles
-        .iter()
-        .filter(|member| member.trouble == TroubleKind::Impaired)
-        .map(|member| member.zone.as_str())
-        .collect();
-    Vec::from_iter(zones).join(" and ")
+    Some(Screen::new(tone, text![most_urgent.headline(), more]))
 }
 
 /// The screen if every etcd cluster is backed up, or was deleted long ago.
@@ -378,7 +287,7 @@ fn nothing_to_do(all: &[EtcdClusterStatus]) -> Screen {
     if all.is_empty() {
         return Screen::new(
             Tone::Good,
-            "There is nothing to back up: all was deleted on purpose.",
+            "There is nothing to back up: every cluster was deleted on purpose.",
         );
     }
 
@@ -453,7 +362,7 @@ pub(super) fn next_step(screen: &mut Screen, all: &[EtcdClusterStatus], session:
     if state.next_steps.len() > 1 || !step.details.is_empty() {
         screen.otherwise("To see the detailed steps", status.switch(flag::VERBOSE));
     } else {
-        screen.otherwise("Then look again", status);
+        screen.otherwise("Then check again", status);
     }
     true
 }

@@ -26,7 +26,7 @@ use crate::settings::{Given, Settings};
 /// Verifies that a recovery point can be restored
 #[derive(Debug, Args)]
 #[command(after_help = "\
-If the stack is deployed, add --invoke, so that its alarms learn the verdicts.
+If the stack is deployed, add --invoke, so that the results raise its alarms.
 
 Examples:
   etcd-backup verify

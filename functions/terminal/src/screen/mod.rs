@@ -11,7 +11,7 @@ use etcd_backup_contract::warning::{Warning, distinct};
 
 use self::paragraph::Row;
 pub(super) use self::paragraph::WIDTH;
-pub(super) use self::words::{age, age_text, count, moment, moment_of_history, moment_text, shown};
+pub(super) use self::words::{age, count, moment, moment_of_history, moment_text, shown};
 use super::line::Line;
 use super::suggest::Suggester;
 

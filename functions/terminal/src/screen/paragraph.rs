@@ -45,7 +45,9 @@ pub(super) fn rows(text: &Text, suggester: &Suggester<'_>, number: &str) -> Vec<
             continue;
         }
         paragraph.add(match span {
-            Span::Words(_) | Span::Link(_) => Worded::Words(span.words().to_owned()),
+            Span::Words(_) | Span::Link(_) | Span::Precondition(_) | Span::NextStep => {
+                Worded::Words(span.words().to_owned())
+            }
             Span::Age(age) => Worded::Words(age.replace(' ', GLUE)),
             Span::Part { part, .. } => suggester.word(part),
         });

@@ -137,3 +137,51 @@ async fn without_its_probe_an_apply_leads_to_a_new_plan_that_keeps_the_survivor(
     let refused = answer(&function, &plan["apply"], "refused").await;
     assert_eq!(refused["recover"], json!({"cluster": CLUSTER}));
 }
+
+#[tokio::test]
+async fn a_second_operator_follows_the_running_execution_and_can_still_undo_it() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["main"]).await;
+    let function = plane.recover_function().start().await;
+    let second = planned(&function, json!({"replace": true})).await;
+    let mut execution = started(&account, &function, json!({"replace": true})).await;
+    assert_eq!(
+        answer(&function, &second, "started").await["execution"]["arn"],
+        execution.arn
+    );
+
+    execution.step(&function, STEP).await;
+    assert_eq!(
+        answer(&function, &json!({}), "running").await["execution"]["arn"],
+        execution.arn
+    );
+    answer(&function, &second, "started").await;
+    planned(&function, json!({"undo": true})).await;
+    assert_eq!(account.executions().await.len(), 1);
+}
+
+/// The API reference says that `ListExecutions` is eventually consistent.
+#[tokio::test]
+async fn two_executions_that_miss_each_other_recover_once_and_report_no_failure() {
+    for is_simultaneous in [true, false] {
+        let account = LocalAws::account();
+        let (plane, _) = running(&account, &["main"]).await;
+        let one = plane.recover_function().start().await;
+        let other = plane.recover_function().start().await;
+        account
+            .fail_next("ListExecutions")
+            .always()
+            .with("AccessDeniedException", 400)
+            .await;
+        let mut first = started(&account, &one, json!({"replace": true})).await;
+        let mut second = started(&account, &other, json!({"replace": true})).await;
+        if !is_simultaneous {
+            first.step(&one, STEP).await;
+        }
+        let ends = tokio::join!(first.finish(&one, STEP), second.finish(&other, STEP));
+        for end in [ends.0, ends.1] {
+            has_ended_as(&end, "recovered", false);
+        }
+        assert_eq!(has_ended_well(&account, &plane).await, 1);
+    }
+}

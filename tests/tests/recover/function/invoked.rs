@@ -61,3 +61,22 @@ async fn ctrl_c_only_stops_following() {
     );
     assert!(ran.code == 1 && execution["status"] == "RUNNING");
 }
+
+#[tokio::test]
+async fn a_second_command_follows_the_running_execution() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["main"]).await;
+    let shell = beside_the_stack(&plane).await;
+    let function = plane.recover_function().start().await;
+    let mut execution = started(&account, &function, json!({"replace": true})).await;
+    execution.step(&function, STEP).await;
+    account.forget_calls().await;
+
+    let state_machine = async {
+        account.until_called("DescribeExecution", 2).await;
+        execution.finish(&function, STEP).await
+    };
+    let (ran, _) = tokio::join!(shell.run("recover --invoke --yes --json"), state_machine);
+    result(&ran, "recovered");
+    assert_eq!((ran.code, account.executions().await.len()), (0, 1));
+}

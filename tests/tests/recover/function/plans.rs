@@ -1,6 +1,7 @@
 //! A plan writes nothing but probes.
 
 use super::*;
+use crate::backup::hours_ago;
 use crate::recover::damage::{damaged, with_second_probes_at_once};
 
 #[tokio::test]
@@ -185,4 +186,35 @@ async fn it_needs_the_store_and_among_several_clusters_a_name() {
         "NoSuchRecoveryPoint"
     );
     answer(&function, &apply, "started").await;
+}
+
+#[tokio::test]
+async fn without_a_cluster_it_offers_the_lost_one_and_ignores_a_deleted_one() {
+    const OTHER: &str = "test.example.com";
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    let mut other = Kops::cluster(OTHER)
+        .single_master()
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    other.verified_point("main", &hours_ago(1)).await;
+    other.lose("main", "a").await;
+    let function = plane.recover_function().start().await;
+    let error = function.invoke(json!({})).await.unwrap_err();
+    assert!(
+        error
+            .sentence()
+            .contains(r#"{"cluster": "test.example.com"}"#),
+        "{error}"
+    );
+    assert_eq!(error.sentence().matches('{').count(), 1, "{error}");
+
+    shell
+        .answer(&format!("backup --cluster {OTHER} --accept-deletion"))
+        .await;
+    assert_eq!(
+        planned(&function, json!({"replace": true})).await["cluster"],
+        CLUSTER
+    );
 }

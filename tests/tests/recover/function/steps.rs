@@ -6,8 +6,8 @@ use crate::readme::without_ids;
 fn mail(end: &Value) -> String {
     let text = |field: &str| end["mail"][field].as_str().unwrap();
     let message = text("message").replace(end["execution"]["link"].as_str().unwrap(), "link");
-    let paragraphs: Vec<String> = message.split("\n\n").map(without_ids).collect();
-    format!("{}\n\n{}", text("subject"), paragraphs.join("\n\n"))
+    let paragraphs: Vec<String> = message.lines().map(without_ids).collect();
+    format!("{}\n\n{}", text("subject"), paragraphs.join("\n"))
 }
 
 #[tokio::test]

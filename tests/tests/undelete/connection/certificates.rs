@@ -52,12 +52,12 @@ const OF_ISSUERS: [Flaw; 8] = [
     Flaw::of(
         "no-ca",
         &["basicConstraints=CA:false"],
-        "is not that of a CA",
+        "is not marked as a CA",
     ),
     Flaw::of(
         "no-constraints",
         &["keyUsage=keyCertSign"],
-        "is not that of a CA",
+        "is not marked as a CA",
     ),
     Flaw::of(
         "no-signer",

@@ -48,7 +48,7 @@ async fn a_cluster_means_what_it_means_to_kubectl() {
         Case::new(Taken, "base64 with line breaks")
             .cluster(inline(&authority))
             .user(inline_user),
-        Case::refused("base64 with spaces", "not in base64")
+        Case::refused("base64 with spaces", "not valid base64")
             .cluster(inline(&authority.replace('\n', " "))),
         Case::refused("an authority in a file and inline", "Remove one")
             .cluster(json!({"certificate-authority-data": authority.replace('\n', "")})),
@@ -93,7 +93,7 @@ async fn a_user_means_what_it_means_to_kubectl() {
         Case::new(Taken, "a certificate and a token")
             .user(client_certificate())
             .user(json!({"token": TOKEN})),
-        Case::refused("a certificate with another key", "does not belong")
+        Case::refused("a certificate with another key", "does not match")
             .user(client_certificate())
             .user(json!({"client-key": "ca.key"})),
         Case::refused("a certificate without a key", "no `client-key`")
@@ -104,7 +104,7 @@ async fn a_user_means_what_it_means_to_kubectl() {
         Case::new(Taken, "a token and a missing file").user(json!({"tokenFile": "absent"})),
         Case::refused("only a missing file", "absent")
             .user(json!({"token": null, "tokenFile": "absent"})),
-        Case::refused("a token with a line end", "line end")
+        Case::refused("a token with a line end", "newline")
             .user(json!({"token": format!("{TOKEN}\n")})),
         Case::new(Taken, "a password").user(password()),
         Case::refused("a password and a token", "Remove one")
@@ -169,11 +169,10 @@ async fn a_plugin_means_what_it_means_to_kubectl() {
         Case::refused("beside OIDC", "Remove one")
             .user(plugin("cat token"))
             .user(oidc()),
-        Case::refused("a failure", "plugin for credentials has failed")
-            .user(plugin("cat token; false")),
+        Case::refused("a failure", "credential plugin failed").user(plugin("cat token; false")),
         Case::refused("no credentials", "printed no credentials").user(plugin("cat nothing")),
         Case::refused("no key", "client key").user(plugin("cat half")),
-        Case::refused("another version", "another `apiVersion`").user(exec_with(beta)),
+        Case::refused("another version", "`apiVersion` that does not match").user(exec_with(beta)),
         Case::refused("no version", "`apiVersion`").user(exec_with(json!({"apiVersion": null}))),
         Case::refused("no mode", "`interactiveMode`")
             .user(exec_with(json!({"interactiveMode": null}))),
@@ -230,7 +229,7 @@ async fn the_proxy_is_the_one_that_kubectl_takes() {
         Case::new(Proxied, "proxy-url and a comma")
             .cluster(own)
             .env("NO_PROXY", "*,"),
-        Case::refused("proxy-url without a scheme", "must begin with")
+        Case::refused("proxy-url without a scheme", "must start with")
             .cluster(json!({"proxy-url": "127.0.0.1:{proxy}"})),
         Case::new(Taken, "loopback").env("HTTPS_PROXY", PROXY),
         afar(Proxied, "small letters, no scheme")
@@ -263,7 +262,7 @@ async fn a_few_kubeconfigs_mean_something_else_to_kubectl() {
     let desk = Desk::new().await;
     let cases = [
         // kubectl speaks plain HTTP.
-        Case::refused("a server without a scheme", "begins with https://")
+        Case::refused("a server without a scheme", "starts with https://")
             .serving(&[])
             .cluster(json!({"server": "127.0.0.1:{port}"}))
             .but_kubectl(Anonymous),

@@ -159,10 +159,7 @@ async fn a_401_for_new_credentials_is_final_and_so_is_a_failure_of_the_plugin() 
         fs::remove_file(rotation.desk.shell.file(file)).unwrap();
     }
     let ran = rotation.desk.dry_run(&server, Rotation::user()).await;
-    assert!(
-        ran.words().contains("plugin for credentials has failed"),
-        "{ran:?}"
-    );
+    assert!(ran.words().contains("credential plugin failed"), "{ran:?}");
     assert_eq!(rotation.runs(), 2);
 }
 
@@ -196,5 +193,5 @@ async fn a_plugin_that_never_ends_is_given_up() {
         .dry_run(&server, plugin("exec tail -f /dev/null"))
         .await;
     assert_eq!(scenarios::clock::now().duration_since(began).as_mins(), 5);
-    assert!(ran.words().contains("has not ended within"), "{ran:?}");
+    assert!(ran.words().contains("timed out after"), "{ran:?}");
 }

@@ -42,10 +42,10 @@ async fn an_object_of_any_kind_is_named_if_it_has_another_uid_and_other_contents
         "Route remade/public",
         "Role remade/wider",
     ] {
-        assert_warns(&result, "made anew", object);
+        assert_warns(&result, "recreated", object);
     }
-    assert_does_not_warn(&result, "made anew", "remade/equal");
-    assert_does_not_warn(&result, "made anew", "remade/edited");
+    assert_does_not_warn(&result, "recreated", "remade/equal");
+    assert_does_not_warn(&result, "recreated", "remade/edited");
     team.is_again(&before, "routes").await;
 }
 
@@ -72,9 +72,9 @@ async fn the_warning_about_a_namespace_names_the_labels_that_differ() {
 
     let result = team.undeletes("").await;
     for words in ["relabelled", level, "cost-centre"] {
-        assert_warns(&result, "made anew", words);
+        assert_warns(&result, "recreated", words);
     }
-    assert_does_not_warn(&result, "made anew", "continent");
+    assert_does_not_warn(&result, "recreated", "continent");
     assert_eq!(team.get(&team.namespace()).await, made_anew);
     assert!(team.has("configmaps/settings").await);
 }

@@ -66,7 +66,7 @@ async fn a_service_gives_up_a_node_port_that_the_server_gave_to_two_protocols() 
     let result = team.undeletes("").await;
     assert_warns(
         &result,
-        "another address or node port",
+        "different address or node port",
         "Service quic/gateway",
     );
     let new_ports = team.get("services/gateway").await["spec"]["ports"].take();

@@ -100,7 +100,7 @@ async fn a_fresh_point_brings_back_what_the_newest_one_lacks_from_the_only_whole
     account.forget_calls().await;
     let second = undeletes(&team, "-n billing").await;
     assert_eq!(second["created"], json!([]));
-    let same_moment = format!("before the revision {},", second["last_revision"]);
+    let same_moment = format!("before revision {},", second["last_revision"]);
     assert!(screen.contains(&same_moment), "{second} {screen}");
     assert!(account.writes().await.is_empty());
 

@@ -50,7 +50,7 @@ async fn all_since_a_time_is_taken_back_by_the_last_command_of_the_log() {
     assert_eq!(told(2), json!([["data.mode"], "night-job"]), "{changes}");
     assert_suggestions_work(&team, &log).await;
     let in_berlin = team.shell.clone().env("TZ", "CET-1").run(&log).await;
-    assert!(in_berlin.out.contains(" CET for you"), "{in_berlin:?}");
+    assert!(in_berlin.out.contains(" CET local time"), "{in_berlin:?}");
 
     let only_deletions = format!("undelete -n broken --since {all_was_well} {files} --dry-run");
     let screen = team.shell.run(&only_deletions).await.words();
@@ -165,7 +165,7 @@ async fn an_immutable_replacement_is_deleted_and_then_the_old_one_comes_back() {
     team.delete("configmaps/page").await;
     let repeated = team.shell.run(&format!("{undelete} --dry-run")).await;
     assert!(
-        repeated.words().contains("had themselves replaced"),
+        repeated.words().contains("had replaced a deleted"),
         "{repeated:?}"
     );
     team.sh(&format!("{} --yes", suggestions(&refused)[0]))

@@ -219,13 +219,13 @@ fn what_masters_changed_or_made_is_left_out_and_named() {
             "moved",
             Box::new(changed(4, tags::RECOVERY_POINT, "2026-11-21T02:00:01Z")),
             &[SLOTS[1]],
-            "of its run",
+            "from the same run",
         ),
         (
             "resized",
             Box::new(changed(4, tags::VOLUME, "id=vol-b type=io2 size=9 zone=x")),
             &[SLOTS[1]],
-            "contradicts",
+            "does not match",
         ),
         (
             "swapped",
@@ -246,10 +246,10 @@ fn what_masters_changed_or_made_is_left_out_and_named() {
             "several volumes",
         ),
         (
-            "of another run",
+            "from another run",
             Box::new(forged(SLOTS[1], "another")),
             &[],
-            "snap-of-masters of 2026-11-21T02:00:00Z",
+            "snap-of-masters at 2026-11-21T02:00:00Z",
         ),
         (
             "in its own slot",
@@ -324,7 +324,7 @@ fn a_snapshot_without_room_for_its_marks_is_left_out() {
     assert!(
         plan.warnings[0]
             .message
-            .contains("too many tags while it is retagged. Remove "),
+            .contains("too many tags during retagging. Remove "),
         "{:?}",
         plan.warnings
     );
@@ -344,7 +344,7 @@ fn whoever_lists_snapshots_learns_how_many_points_wait() {
     assert!(
         warning
             .message
-            .contains("do not count yet: 3, the newest from 2026-11-23T02:00:00Z."),
+            .contains("are ignored until migrated: 3, the newest from 2026-11-23T02:00:00Z."),
         "{warning}"
     );
 }
@@ -368,7 +368,7 @@ fn the_newest_point_that_was_found_sound_is_pinned() {
     assert!(
         warning
             .message
-            .contains(&format!("The point of {} is the newest", SLOTS[1])),
+            .contains(&format!("Point {} is the newest", SLOTS[1])),
         "{warning}"
     );
     for change in plan.points.iter().flat_map(|point| &point.snapshots) {

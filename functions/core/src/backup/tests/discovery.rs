@@ -223,8 +223,8 @@ fn a_replaced_volume_is_told_until_a_sound_point_has_the_new_one() {
             points.iter().flat_map(RecoveryPoint::observed).collect(),
         );
         let expected = "VolumeReplaced: member b of main of k8s.example.com: volume vol-b was \
-                        replaced by vol-blank. kops makes a blank volume when it finds none, so \
-                        check that the new one has etcd's data. The recovery point \
+                        replaced by vol-blank. kops creates a blank volume when it finds none, so \
+                        check that the new one has etcd's data. Recovery point \
                         2026-11-23T00:00:00Z is kept for 30 days";
         assert_eq!(
             told(&plan.warnings),

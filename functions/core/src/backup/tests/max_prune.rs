@@ -86,8 +86,8 @@ fn only_a_point_larger_than_max_prune_stops_pruning_and_is_told() {
         "2026-11-21T00:00:00Z",
     ];
     let points = points.map(|slot| point(slot, &[Completed; 3]));
-    let why = "the recovery point of 2026-11-21T00:00:00Z alone has 3 snapshots to delete, more \
-               than MAX_PRUNE=2. Raise MAX_PRUNE";
+    let why = "recovery point 2026-11-21T00:00:00Z alone has 3 snapshots to delete, more than \
+               MAX_PRUNE=2. Raise MAX_PRUNE";
     for (max_prune, deletions, backlog, stuck) in [(2, 0, 6, Some(why)), (3, 3, 3, None)] {
         let plan = pruned(
             &points,

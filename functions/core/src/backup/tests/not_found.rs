@@ -98,9 +98,9 @@ fn an_etcd_cluster_named_by_hand_must_be_found_but_not_in_every_cluster() {
         ),
     ] {
         let expected = format!(
-            "NotFound: there are no volumes of an etcd cluster mian{of}. Give the name that the \
-             tag `k8s.io/etcd/<name>` has. A similar name exists. If you meant that, send the \
-             event with `"
+            "NotFound: there are no volumes for etcd cluster mian{of}. Use the name from the \
+             `k8s.io/etcd/<name>` tag. A similar name exists. If you meant that, send the event \
+             with `"
         );
         assert!(
             matches!(&not_found(&request)[..], [told] if told.starts_with(&expected)),
@@ -124,8 +124,8 @@ fn a_cluster_whose_name_is_written_differently_is_told_with_the_right_name() {
 fn an_account_without_etcd_volumes_is_a_warning() {
     let plan = planned(&Request::scheduled(SLOT), Vec::new(), Vec::new());
     assert_eq!((plan.etcd_clusters.len(), plan.not_found.len()), (0, 0));
-    let expected = "NotFound: no volume has both the tag `KubernetesCluster` and a tag \
-                    `k8s.io/etcd/<name>`: there is nothing to back up";
+    let expected = "NotFound: no volume has both a `KubernetesCluster` tag and a \
+                    `k8s.io/etcd/<name>` tag: there is nothing to back up";
     assert_eq!(told(&plan.warnings), [expected]);
 }
 
@@ -186,8 +186,8 @@ fn volumes_gone_with_only_snapshots_that_do_not_count_fail_for_seven_days() {
         };
         let expected = if fails { Some(warning) } else { None };
         assert_eq!(cause.as_ref(), expected);
-        let said = "main of k8s.example.com has no volumes and no recovery points. There are \
-                    snapshots that do not count";
+        let said = "main of k8s.example.com has no volumes and no recovery points. Some snapshots \
+                    are ignored";
         assert!(warning.starts_with(said), "{warning}");
     }
 }
@@ -203,7 +203,7 @@ fn old_recovery_points_do_not_hide_newer_snapshots_that_do_not_count() {
     assert!(
         cause
             .expect("it fails")
-            .contains("its recovery points are kept. There are snapshots that do not count")
+            .contains("its recovery points are kept. Some snapshots are ignored")
     );
 }
 

@@ -130,8 +130,8 @@ fn a_member_that_failed_makes_the_run_incomplete() {
         (PointState::Partial, Some(10))
     );
     assert_eq!(members(point)[2], "c failed -: EC2 said no");
-    let expected = "slot 2026-11-23T02:00:00Z: 1 of 3 members got no sound snapshot: member c of \
-                    main of k8s.example.com: EC2 said no";
+    let expected = "slot 2026-11-23T02:00:00Z: 1 of 3 members have no usable snapshot: member c \
+                    of main of k8s.example.com: EC2 said no";
     assert_eq!(report.failure.as_deref(), Some(expected));
 
     let nothing = &with_failures(&[(0, "no"), (1, "no"), (2, "no")])
@@ -158,7 +158,7 @@ fn a_failure_names_three_causes_and_counts_the_rest() {
     let mut outcomes = carried_out(&plan);
     outcomes[0].members[..2].fill(MemberOutcome::Failed("no".into()));
     let failure = reported(&plan, &outcomes).failure.expect("it failed");
-    let begins = "slot 2026-11-23T02:00:00Z: 2 of 3 members got no sound snapshot: member a of \
+    let begins = "slot 2026-11-23T02:00:00Z: 2 of 3 members have no usable snapshot: member a of \
                   main of k8s.example.com: no; member b of main of k8s.example.com: no; member \
                   (unreadable) of main of other: volume vol-o: tag ";
     assert!(
@@ -171,7 +171,7 @@ fn a_failure_names_three_causes_and_counts_the_rest() {
 /// One zone takes a member from `main` and from `events`, and two members from a third etcd
 /// cluster.
 #[test]
-fn a_failure_names_a_lost_quorum_first_and_advises_no_command() {
+fn a_failure_names_the_most_urgent_loss_and_advises_no_command() {
     let left = [
         ("main", "a"),
         ("main", "b"),
@@ -186,9 +186,8 @@ fn a_failure_names_a_lost_quorum_first_and_advises_no_command() {
     let failure = reported_as_planned(&plan)
         .failure
         .expect("members are lost");
-    let losses = "Quorum lost: cilium of k8s.example.com. Member lost: events of k8s.example.com, \
-                  main of k8s.example.com.";
-    assert!(failure.contains(losses), "{failure:?}");
+    let most_urgent = ". etcd cilium of k8s.example.com has lost quorum. Before you run kops";
+    assert!(failure.contains(most_urgent), "{failure:?}");
     assert_eq!(failure.parts().next(), None);
 }
 
@@ -212,8 +211,8 @@ fn a_member_of_two_volumes_has_its_snapshot_and_failed() {
 fn a_named_cluster_that_is_not_found_fails_the_run_and_the_others_are_backed_up() {
     let request = Request::scheduled(SLOT).of_clusters(&["k8s.example.com", "gone"]);
     let report = reported_as_planned(&planned(&request, three_volumes(), Vec::new()));
-    let not_found = "there are no etcd volumes of a cluster gone. Give the name that the tag \
-                     `KubernetesCluster` has";
+    let not_found =
+        "there are no etcd volumes for cluster gone. Use the name from the `KubernetesCluster` tag";
     assert_eq!(report.result.outcome, Outcome::Incomplete);
     assert_eq!(report.result.recovery_points.len(), 1);
     assert_eq!(
@@ -246,7 +245,7 @@ fn snapshots_that_do_not_count_are_the_last_cause() {
     let failure = report.failure.expect("it failed");
     let causes = [
         "member a of main of k8s.example.com",
-        "of a cluster gone",
+        "for cluster gone",
         "main of a.example.com has no volumes",
     ];
     let places = causes.map(|cause| failure.find(cause));

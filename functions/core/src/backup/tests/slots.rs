@@ -242,9 +242,9 @@ fn a_doubtful_snapshot_does_not_count_and_is_told() {
         ("main: a vol-a create", 1)
     );
     let expected = format!(
-        "SnapshotDoubtful: snapshot snap-a-{SLOT} is doubtful, so it does not count and is not \
-         deleted: its tag `etcd-backup/volume` is missing or cannot be read. CloudTrail shows who \
-         made or changed it"
+        "SnapshotDoubtful: snapshot snap-a-{SLOT} is untrusted, so it is ignored and is not \
+         deleted: its `etcd-backup/volume` tag is missing or cannot be read. CloudTrail shows who \
+         created or changed it"
     );
     assert!(
         told(&plan.warnings)[0].starts_with(&expected),
@@ -307,7 +307,7 @@ fn a_pin_asked_for_too_late_is_told() {
         told(&planned(&keep, three_volumes(), vec![snapshot]).warnings)
     };
     assert!(existing("1").is_empty(), "this run took it");
-    let expected = "SnapshotNotPinned: snapshot snap-a-2026-11-23T02:00:40Z of this slot already \
-                    existed and is not pinned. To pin it, add the tag `etcd-backup/keep`";
+    let expected = "SnapshotNotPinned: snapshot snap-a-2026-11-23T02:00:40Z already existed for \
+                    this slot and is not pinned. To pin it, add the `etcd-backup/keep` tag";
     assert_eq!(existing("2"), [expected]);
 }

@@ -205,9 +205,9 @@ fn more_tags_of_kops_than_fit_fail_the_member_alone() {
         volumes_with_a(with_long_tags(40, 0)),
         Vec::new(),
     ));
-    let problem = "the snapshot cannot hold all required tags: together, kops' tags of the \
-                   volume, this tool's own tags and those of `SNAPSHOT_TAGS` are 19 too many. \
-                   Remove some from the stack's parameter SnapshotTags, or from the volume";
+    let problem = "the snapshot cannot hold all required tags: the volume's kops tags, this \
+                   tool's tags and `SNAPSHOT_TAGS` together exceed the limit by 19. Remove some \
+                   from the SnapshotTags stack parameter, or from the volume";
     assert_eq!(
         words,
         [
@@ -293,7 +293,7 @@ fn required_tags_count_and_custom_tags_give_way_to_them() {
     );
     let words = in_words(&with_required(&required(42), true, three_volumes()));
     assert!(
-        words[0].contains("this tool's own tags and those of `SNAPSHOT_TAGS` are 1 too many"),
+        words[0].contains("this tool's tags and `SNAPSHOT_TAGS` together exceed the limit by 1."),
         "{words:?}"
     );
 }

@@ -1,18 +1,17 @@
 //! The buttons that lead to the plan of a recovery. None of them starts one.
 
-use etcd_backup_contract::advice::{Fields, Part, Remedy, Text, fields, switch};
+use etcd_backup_contract::advice::{Fields, fields};
 use etcd_backup_contract::recover::{Event, Recover};
-use etcd_backup_contract::{field, links};
-use maud::{Markup, html};
+
+use maud::Markup;
 use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::console::action::{ButtonStyle, sent};
 use crate::console::functions::ViewFunction;
 use crate::console::view::Viewer;
-use crate::console::words::{prose, prose_with};
 
-const UNDO: &str = "Undo the recovery";
+pub(crate) const UNDO: &str = "Undo the recovery";
 
 impl Viewer {
     /// Whether the stack is known to have the function `recover`.
@@ -34,7 +33,7 @@ impl Viewer {
         let label = if flags.undo {
             UNDO
         } else if flags.replace || flags.at.is_some() {
-            "Go back in time"
+            "Roll back"
         } else {
             "Recover"
         };
@@ -44,7 +43,7 @@ impl Viewer {
 
     /// A button that plans the request of this view anew, with these further fields. `None` if the
     /// view follows an execution, because its event then has no request.
-    pub(super) fn plan_recovery_again(&self, more: &Fields, style: ButtonStyle) -> Option<Markup> {
+    pub(crate) fn plan_recovery_again(&self, more: &Fields, style: ButtonStyle) -> Option<Markup> {
         let asked = self.asked_of_recover()?;
         if asked.follow.is_some() {
             return None;
@@ -54,56 +53,9 @@ impl Viewer {
         let label = if more.0.is_empty() {
             "Plan again"
         } else {
-            "Plan it anyway"
+            "Plan anyway"
         };
         Some(self.call(ViewFunction::Recover, &Value::Object(event), style, label))
-    }
-
-    /// A message with a button for each `recover` that it suggests, if the stack can recover.
-    pub(crate) fn prose(&self, message: &Text) -> Markup {
-        if !self.can_recover() {
-            return prose(message);
-        }
-        prose_with(message, |part, words| {
-            if *part == Part::Fields(switch(field!(recover.undo))) {
-                return html! { "the button " em { (UNDO) } };
-            }
-            let Some(button) = self.button_for(part) else {
-                return prose(words);
-            };
-            let begins_sentence = words.starts_with(char::is_uppercase);
-            html! { @if begins_sentence { "Press " } @else { "press " } (button) }
-        })
-    }
-
-    fn button_for(&self, part: &Part) -> Option<Markup> {
-        match part {
-            Part::Do(Remedy::Recover(flags)) => Some(self.plan_recovery(flags, ButtonStyle::Name)),
-            Part::Do(Remedy::Again(more) | Remedy::PlanAgain(more)) => {
-                self.plan_recovery_again(more, ButtonStyle::Name)
-            }
-            _ => None,
-        }
-    }
-
-    /// Advice of `status`, as whole sentences. If it suggests a `recover` that the stack cannot do,
-    /// one more sentence says how to change that.
-    pub(crate) fn advice(&self, advice: &Text) -> Markup {
-        let suggests_recover = advice
-            .parts()
-            .any(|part| matches!(part, Part::Do(Remedy::Recover(_))));
-        let lacks_recover = self.functions.is_some() && !self.can_recover();
-        if !(suggests_recover && lacks_recover) {
-            return html! { (self.prose(advice)) "." };
-        }
-        let with_commands = prose_with(advice, |part, words| match part {
-            Part::Do(Remedy::Recover(command)) => html! { "run " code { (command) } },
-            _ => prose(words),
-        });
-        html! {
-            (with_commands) ". To do that with a button here, set the stack's parameter " code { "Recover" }
-            " to " code { "on" } " (" (prose(links::LET_THE_STACK_RECOVER)) ")."
-        }
     }
 }
 

@@ -1,12 +1,14 @@
 //! What the record of a recovery says, for whoever opens the dashboard later. The record is the
-//! same whether the stack or a terminal does the work, and does not say whether either still runs.
+//! same whether the stack or a terminal does the work.
 
-use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::recover::{Event, Way};
 use etcd_backup_contract::text;
 use jiff::SignedDuration;
 use maud::{Markup, html};
 
+use crate::console::action::{ButtonStyle, sent};
 use crate::console::badge::Badge;
+use crate::console::functions::ViewFunction;
 use crate::console::page::notice;
 use crate::console::view::Viewer;
 use crate::console::words::{ago, list};
@@ -14,30 +16,43 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::Cluster;
 use crate::model::recovery::ended::Ended;
 use crate::model::recovery::record::Milestone;
-use crate::model::recovery::unfinished::Unfinished;
+use crate::model::recovery::unfinished::ExecutionState;
+use crate::status::Health;
 
 /// The overview mentions a recovery for this long after its end.
 const NEWS_FOR: SignedDuration = SignedDuration::from_hours(24);
 
-/// How far the recovery has come.
-pub(crate) fn under_way(viewer: &Viewer, recovery: &Unfinished) -> Markup {
+/// How far an unfinished recovery has come, and whether the stack is running it.
+pub(crate) fn under_way(viewer: &Viewer, health: &Health) -> Option<Markup> {
+    let recovery = health.recovery.as_ref()?;
     let reached = match recovery.last_milestone {
-        None => "it began to prepare the volumes",
-        Some(Milestone::Down) => "it began to stop the control-plane nodes",
-        Some(Milestone::Cut) => "the control-plane nodes have stopped",
-        Some(Milestone::Started) => "it began to start new nodes",
-        Some(Milestone::Quorum) => "etcd has a quorum again",
-        Some(Milestone::Proven | Milestone::Ended) => "it began to clean up",
+        None => "preparing the volumes",
+        Some(Milestone::Down) => "stopping the control-plane nodes",
+        Some(Milestone::Cut) => "the control-plane nodes are stopped",
+        Some(Milestone::Started) => "starting new nodes",
+        Some(Milestone::Quorum) => "etcd has quorum again",
+        Some(Milestone::Proven | Milestone::Ended) => "cleaning up",
     };
-    html! {
-        p {
-            strong { "The recovery's last progress, " (ago(recovery.advanced, viewer.now)) ": " (reached) "." }
-            @if viewer.can_recover() {
-                " If it is still running, in Step Functions or in somebody's terminal, wait for its \
-                 end. Otherwise it does not continue until you act."
-            }
+    let execution = match &health.execution {
+        ExecutionState::Unknown => html! {},
+        ExecutionState::NotRunning => html! { strong class="bad" { "No execution is running." } },
+        ExecutionState::Running(execution) => {
+            let follow = Event {
+                cluster: Some(health.etcd_cluster.cluster.to_string()),
+                follow: Some(execution.arn.clone()),
+                ..Event::default()
+            };
+            viewer.call(
+                ViewFunction::Recover,
+                &sent(&follow),
+                ButtonStyle::Name,
+                "Show progress",
+            )
         }
-    }
+    };
+    Some(
+        html! { p { "Last progress, " (ago(recovery.advanced, viewer.now)) ": " (reached) ". " (execution) } },
+    )
 }
 
 /// A line for the overview, if the recovery has ended lately.
@@ -71,7 +86,7 @@ fn headline(viewer: &Viewer, ended: &Ended) -> String {
     let when = ago(ended.at, viewer.now);
     match ended.way {
         Way::Forward => format!("Recovered {when}"),
-        Way::Back => format!("A recovery was taken back {when}"),
+        Way::Back => format!("Recovery undone {when}"),
     }
 }
 
@@ -81,7 +96,7 @@ fn what_is_left(ended: &Ended) -> Markup {
         .iter()
         .map(|unproven| format!("{} of {}", unproven.member, unproven.etcd_cluster));
     html! {
-        @if !ended.unproven.is_empty() { "These members were not proven to run: " (list(unproven)) ". " }
-        "The stack's mail, or the terminal that ran it, lists what was left to do."
+        @if !ended.unproven.is_empty() { "These members were not confirmed running: " (list(unproven)) ". " }
+        "Complete the follow-up steps in the result email, or in the terminal that ran it."
     }
 }

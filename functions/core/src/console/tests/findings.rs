@@ -85,3 +85,8 @@ fn stopped_nodes_are_shown_with_the_commands_that_start_them() {
         ],
     );
 }
+
+#[test]
+fn before_the_first_backup_it_says_when_that_is_due() {
+    assert_shown(&backed_up(&[]), &["2026-11-23 03:00 UTC"]);
+}

@@ -189,7 +189,7 @@ fn only_the_name_of_the_cluster_lets_more_than_a_plan_through() {
 #[test]
 fn each_outcome_has_the_button_that_goes_on() {
     for (asked, outcome, label, expected) in [
-        (roll_back(), Outcome::Waiting, "Look again", roll_back()),
+        (roll_back(), Outcome::Waiting, "Check again", roll_back()),
         (roll_back(), Outcome::Planned, "Start", apply()),
         (apply(), Outcome::Refused, "Plan again", roll_back()),
         (apply(), Outcome::Started, "Refresh", follow()),
@@ -210,15 +210,15 @@ fn what_a_refusal_or_a_stop_suggests_is_a_button_that_plans_it() {
     let mut refused = response(Outcome::Refused);
     refused.refusals = vec![Refusal::new(RefusalKind::AlreadyApplied, &advice)];
     let view = recovery(&typing("", &apply()), &refused);
-    assert_eq!(sent(&view, "Go back in time").as_ref(), Some(&earlier));
+    assert_eq!(sent(&view, "Roll back").as_ref(), Some(&earlier));
     let once_more = json!({"cluster": CLUSTER, "replace": true, "again": true});
-    assert_eq!(sent(&view, "Plan it anyway"), Some(once_more));
+    assert_eq!(sent(&view, "Plan anyway"), Some(once_more));
 
     let mut stopped = response(Outcome::Stopped);
     stopped.next_steps = [Step::new(advice)].into_iter().collect();
     let view = recovery(&typing("", &follow()), &stopped);
-    assert_eq!(sent(&view, "Go back in time"), Some(earlier));
-    assert_eq!(sent(&view, "Plan it anyway"), None);
+    assert_eq!(sent(&view, "Roll back"), Some(earlier));
+    assert_eq!(sent(&view, "Plan anyway"), None);
 }
 
 #[test]

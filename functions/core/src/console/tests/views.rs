@@ -1,11 +1,11 @@
 //! The events that buttons send, and the confirmations that the viewer reads first.
 
+use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::restore::{Event, RestoreResult};
 use serde_json::{Value, json};
 
 use super::account::{Account, now, viewer};
 use crate::console::badge::Badge;
-use crate::console::words::prose;
 use crate::console::{Viewer, etcd_cluster, overview, point, restore};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -53,14 +53,21 @@ pub(super) fn pressed(view: &str, label: &str) -> Option<(String, String, Value)
 
 #[test]
 fn lost_volumes_lead_from_the_overview_to_a_plan() {
-    let view = overview(&looking(), &account(0).losing(&["b", "c"]).assessment());
+    let account = account(0).losing(&["b", "c"]);
+    let view = overview(&looking(), &account.assessment());
+    let (_, _, opened) = pressed(&view, "All steps").expect("a button");
+    assert_eq!(opened, json!({"cluster": CLUSTER, "etcd_cluster": "main"}));
 
-    let (endpoint, _, event) = pressed(&view, "Plan").expect("a button");
+    let view = etcd_cluster(&looking(), Some(&account.one()), &[]);
+    let (endpoint, _, event) = pressed(&view, "Plan a manual restore").expect("a button");
     assert!(
         endpoint.ends_with(":function:etcd-volume-backup-plan"),
         "{endpoint}"
     );
-    assert_eq!(event, plan_event());
+    assert_eq!(
+        event,
+        json!({"mode": "plan", "cluster": CLUSTER, "etcd_cluster": "main", "replace": true})
+    );
 }
 
 #[test]
@@ -70,17 +77,20 @@ fn one_lost_member_of_three_is_told_to_join_empty_and_not_to_be_restored() {
     let all = etcd_cluster(&looking(), Some(&account.one()), &[]);
     let status = account.assessment().status(looking().now);
     for (index, step) in status.etcd_clusters[0].next_steps.iter().enumerate() {
-        let step = prose(&step.what).into_string();
+        let step = looking().advice(&step.what).into_string();
         assert_eq!(
             (first.contains(&step), all.contains(&step)),
             (index == 0, true),
             "{step}"
         );
     }
-    assert!(pressed(&first, "Plan").is_none() && pressed(&first, "Show all steps").is_some());
+    assert!(pressed(&first, "All steps").is_some());
+    for view in [&first, &all] {
+        assert_eq!(pressed(view, "Plan a manual restore"), None);
+    }
     let (_, view) = planned(&account);
     assert!(
-        view.contains("Unless etcd must go back in time, restore nothing, "),
+        view.contains("Do not restore: the other members are enough for quorum"),
         "{view}"
     );
 }
@@ -93,8 +103,8 @@ fn a_plan_is_applied_by_its_own_event_once_the_viewer_has_read_what_happens() {
     assert_eq!(event, serde_json::to_value(planned.apply).expect("JSON"));
     assert_eq!(
         confirmation,
-        "This makes new volumes for a, b and c of etcd main (k8s.example.com), and retires no \
-         volume. Nothing is deleted, and it can be undone."
+        "This creates new volumes for a, b and c of etcd main (k8s.example.com), and retires no \
+         volumes. Nothing is deleted, and it can be undone."
     );
 }
 
@@ -103,7 +113,7 @@ fn what_stands_in_the_way_leaves_no_button_to_apply_and_one_to_replace_the_volum
     let (_, view) = planned(&account(0));
     assert!(pressed(&view, "Apply this plan").is_none());
     let (endpoint, _, event) =
-        pressed(&view, "Plan to replace the volumes that are there").expect("a button");
+        pressed(&view, "Plan to replace the existing volumes").expect("a button");
     assert!(
         endpoint.ends_with("-plan") && event["replace"] == json!(true),
         "{endpoint} {event}"
@@ -116,16 +126,17 @@ fn a_step_of_the_runbook_that_sends_an_event_is_a_button_or_says_what_to_press()
     assert_eq!(planned.stages.map(|stages| stages.len()), Some(2));
     assert!(!view.to_lowercase().contains("send the event"), "{view}");
     assert!(
-        view.contains("), apply the next stage. It is refused until"),
+        view.contains("), apply the next stage") && view.contains("This is refused until"),
         "{view}"
     );
 }
 
 #[test]
 fn the_next_stage_of_a_restore_under_way_names_the_volumes_that_wait() {
-    let then = json!({"mode": "apply", "cluster": CLUSTER, "etcd_cluster": "main", "stage": 2});
+    let then = json!({"mode": "apply", "cluster": CLUSTER, "etcd_cluster": "main", "stage": 2,
+        "stages": [["a", "b"], ["c"]]});
     let mut main = account(40).one();
-    main.health.restores.push(UnfinishedRestore {
+    let restore = UnfinishedRestore {
         id: "20261123T021500.041Z-1a2b3c4d".to_owned(),
         point: None,
         waiting: [(
@@ -137,12 +148,16 @@ fn the_next_stage_of_a_restore_under_way_names_the_volumes_that_wait() {
             then: serde_json::from_value(then).ok(),
             undo: Event::default(),
         },
-    });
+    };
+    let advice = restore.next.clone().advice(restore.waiting.keys());
+    main.health.steps = vec![Step::new(advice)];
+    main.health.restores.push(restore);
     let view = etcd_cluster(&looking(), Some(&main), &[]);
+    assert!(view.contains("c is waiting for the second"), "{view}");
     let (_, confirmation, _) = pressed(&view, "Next stage").expect("a button");
     assert!(
         confirmation.starts_with(
-            "This gives etcd main (k8s.example.com) the volumes of the second stage: vol-0123abcd."
+            "This gives etcd main (k8s.example.com) its second-stage volumes: c's new volume."
         ),
         "{confirmation}"
     );

@@ -308,7 +308,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
     assert_eq!(refused.apply, None);
     let told = &refused.refusals[0].message;
     for words in [
-        "moves the live etcd cluster's data away, fails, and then makes a blank etcd",
+        "moves the live etcd data aside, fails, and then creates a blank etcd",
         "grep -hE 'image:|reference:' /etc/kubernetes/manifests/etcd-main*",
         "v3.0.20260512 or newer",
         "restore volumes instead",
@@ -377,7 +377,7 @@ fn an_export_says_first_which_etcd_manager_can_restore_it_where_not_each_can() {
     );
     for version in ["3.4.13", "3.5.30", "3.7.1"] {
         assert!(
-            first_step(version).starts_with("To plan its restore"),
+            first_step(version).starts_with("To plan an etcd-manager restore"),
             "{}",
             first_step(version)
         );
@@ -439,7 +439,7 @@ fn the_newest_backup_of_etcd_managers_counts_and_where_there_is_none_the_oldest_
     assert!(warns(
         &none.result.warnings,
         WarningType::StoreBackupUnsound,
-        "no backup that etcd-manager made"
+        "no backup created by etcd-manager"
     ));
 }
 
@@ -469,7 +469,7 @@ fn once_a_day_the_newest_backup_is_read_and_one_that_shrank_is_told() {
         warns(
             &report.result.warnings,
             WarningType::StoreBackupUnsound,
-            "b2 has 40 bytes"
+            "b2 is 40 bytes"
         ),
         "{report:?}"
     );

@@ -1,15 +1,17 @@
 //! What EC2 lists of an account's etcd clusters.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::recover::Execution;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::own_and_doubtful::OwnAndDoubtful;
-use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
 use crate::model::members::Signs;
+use crate::model::recovery::unfinished::ExecutionState;
 
 /// What EC2 listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -31,9 +33,21 @@ pub struct Listing {
     pub groups: Vec<Group>,
     /// Why the groups could not be listed, if so.
     pub groups_unknown: Option<String>,
+    /// The running execution for each cluster. `None` if they were not listed.
+    pub executions: Option<BTreeMap<Cluster, Execution>>,
 }
 
 impl Listing {
+    pub(crate) fn execution_for(&self, cluster: &Cluster) -> ExecutionState {
+        let Some(executions) = &self.executions else {
+            return ExecutionState::Unknown;
+        };
+        match executions.get(cluster) {
+            Some(execution) => ExecutionState::Running(execution.clone()),
+            None => ExecutionState::NotRunning,
+        }
+    }
+
     pub(crate) fn signs(&self) -> Signs<'_> {
         Signs {
             volumes: &self.volumes,

@@ -1,13 +1,13 @@
 //! Reports the conditions that no single member explains, and says what to do about them.
 
-use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::status::FindingKind;
-use etcd_backup_contract::warning::{UNREAD_VOLUMES, Warning, WarningType};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
 use super::evidence::{Standstill, UnfinishedChange};
 use super::judgement::{Members, Quorum};
-use super::steps::{is_unstartable, look_at_etcd, observations, repair_files};
+use super::steps::{is_unstartable, observations, repair_files};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::volume::VolumeState;
 use crate::model::point::advice::back_up_and_verify;
@@ -52,8 +52,8 @@ impl Members<'_> {
         }
         let etcd_cluster = &self.etcd_cluster;
         let message = text![
-            "the new volumes of {etcd_cluster} were blank when they were last read. If the cluster \
-             works by now and has its objects, take a backup instead"
+            "the new volumes of {etcd_cluster} were blank when they were last verified. If the \
+             cluster now works and has its objects, take a backup instead"
         ];
         Some(etcd_cluster.warning(WarningType::VolumeReplaced, message))
     }
@@ -64,7 +64,7 @@ impl Members<'_> {
         if !troubles.is_empty() {
             steps.push(observations(&troubles));
         }
-        steps.push(look_at_etcd());
+        steps.push(self.look_at_etcd());
         if troubles.into_iter().any(is_unstartable) {
             steps.push(repair_files());
         }
@@ -74,7 +74,8 @@ impl Members<'_> {
         ]);
         if matches!(finding, Finding::MissingVoters(..)) {
             steps.push(text![
-                "Do this step only if etcd is down and the missing members cannot be started. ",
+                Precondition::StillNoQuorum,
+                ", recover without them. ",
                 self.way_back()
             ]);
         }
@@ -110,7 +111,9 @@ impl Members<'_> {
 /// What comes before any advice to recover while volumes only seem blank.
 pub(crate) fn back_up_instead(etcd_cluster: &EtcdClusterId) -> Text {
     text![
-        "{UNREAD_VOLUMES} To take one, ",
+        "The new volumes have not been verified, so they may hold a working etcd. ",
+        Precondition::ClusterWorks,
+        ", take a backup instead of recovering. To take one, ",
         back_up_and_verify(etcd_cluster)
     ]
 }

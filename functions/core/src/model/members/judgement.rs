@@ -2,12 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::status::{Need, TroubleKind};
 
 use super::data::{has_data, with_data};
 use super::evidence::{Standstill, UnfinishedChange, standstill, unfinished_change};
 use super::finding::Finding;
-use super::lost::{Lost, Remains};
+use super::lost::{Lost, nodes_with_retired_volumes};
+use super::replacement::Remains;
 use super::roster::Roster;
 use super::trouble::{Signs, Trouble};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
@@ -15,8 +17,10 @@ use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal::removed_volumes;
 use crate::model::point::symptom::{Symptom, last_read, symptom};
+use crate::model::raft::etcdctl::Etcdctl;
 use crate::model::raft::quorum;
 use crate::model::raft::set::NoMajority;
+use crate::model::snapshot::OurSnapshot;
 
 /// How a member stands, with the evidence. One that is left over is no member any more, and is only
 /// in the [`Roster`].
@@ -78,6 +82,7 @@ pub(crate) struct Members<'a> {
     pub roster: Roster<'a>,
     /// The volumes that have their members' data, sound or not.
     pub with_data: Vec<VolumeId>,
+    pub etcdctl: Etcdctl,
     standings: BTreeMap<Member, Standing>,
     unfinished_change: Option<UnfinishedChange>,
     standstill: Option<Standstill>,
@@ -133,10 +138,12 @@ impl<'a> Members<'a> {
             standings.insert(member.clone(), standing);
             all_with_data.extend(with_data.iter().map(|volume| volume.id.clone()));
         }
+        let snapshots = points.iter().flat_map(|point| &point.snapshots);
         let mut members = Self {
             etcd_cluster: etcd_cluster.clone(),
             roster,
             with_data: all_with_data,
+            etcdctl: Etcdctl::of(snapshots.filter_map(OurSnapshot::found_to_show)),
             standings,
             unfinished_change: None,
             standstill: None,
@@ -161,14 +168,21 @@ impl<'a> Members<'a> {
         members
     }
 
-    /// A volume waits for its node in every rolling update. That is a problem only if the attached
-    /// ones are too few for a quorum.
+    /// A volume waits for its node in every rolling update. That is a problem only if the working
+    /// members on attached volumes are too few for a quorum.
     fn note_detached_volumes(
         &mut self,
         signs: Signs<'_>,
         is_new: impl Fn(&Member, &Volume) -> bool,
     ) {
-        if self.has_quorum_on(Volume::is_attached) {
+        let working = self.working();
+        let serving = self
+            .roster
+            .volumes
+            .iter()
+            .filter(|(member, volume)| working.contains(member) && volume.is_attached());
+        let serving: BTreeSet<&Member> = serving.map(|(member, _)| member).collect();
+        if serving.len() >= quorum(self.standings.len()) {
             return;
         }
         for (member, volume) in &self.roster.volumes {
@@ -283,6 +297,19 @@ impl<'a> Members<'a> {
         matches!(self.quorum(), Quorum::Lost | Quorum::Damaged)
     }
 
+    /// Whether missing, failed or damaged volumes alone are known to have cost the quorum.
+    pub(crate) fn has_lost_quorum_to_volumes(&self) -> bool {
+        match self.quorum() {
+            Quorum::Works => false,
+            Quorum::Lost => self.finding().is_none(),
+            Quorum::Damaged => true,
+            Quorum::Down => {
+                let failed = self.troubles().filter(|trouble| trouble.is_of_volume());
+                !self.can_do_without(self.without_data().len() + failed.count())
+            }
+        }
+    }
+
     /// The most urgent thing to do about them.
     pub(crate) fn need(&self) -> Option<Need> {
         use TroubleKind::{
@@ -315,9 +342,20 @@ impl<'a> Members<'a> {
             let mut standings = self.standings.values();
             standings.any(|standing| matches!(standing, Standing::Lost(useless) if useless.contains(&volume.id)))
         };
+        let diagnosis = Diagnosis {
+            need: self.need()?,
+            finding: self.finding_kind(),
+        };
         Some(Lost {
             remains: Remains::of(self.volumes, &self.etcd_cluster, &members, is_useless),
+            nodes_left_behind: nodes_with_retired_volumes(
+                &self.etcd_cluster,
+                &members,
+                self.volumes,
+            ),
+            etcdctl: self.etcdctl,
             leaves_quorum: !self.needs_recovery(),
+            diagnosis,
             members,
         })
     }

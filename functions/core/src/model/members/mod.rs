@@ -4,6 +4,7 @@
 // The evidence.
 pub(crate) mod data;
 mod evidence;
+pub(crate) mod replacement;
 mod roster;
 mod trouble;
 

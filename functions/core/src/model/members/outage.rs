@@ -2,16 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{links, text};
 
 use super::judgement::{Members, Quorum};
-use super::lost::{Remains, TaggedVolume, join_empty};
+use super::replacement::{Remains, TaggedVolume};
 use super::steps::{
-    against_impairment, is_unstartable, look_at_etcd, observations, read_a_new_point, repair_files,
-    to_repair_files,
+    against_impairment, is_unstartable, observations, read_a_new_point, repair_files,
 };
 use super::trouble::{Cause, Trouble};
 use crate::model::ec2::commands;
@@ -26,12 +25,12 @@ impl Members<'_> {
         }
         let troubles = self.out_of_order();
         if troubles.iter().copied().all(is_unstartable) {
-            return to_repair_files(&self.etcd_cluster, &troubles);
+            return self.to_repair_files(&troubles);
         }
         let mut seen = observations(&troubles);
         if let Some(lost) = self.lost() {
             seen.push(format!(
-                ". Also, the data of {} are lost",
+                ". Also, the data of {} is lost",
                 join(&lost.members)
             ));
         }
@@ -41,15 +40,15 @@ impl Members<'_> {
 
         let mut steps = vec![text![
             seen,
-            ". etcd will have its quorum again, with all its data, when enough of these members \
-             come back. Replace no member until then"
+            ". etcd regains quorum, with all its data, when enough of these members come back. Do \
+             not replace a member until then"
         ]];
         steps.extend(troubles.iter().copied().filter_map(against_impairment));
         if troubles
             .iter()
             .any(|trouble| trouble.kind() != TroubleKind::Impaired)
         {
-            steps.push(look_at_etcd());
+            steps.push(self.look_at_etcd());
             if troubles.iter().copied().any(is_unstartable) {
                 steps.push(repair_files());
             }
@@ -63,17 +62,17 @@ impl Members<'_> {
         let survivors = self.survivors();
         if survivors.is_empty() {
             return text![
-                "No member could start again. If etcd still runs, restart no node, and first save \
-                 its data with `etcdctl snapshot save` (",
-                links::ETCDCTL_ON_A_MASTER,
-                "). ",
+                "No member would survive a restart. If etcd is still running, do not restart any \
+                 node, and first save its data ",
+                self.etcdctl.save(&self.etcd_cluster.name),
+                ". ",
                 self.way_back()
             ];
         }
         let survivors = join(&survivors);
         text![
-            "Restart no node, because a damaged member may still run. A recovery checks that, and \
-             continues from the data of {survivors}. To see what it would do, ",
+            "Do not restart any node, because a damaged member may still be running. A recovery \
+             checks that, and rebuilds etcd from {survivors}. To plan it, ",
             commands::recover(&self.etcd_cluster.cluster)
         ]
     }
@@ -95,17 +94,16 @@ impl Members<'_> {
         } else {
             self.way_without(troubles)
         };
-        text!["Do this step only if they do not come back. ", way]
+        text![Precondition::StillNoQuorum, ", recover without them. ", way]
     }
 
     /// What new nodes would do to it, if too many members are damaged.
     pub(crate) fn would_not_restart(&self) -> Text {
         let name = &self.etcd_cluster.name;
         text![
-            "{name} is damaged, and would have no quorum on the new nodes. If it still runs, first \
-             save its data with `etcdctl snapshot save` (",
-            links::ETCDCTL_ON_A_MASTER,
-            ")"
+            "{name} is damaged, and would have no quorum on the new nodes. If it is still \
+             running, first save its data ",
+            self.etcdctl.save(name)
         ]
     }
 
@@ -129,7 +127,7 @@ impl Members<'_> {
             ..commands::recover(&self.etcd_cluster.cluster)
         };
         text![
-            "To go back to the last sound recovery point, which loses all writes since, ",
+            "To roll back to the last verified recovery point, which loses all later writes, ",
             roll_back
         ]
     }
@@ -160,16 +158,11 @@ impl Members<'_> {
         };
         let names = join(&members);
         let mut steps = vec![
-            text!["Replace the members one after the other. These steps replace {names}"],
-            look_at_etcd(),
+            text!["Replace the members one at a time. These steps replace {names}"],
+            self.look_at_etcd(),
         ];
-        steps.extend(join_empty(
-            members.len(),
-            &remains,
-            &self.etcd_cluster.cluster,
-        ));
-        steps.push(read_a_new_point(&self.etcd_cluster));
-        Text::join(steps, ". ")
+        steps.extend(self.to_replace(&members, &remains));
+        Text::of_steps(steps)
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Shell, Text, Tool, join};
+use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool, join};
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{links, text};
 
 use super::judgement::Members;
-use super::lost::{Remains, join_empty};
+use super::lost::Lost;
+use super::replacement::{Remains, Replacement};
 use super::trouble::{Cause, Trouble};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
@@ -16,6 +17,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
 use crate::model::point::advice::back_up_and_verify;
 use crate::model::point::symptom::Symptom;
+use crate::model::raft::etcdctl;
 
 /// etcd-manager does not sync these files, so they reach the disk late (`writeState`).
 const IF_FIRST_MINUTE: &str = "If all members are healthy, skip to the last step: a snapshot from \
@@ -31,7 +33,16 @@ impl Members<'_> {
 
         let etcd_cluster = &self.etcd_cluster;
         match need {
-            Need::Start => to_start(etcd_cluster, &self.of_kinds(&[Stopped])),
+            Need::Start => {
+                let start = to_start(etcd_cluster, &self.of_kinds(&[Stopped]));
+                let Some(lost) = self.lost().filter(Lost::has_nodes_left_behind) else {
+                    return start;
+                };
+                // The restored members start after the warning, and before etcdctl needs them.
+                let mut steps = lost.while_old_nodes_may_run(etcd_cluster);
+                steps.splice(1..1, start);
+                steps
+            }
             Need::Attach => to_attach(&self.of_kinds(&[Detached])),
             Need::Outage => self.in_an_outage(),
             Need::Enlarge => to_enlarge(etcd_cluster, &self.of_kinds(&[Full])),
@@ -39,10 +50,73 @@ impl Members<'_> {
             Need::Impaired => while_impaired(&self.of_kinds(&[Impaired])),
             Need::Repair => {
                 let troubles = self.of_kinds(&[Damaged, Stalled, Unstartable]);
-                to_repair(etcd_cluster, &troubles, self.volumes)
+                self.to_repair(&troubles)
             }
             _ => Vec::new(),
         }
+    }
+
+    fn to_repair(&self, troubles: &[&Trouble]) -> Vec<Text> {
+        let members: BTreeSet<Member> = troubles
+            .iter()
+            .map(|trouble| trouble.member.clone())
+            .collect();
+        let names = join(&members);
+        let how_to_fix = if troubles.iter().copied().all(is_unstartable) {
+            format!(
+                "{IF_FIRST_MINUTE}. Do not repair the files: the WAL on that volume may no longer \
+                 match the other members'"
+            )
+        } else {
+            "Fix the cause if you can".to_owned()
+        };
+        let mut steps = vec![
+            restore_nothing(troubles),
+            self.look_at_etcd(),
+            text![
+                "{how_to_fix}. The next steps replace {names}. ",
+                Precondition::OthersAreHealthy
+            ],
+        ];
+        let is_useless = |_: &Volume| true;
+        let remains = Remains::of(self.volumes, &self.etcd_cluster, &members, is_useless);
+        steps.extend(self.to_replace(&members, &remains));
+        steps
+    }
+
+    pub(super) fn to_replace(&self, members: &BTreeSet<Member>, remains: &Remains) -> Vec<Text> {
+        let replacement = Replacement {
+            etcd_cluster: &self.etcd_cluster,
+            members,
+            remains,
+            etcdctl: self.etcdctl,
+        };
+        let mut steps = replacement.steps();
+        steps.push(read_a_new_point(&self.etcd_cluster));
+        steps
+    }
+
+    /// Without these members there is no quorum, so none of them can be replaced.
+    pub(super) fn to_repair_files(&self, troubles: &[&Trouble]) -> Vec<Text> {
+        let members = join(troubles.iter().map(|trouble| &trouble.member));
+        vec![
+            text![
+                "etcd-manager cannot start {members}, because the `state` file or the keys are \
+                 empty or damaged. Do not restore: the data is intact. Do not replace a member \
+                 either: the others are too few for quorum"
+            ],
+            text![self.look_at_etcd(), ". ", IF_FIRST_MINUTE],
+            repair_files(),
+            read_a_new_point(&self.etcd_cluster),
+        ]
+    }
+
+    pub(super) fn look_at_etcd(&self) -> Text {
+        text![
+            "Check the members' health, ",
+            self.etcdctl.health(&self.etcd_cluster.name),
+            ". On the node of an unhealthy member, read `/var/log/etcd*.log`"
+        ]
     }
 }
 
@@ -61,8 +135,7 @@ fn to_start(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
 
     let members = join(troubles.iter().map(|trouble| &trouble.member));
     let mut sentences = vec![text![
-        "No node runs for {members}. The volumes still have etcd's data, so a restore would only \
-         lose the newest writes"
+        "No node is running for {members}. Do not restore: the volumes have etcd's newest data"
     ]];
     if !at_zero.is_empty() {
         sentences.push(text![
@@ -73,15 +146,15 @@ fn to_start(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
     }
     if !not_launching.is_empty() {
         sentences.push(text![
-            "See why Auto Scaling has launched no node: ",
+            "See why Auto Scaling has not launched a node: ",
             Text::join(not_launching.into_iter().map(list_activities), ", "),
         ]);
     }
     let has_no_group = |trouble: &&Trouble| trouble.cause == Cause::Stopped(Vec::new());
     if troubles.iter().any(has_no_group) {
         sentences.push(text![
-            "If an Auto Scaling group of the control plane is gone, check that the cluster spec \
-             still lists its member, and let kops make it again: ",
+            "If a control-plane Auto Scaling group is missing, check that the cluster spec still \
+             lists its member, and let kops recreate it: ",
             commands::kops("update", &etcd_cluster.cluster, &["--yes"])
         ]);
     }
@@ -134,21 +207,6 @@ pub(super) fn is_unstartable(trouble: &Trouble) -> bool {
     trouble.kind() == TroubleKind::Unstartable
 }
 
-/// Without these members there is no quorum, so none of them can be replaced.
-pub(super) fn to_repair_files(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
-    let members = join(troubles.iter().map(|trouble| &trouble.member));
-    vec![
-        text![
-            "`verify` found that etcd-manager cannot start {members}, because the file `state` or \
-             the keys are empty or damaged. The data are intact, so restore nothing. Replace no \
-             member either: the others are too few for a quorum"
-        ],
-        text![look_at_etcd(), ". ", IF_FIRST_MINUTE],
-        repair_files(),
-        read_a_new_point(etcd_cluster),
-    ]
-}
-
 pub(super) fn repair_files() -> Text {
     text![
         "On the node of each member that cannot start, repair `state` and the keys (",
@@ -163,12 +221,12 @@ fn to_compact(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> 
     let members = join(troubles.iter().map(|trouble| &trouble.member));
     vec![
         text![
-            "`verify` found etcd's alarm NOSPACE on {members}: the database of {name} has reached \
-             its size limit, and etcd accepts no writes. The data are intact, so restore nothing. \
-             Compact and defragment the database, and then run `etcdctl alarm disarm` (",
+            "etcd has raised its NOSPACE alarm on {members}: the {name} database has reached its \
+             size limit. Do not restore: the data is intact. Compact and defragment the database (",
             links::ETCDS_DATABASE_IS_FULL,
             ")"
         ],
+        text!["Clear the alarm: ", etcdctl::disarm_alarms()],
         read_a_new_point(etcd_cluster),
     ]
 }
@@ -177,7 +235,7 @@ fn while_impaired(troubles: &[&Trouble]) -> Vec<Text> {
     let mut steps = vec![restore_nothing(troubles)];
     steps.extend(troubles.iter().copied().filter_map(against_impairment));
     steps.push(text![
-        "If a volume stays impaired for good, replace its member (",
+        "If a volume does not recover, replace its member (",
         links::ONE_OF_THREE_MEMBERS_IS_LOST,
         ")"
     ]);
@@ -192,14 +250,14 @@ pub(super) fn against_impairment(trouble: &Trouble) -> Option<Text> {
     let Volume { id, zone, .. } = &trouble.volume;
     Some(match impairment {
         Impairment::VolumeAndHost(node) => text![
-            "Look at the AWS Health Dashboard. If {zone} is down, the member comes back with it (",
+            "Check the AWS Health Dashboard. If {zone} is down, the member comes back with it (",
             links::A_ZONE_IS_LOST,
-            "). If only the host is bad, terminate the node, and its group starts another: ",
+            "). If only the host has failed, terminate the node so that its group replaces it: ",
             commands::terminate([node]),
         ],
         Impairment::Volume(VolumeFault::Stalled) => text![
-            "{id} is not lost, and EBS may repair it. Look at its events in the EC2 console, and \
-             at the AWS Health Dashboard"
+            "{id} is not lost, and EBS may repair it. Check its events in the EC2 console, and \
+             the AWS Health Dashboard"
         ],
         Impairment::Volume(VolumeFault::IoDisabled) => text![
             "{id} is not lost. Enable its I/O, and then reboot its node: ",
@@ -228,8 +286,8 @@ fn to_enlarge(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> 
     let EtcdClusterId { cluster, name } = etcd_cluster;
     let members = join(troubles.iter().map(|trouble| &trouble.member));
     let mut steps = vec![text![
-        "`verify` found no room for etcd on the volume of {members}. The data are intact, so \
-         restore nothing, and enlarge the volume"
+        "The volume of {members} is full. Do not restore: the data is intact. Enlarge the volume \
+         instead"
     ]];
     if let Some(size) = troubles
         .iter()
@@ -239,7 +297,7 @@ fn to_enlarge(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> 
     {
         let twice = size.saturating_mul(2);
         steps.push(text![
-            "Set `volumeSize: {twice}` for each member of `{name}` in the cluster's spec: ",
+            "Set `volumeSize: {twice}` for each member of `{name}` in the cluster spec: ",
             commands::kops("edit", cluster, &[]),
         ]);
         steps.push(text![
@@ -264,8 +322,8 @@ fn size_if_not_enlarged(trouble: &Trouble) -> Option<u32> {
 
 fn reboot_the_nodes(troubles: &[&Trouble]) -> Text {
     let mut step = text![
-        "When the volumes have their new size, reboot their nodes, one after the other if etcd \
-         still runs. etcd-manager then grows the file systems (",
+        "When the volumes have their new size, reboot their nodes, one at a time if etcd is still \
+         running. etcd-manager then grows the file systems (",
         links::ETCD_FILLED_ITS_VOLUME,
         ")"
     ];
@@ -285,37 +343,6 @@ fn reboot_the_nodes(troubles: &[&Trouble]) -> Text {
     step
 }
 
-fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Volume]) -> Vec<Text> {
-    let members: BTreeSet<Member> = troubles
-        .iter()
-        .map(|trouble| trouble.member.clone())
-        .collect();
-    let names = join(&members);
-    let when_to_replace = if troubles.iter().copied().all(is_unstartable) {
-        text![
-            IF_FIRST_MINUTE,
-            ". Otherwise the steps between replace {names}. Follow them if all other members are \
-             healthy. Do not repair the files: the log on that volume may no longer fit the logs \
-             of the other members",
-        ]
-    } else {
-        text![
-            "The next steps replace {names}. Follow them only if the fault cannot be repaired, and \
-             all other members are healthy. Otherwise skip to the last step, as after a zone has \
-             come back",
-        ]
-    };
-    let mut steps = vec![
-        restore_nothing(troubles),
-        text![look_at_etcd(), ". ", when_to_replace],
-    ];
-    let is_useless = |_: &Volume| true;
-    let remains = Remains::of(volumes, etcd_cluster, &members, is_useless);
-    steps.extend(join_empty(members.len(), &remains, &etcd_cluster.cluster));
-    steps.push(read_a_new_point(etcd_cluster));
-    steps
-}
-
 /// What was seen of each member.
 pub(super) fn observations(troubles: &[&Trouble]) -> Text {
     let sentences = troubles
@@ -327,15 +354,7 @@ pub(super) fn observations(troubles: &[&Trouble]) -> Text {
 fn restore_nothing(troubles: &[&Trouble]) -> Text {
     text![
         observations(troubles),
-        ". Restore nothing: the other members are a quorum"
-    ]
-}
-
-pub(super) fn look_at_etcd() -> Text {
-    text![
-        "See which members are healthy: `etcdctl endpoint health --cluster` (",
-        links::ETCDCTL_ON_A_MASTER,
-        "). On the node of an unhealthy member, read `/var/log/etcd*.log`"
+        ". Do not restore: the other members are enough for quorum"
     ]
 }
 
@@ -343,8 +362,8 @@ pub(super) fn look_at_etcd() -> Text {
 /// can have its files empty.
 pub(crate) fn read_a_new_point(etcd_cluster: &EtcdClusterId) -> Text {
     text![
-        "Only a newer recovery point shows that the member works again. When the member has run \
-         for two minutes, ",
+        "When the member has been running for two minutes, confirm the fix with a new backup. To \
+         take one, ",
         back_up_and_verify(etcd_cluster),
     ]
 }

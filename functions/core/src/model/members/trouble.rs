@@ -186,6 +186,15 @@ impl Trouble {
         matches!(self.symptom, Some(Symptom::Damaged { .. }))
     }
 
+    /// Whether its volume is damaged or impaired.
+    pub(super) fn is_of_volume(&self) -> bool {
+        self.is_damaged()
+            || matches!(
+                self.cause,
+                Cause::Impaired(Impairment::Volume(_) | Impairment::VolumeAndHost(_))
+            )
+    }
+
     pub(crate) fn report(&self) -> MemberTrouble {
         MemberTrouble {
             member: self.member.to_string(),
@@ -199,21 +208,22 @@ impl Trouble {
         let Volume { id, zone, .. } = &self.volume;
         match &self.cause {
             Cause::Impaired(Impairment::VolumeAndHost(node)) => {
-                format!("EC2 finds {id} and the host of {node} impaired, so {zone} may be down")
+                format!(
+                    "EC2 reports {id} and the host of {node} as impaired, so {zone} may be down"
+                )
             }
             Cause::Impaired(Impairment::Volume(VolumeFault::Stalled)) => {
-                format!("EC2 finds {id} in {zone} impaired")
+                format!("EC2 reports {id} in {zone} as impaired")
             }
             Cause::Impaired(Impairment::Volume(VolumeFault::IoDisabled)) => {
                 format!(
-                    "EBS has disabled the I/O of {id} in {zone}, because its data may be \
-                     inconsistent"
+                    "EBS has disabled I/O for {id} in {zone}, because its data may be inconsistent"
                 )
             }
             Cause::Impaired(Impairment::Node(node)) => {
-                format!("EC2 finds {node} in {zone} impaired")
+                format!("EC2 reports {node} in {zone} as impaired")
             }
-            Cause::Stopped(_) => format!("no node runs with its volume in {zone}"),
+            Cause::Stopped(_) => format!("its node is not running in {zone}"),
             Cause::Detached => format!("no node has attached {id} in {zone}"),
             Cause::Ailing(symptom) => symptom.to_string(),
         }

@@ -15,7 +15,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Precondition, Remedy, Text};
 use etcd_backup_contract::notification::DataReplaced;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -282,15 +282,19 @@ impl Replacement {
         ];
         if self.is_on_new_volumes {
             message.push(text![
-                "If you recreated the cluster, ",
+                Precondition::DeletedOnPurpose,
+                " and created it again, ",
                 accept_deletion(&etcd_cluster.cluster, None),
                 ". "
             ]);
         }
         message.push(text![
-            "If you wanted etcd-manager to restore a backup, ",
+            Precondition::DataReplacedOnPurpose,
+            ", such as by an etcd-manager restore, ",
             accept_data(etcd_cluster),
-            ". Otherwise data has been lost: follow ",
+            ". ",
+            Precondition::DataReplacedByMistake,
+            ", follow ",
             links::ETCD_IS_EMPTY_OR_HAS_OLD_DATA
         ]);
         if let Some(&unread) = self.unread.first() {

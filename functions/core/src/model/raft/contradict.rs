@@ -69,7 +69,8 @@ fn different_cluster_ids(members: &BTreeMap<Member, Position>) -> Option<String>
         }
     }
     Some(format!(
-        "the members have different cluster ids: {}. Was one of them recreated on a blank volume?",
+        "the members have different cluster ids: {} (one may have been recreated on a blank \
+         volume)",
         listed.join(", ")
     ))
 }

@@ -3,6 +3,7 @@
 use etcd_backup_contract::findings::Findings;
 use jiff::Timestamp;
 
+use crate::model::raft::etcdctl::early_version;
 use crate::model::raft::position::{LogEnd, Position, Voters};
 use crate::model::raft::set::PositionUnknown;
 use crate::model::raft::verdict::{Verdict, Verified};
@@ -44,6 +45,7 @@ pub(crate) fn verified(found: &Findings, now: Timestamp) -> Verified {
     let verified = Verified {
         full: found.full,
         database_full: found.database_full,
+        early_version: found.etcd_version.as_deref().and_then(early_version),
         position: position(found).ok(),
         ..Verified::new(found.verdict, now)
     };

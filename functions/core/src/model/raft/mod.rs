@@ -10,6 +10,7 @@
 
 mod agree;
 mod contradict;
+pub(crate) mod etcdctl;
 pub(crate) mod findings;
 mod furthest;
 mod judge;

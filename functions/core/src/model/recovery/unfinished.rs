@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::recover::{Execution, Way};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
@@ -14,6 +14,17 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+
+/// Whether the stack's state machine is working on a cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ExecutionState {
+    /// Step Functions was not asked, or did not respond.
+    Unknown,
+    /// This execution is running.
+    Running(Execution),
+    /// No execution is running. A terminal may still be doing the work.
+    NotRunning,
+}
 
 /// A recovery that is under way.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,38 +91,62 @@ impl Unfinished {
         }
     }
 
+    /// When it started. An undo can come days later, and is timed by its own progress.
+    pub(crate) fn started(&self) -> Timestamp {
+        match self.way {
+            Way::Forward => self.began,
+            Way::Back => self.advanced,
+        }
+    }
+
     /// What is under way, and how to go on.
     #[must_use]
-    pub fn advice(&self) -> Text {
+    pub fn advice(&self, execution: &ExecutionState) -> Text {
         if let Some(why) = &self.why_stuck {
             return text![
-                "A recovery has stopped the control-plane nodes, and cannot go on: {why}. To \
+                "A recovery has stopped the control-plane nodes, and cannot continue: {why}. To \
                  start them on the old volumes, ",
                 commands::go_on(&self.cluster, Way::Back),
             ];
         }
         let what = match self.way {
-            Way::Forward => "A recovery",
-            Way::Back => "The undo of a recovery",
+            Way::Forward => "recovery",
+            Way::Back => "undo of the recovery",
         };
         let began = Slot::at(self.began);
-        let mut advice = text!["{what} began at {began}, and is not finished. "];
+        let state = match execution {
+            ExecutionState::Unknown => "is not finished",
+            ExecutionState::Running(_) => {
+                "is running. Wait for the result, which will be sent to the alarm topic"
+            }
+            ExecutionState::NotRunning => {
+                "has stopped, unless someone is running it in a terminal. It will not continue \
+                 until you act"
+            }
+        };
+        let mut advice = text!["The {what} that started at {began} {state}"];
         if self.may_keep_api_down {
-            advice.push("It stops the control-plane nodes, so the Kubernetes API may be down. ");
+            advice.push(". It stops the control-plane nodes, so the Kubernetes API may be down");
             if self.way == Way::Forward && self.has_old_quorum {
                 let undo = commands::go_on(&self.cluster, Way::Back);
-                advice.push(text!["To take it back, ", undo, ". "]);
+                advice.push(text![". To undo it, ", undo]);
             }
         }
-        let go_on = commands::go_on(&self.cluster, self.way);
-        text![advice, "To go on from any machine, ", go_on]
+        if matches!(execution, ExecutionState::Running(_)) {
+            return advice;
+        }
+        text![
+            advice,
+            ". To continue it, ",
+            commands::go_on(&self.cluster, self.way)
+        ]
     }
 
     /// The same as a warning about one of its etcd clusters.
     pub(crate) fn warning(&self, etcd_cluster: &EtcdClusterId) -> Warning {
         etcd_cluster.warning(
             WarningType::RestoreUnderWay,
-            text!["{etcd_cluster}: ", self.advice()],
+            text!["{etcd_cluster}: ", self.advice(&ExecutionState::Unknown)],
         )
     }
 }

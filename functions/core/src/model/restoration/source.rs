@@ -10,6 +10,7 @@ use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::Roster;
+use crate::model::raft::etcdctl::Etcdctl;
 use crate::model::raft::verdict::Verified;
 use crate::model::snapshot::marks::unpack;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
@@ -108,6 +109,10 @@ impl<'a> Sources<'a> {
             removed: BTreeSet::new(),
             full: None,
         }
+    }
+
+    pub(crate) fn etcdctl(&self) -> Etcdctl {
+        Etcdctl::of(self.members.iter().filter_map(Source::verified))
     }
 
     /// Who is a member today.

@@ -86,12 +86,12 @@ pub(crate) fn keep_higher(settings: &mut VolumeSettings, present: &RecordedVolum
 fn check_type_takes_overrides(volume_type: &str, overrides: &Overrides) -> Result<(), Text> {
     if overrides.iops.is_some() && !takes_iops(volume_type) {
         let why = format!(
-            "a {volume_type} volume has no such setting; only gp3, gp3a, io1, io2 and io2a have it"
+            "{volume_type} volumes have no such setting; only gp3, gp3a, io1, io2 and io2a have it"
         );
         return Err(about(field!(restore.iops), why));
     }
     if overrides.throughput.is_some() && !takes_throughput(volume_type) {
-        let why = format!("a {volume_type} volume has no such setting; only gp3 and gp3a have it");
+        let why = format!("{volume_type} volumes have no such setting; only gp3 and gp3a have it");
         return Err(about(field!(restore.throughput), why));
     }
     Ok(())
@@ -112,7 +112,7 @@ fn iops(
         // Versions up to 0.5 did not record them, and left the choice to EC2.
         None if volume_type == "io2a" && inherited.is_some() => Ok(None),
         None => {
-            let why = format!("is required for a {volume_type} volume");
+            let why = format!("is required for {volume_type} volumes");
             Err(about(field!(restore.iops), why))
         }
     }

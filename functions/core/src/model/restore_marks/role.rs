@@ -132,6 +132,10 @@ impl Volume {
         self.role().is_retired()
     }
 
+    pub(crate) fn retired_at(&self) -> Option<Slot> {
+        Slot::parse(mark(&self.tags, tags::RETIRED_AT)?)
+    }
+
     /// The volume in whose favour this one was retired, unless this one is being deleted.
     pub(crate) fn replacement(&self) -> Option<&str> {
         if self.is_leaving() {

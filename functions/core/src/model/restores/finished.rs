@@ -1,13 +1,13 @@
 //! Restores that are finished, and can still be undone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use etcd_backup_contract::restore::Event;
 
 use super::made::{undo_event, volumes_of_restore};
-use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, MemberRef};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::{self, Membership};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claims;
 use crate::model::restore_marks::retirement::originals;
@@ -25,6 +25,19 @@ pub struct Finished {
     pub is_undo_begun: bool,
     /// The event that undoes it.
     pub undo: Event,
+}
+
+impl Finished {
+    /// When an unfinished undo retired the first of its volumes.
+    pub(crate) fn undo_started(&self, volumes: &[Volume]) -> Option<Slot> {
+        let own = self.undo.volumes.as_ref()?;
+        let is_own = |volume: &&Volume| own.values().any(|id| id == volume.id.as_str());
+        volumes
+            .iter()
+            .filter(is_own)
+            .filter_map(Volume::retired_at)
+            .min()
+    }
 }
 
 /// The finished restores of an etcd cluster, newest first. A restore that replaced no volume leaves
@@ -50,25 +63,6 @@ pub fn finished(etcd_cluster: &EtcdClusterId, volumes: &[Volume]) -> Vec<Finishe
         }
     }
     finished
-}
-
-/// The instances to which a retired volume of one of these members is still attached. The old member
-/// may run on each of them, or come back with its zone.
-pub(crate) fn nodes_with_retired_volumes(
-    etcd_cluster: &EtcdClusterId,
-    members: &BTreeSet<Member>,
-    volumes: &[Volume],
-) -> BTreeSet<InstanceId> {
-    let mut nodes = BTreeSet::new();
-    for volume in volumes {
-        if volume.is_retired()
-            && was_of(volume, etcd_cluster)
-            && former_member(volume, etcd_cluster).is_some_and(|member| members.contains(&member))
-        {
-            nodes.extend(volume.attached_to.iter().cloned());
-        }
-    }
-    nodes
 }
 
 /// For each restore that has replaced a volume of the etcd cluster, by its id: when it did so.
@@ -97,13 +91,6 @@ fn was_of(retired: &Volume, etcd_cluster: &EtcdClusterId) -> bool {
     };
     saved.contains_key(&etcd_cluster.etcd_key())
         && tags::is(&saved, tags::CLUSTER, etcd_cluster.cluster.as_str())
-}
-
-/// The member that a retired volume belonged to.
-fn former_member(retired: &Volume, etcd_cluster: &EtcdClusterId) -> Option<Member> {
-    let saved = originals(&retired.tags)?;
-    let membership = Membership::parse(saved.get(&etcd_cluster.etcd_key())?).ok()?;
-    Some(membership.member)
 }
 
 /// Whether the member has the volume with this id.

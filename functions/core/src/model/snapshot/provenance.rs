@@ -364,7 +364,7 @@ mod tests {
             ),
             (
                 ours().without_tag(tags::RECOVERY_POINT),
-                "`etcd-backup/recovery-point` is missing or cannot be read",
+                "`etcd-backup/recovery-point` tag is missing or cannot be read",
             ),
             (Snapshot { volume, ..ours() }, resized),
             (

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::{backup, links, text};
 
 use crate::model::ec2::ids::Cluster;
+use crate::model::raft::etcdctl;
 
 /// Makes etcd-manager read its commands. It continues a sentence. If a node is away for about 75 s,
 /// the others restore without it, and lock it out.
@@ -24,8 +25,9 @@ pub(crate) fn check_and_take_a_point(cluster: &Cluster) -> Step {
     Step::new(text![
         "Wait until etcd-manager has removed every `_command.json` from the `control/` folder of \
          its store. A leftover command would discard newer writes at a later restart. Check that \
-         `etcdctl member list` shows every member. Two minutes later, to back up the restored \
-         data, ",
+         every member is listed: ",
+        etcdctl::list_members(),
+        ". Two minutes later, to back up the restored data, ",
         Remedy::send(event)
     ])
 }

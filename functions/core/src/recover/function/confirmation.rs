@@ -6,6 +6,8 @@ use etcd_backup_contract::text;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::digest::Digest;
+use crate::model::recovery::history;
+use crate::model::recovery::record::Record;
 use crate::model::restore_marks::id::RestoreId;
 use crate::recover::observed::Observed;
 use crate::recover::proposal::proposed::Proposal;
@@ -60,6 +62,17 @@ impl Confirmation {
         Ok(())
     }
 
+    /// The unfinished recovery that somebody else has started since the plan, if it does exactly what
+    /// was confirmed.
+    #[must_use]
+    pub fn started_by_another(&self, observed: &Observed) -> Option<RestoreId> {
+        let records = observed.records();
+        let other = history::open(&records).filter(|other| other.way() == Way::Forward)?;
+        self.check_age(other.began()).ok()?;
+        let as_own = digest_of_record(&self.id, &self.flags, &self.id, other, observed);
+        (as_own.finish() == self.digest).then(|| other.id.clone())
+    }
+
     /// The refusal of a plan that would now be another.
     #[must_use]
     pub fn outdated(&self) -> Refusal {
@@ -79,10 +92,26 @@ impl Confirmation {
 
 fn digest(id: &RestoreId, flags: &Recover, proposal: &Proposal, observed: &Observed) -> String {
     let record = &proposal.record;
+    let mut digest = digest_of_record(id, flags, &record.id, record, observed);
+    // An undo that was shown as harmless stops nodes and loses writes once its recovery has gone on.
+    if record.way() == Way::Back {
+        digest.text(&proposal.response.stops_nodes);
+        digest.text(&proposal.response.loses_since.is_some());
+    }
+    digest.finish()
+}
+
+fn digest_of_record(
+    id: &RestoreId,
+    flags: &Recover,
+    recovery: &RestoreId,
+    record: &Record,
+    observed: &Observed,
+) -> Digest {
     let mut digest = Digest::new();
     digest.text(id);
     digest.text(flags);
-    digest.text(&record.id);
+    digest.text(recovery);
     for member in record.members() {
         digest.text(member.snapshot);
         for retired in member.old {
@@ -106,10 +135,5 @@ fn digest(id: &RestoreId, flags: &Recover, proposal: &Proposal, observed: &Obser
     for other in &others {
         digest.text(other);
     }
-    // An undo that was shown as harmless stops nodes and loses writes once its recovery has gone on.
-    if record.way() == Way::Back {
-        digest.text(&proposal.response.stops_nodes);
-        digest.text(&proposal.response.loses_since.is_some());
-    }
-    digest.finish()
+    digest
 }

@@ -8,14 +8,14 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::groups::Lifecycle;
 use crate::model::recovery::record::Milestone;
 use crate::model::restore_marks::id::RestoreId;
-use crate::recover::action::{Action, Next, Phase};
+use crate::recover::action::Phase;
 use crate::recover::observed::instances::InstanceState;
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::report::ended::ended;
 use crate::recover::report::response::{of_record, without_record};
 use crate::recover::report::stopped::{StopReason, stopped};
 use crate::recover::run::job::Job;
-use crate::recover::run::next::{next, phase};
+use crate::recover::run::next::{phase, to_adopt};
 
 /// For this long after an undo, the step before may have stopped the nodes once more, because it
 /// had not seen the undo. The next step must then give the groups their sizes back.
@@ -49,6 +49,9 @@ pub fn standing(observed: &Observed, job: &Job, now: Timestamp) -> Standing {
         return Standing::Open;
     };
     if record.is_given_up() {
+        if to_adopt(&record, job.way, &observed.records()).is_some() {
+            return Standing::Open;
+        }
         return Standing::Overtaken("another recovery has superseded this one");
     }
     if job.way == record.way() {
@@ -60,21 +63,17 @@ pub fn standing(observed: &Observed, job: &Job, now: Timestamp) -> Standing {
     Standing::Overtaken("this recovery has been undone")
 }
 
-/// As [`next`], but an execution never goes on with another recovery than its own.
+/// The recovery that an execution works on: its own, or the same one that started at the same time
+/// and has taken its place.
 #[must_use]
-pub fn next_in_execution(
-    observed: &Observed,
-    job: &Job,
-    settings: &Settings,
-    now: Timestamp,
-) -> Next {
-    let mut next = next(observed, job, settings, now);
-    if let Action::Adopt(other) = &next.action {
-        next.action = Action::stop(text![
-            "someone started an identical recovery, {other}, so this one was abandoned"
-        ]);
+pub fn worked_on(observed: &Observed, own: &RestoreId, way: Way) -> RestoreId {
+    if let Some(record) = observed.record(own)
+        && record.is_given_up()
+        && let Some(other) = to_adopt(&record, way, &observed.records())
+    {
+        return other;
     }
-    next
+    own.clone()
 }
 
 /// The response about an execution that has not ended.

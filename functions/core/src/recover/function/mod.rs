@@ -9,6 +9,6 @@ mod limit;
 
 pub use asked::Asked;
 pub use confirmation::Confirmation;
-pub use execution::{Standing, end_without_result, next_in_execution, nodes, running, standing};
+pub use execution::{Standing, end_without_result, nodes, running, standing, worked_on};
 pub use known::Known;
 pub use limit::{check_size, out_of_time};

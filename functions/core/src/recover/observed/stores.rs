@@ -10,7 +10,8 @@ pub struct ControlFiles {
     /// Its place: `s3://…`.
     pub place: String,
     /// The same with placeholders for the two names, as the setting `STORE` has it.
-    pub template: String,
+    /// `None` if `export` already has this setting, as it does in the stack.
+    pub template: Option<String>,
     /// Its bucket.
     pub bucket: String,
     /// The marker and the commands.

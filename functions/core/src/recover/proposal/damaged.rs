@@ -75,7 +75,8 @@ pub(super) fn logs_at_rest<'c>(
 fn lacks_probes(members: &Members<'_>, volume: &VolumeId) -> Refusal {
     let message = text![
         "EC2 has not completed the two temporary snapshots of {volume} needed to confirm that \
-         etcd is not accepting writes. Skip this check only if you know that etcd is down. ",
+         etcd is not accepting writes. Proceed without the damaged members only if you know that \
+         etcd is down. ",
         members.way_without(&members.damaged()),
         ". To wait for the snapshots instead, ",
         Remedy::again()

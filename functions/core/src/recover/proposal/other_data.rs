@@ -1,7 +1,7 @@
 //! Refuses to choose by itself where the newest point may not have the data that the operator
 //! wants. She then names a time.
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Precondition, Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::recover::{Recover, Way};
@@ -74,7 +74,9 @@ pub(super) fn refuse_if_data_were_replaced(
             replacement.before, replacement.after
         ),
         how_to_accept(points, &replacement),
-        ". Otherwise ",
+        ". ",
+        Precondition::DataReplacedByMistake,
+        ", ",
         field!(recover.at),
         " must specify which data you want. ",
         "For the newest point, ",
@@ -87,8 +89,10 @@ pub(super) fn refuse_if_data_were_replaced(
 
 fn how_to_accept(points: &Points<'_>, replacement: &Replacement) -> Text {
     let etcd_cluster = &points.etcd_cluster;
-    let mut advice =
-        text!["If that was intended, accept the new data, and a recovery will keep it. "];
+    let mut advice = text![
+        Precondition::DataReplacedOnPurpose,
+        ", accept the new data, and a recovery will keep it. "
+    ];
     // `backup` reads no snapshot, and this run writes no verdict.
     for point in &points.all {
         let slot = point.slot;

@@ -18,7 +18,7 @@ use crate::model::ec2::ids::EtcdCluster;
 use crate::model::point::removal;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record};
-use crate::model::recovery::unfinished::Unfinished;
+use crate::model::recovery::unfinished::{ExecutionState, Unfinished};
 use crate::model::restore_marks::id::RestoreId;
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::outage::Outage;
@@ -120,7 +120,7 @@ fn refuse_if_it_needs_its_undo(proposer: &Proposer<'_>, record: &Record) -> Resu
     }
     let message = text![
         "the last recovery is not finished. ",
-        Unfinished::of(record, volumes).advice()
+        Unfinished::of(record, volumes).advice(&ExecutionState::Unknown)
     ];
     Err(Refusal::new(RefusalKind::RestoreInProgress, message))
 }
@@ -203,7 +203,7 @@ fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
             ". "
         ]);
     }
-    message.push(Unfinished::of(record, volumes).advice());
+    message.push(Unfinished::of(record, volumes).advice(&ExecutionState::Unknown));
     Refusal::new(RefusalKind::RestoreInProgress, message)
 }
 

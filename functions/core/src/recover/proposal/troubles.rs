@@ -9,7 +9,7 @@ use etcd_backup_contract::text;
 use super::proposed::NoProposal;
 use super::proposer::Proposer;
 use super::target::Target;
-use crate::model::members::{Members, read_a_new_point};
+use crate::model::members::Members;
 
 /// Says what `status` says about the most urgent of these etcd clusters.
 pub(super) fn refuse_if_in_trouble(
@@ -23,6 +23,14 @@ pub(super) fn refuse_if_in_trouble(
             continue;
         }
         points.read_the_newest()?;
+        // The steps for another etcd cluster could start a node in a zone that was left behind.
+        if members
+            .lost()
+            .is_some_and(|lost| lost.has_nodes_left_behind())
+            && let Some((_, message)) = remedy(members)
+        {
+            return Err(Refusal::new(RefusalKind::NothingLost, message).into());
+        }
         remedies.extend(remedy(members));
     }
     match remedies.into_iter().min_by_key(|(need, _)| *need) {
@@ -39,15 +47,10 @@ pub(super) fn remedy(members: &Members<'_>) -> Option<(Need, Text)> {
         && let Some(lost) = members.lost()
     {
         let names = join(&lost.members);
-        let advice = lost
-            .advice(&etcd_cluster.cluster)
-            .and(Some(read_a_new_point(etcd_cluster)));
-        return Some((
-            need,
-            text!["{etcd_cluster} has lost only {names}, so ", advice],
-        ));
+        let steps = Text::of_steps(lost.steps(etcd_cluster));
+        return Some((need, text!["{etcd_cluster} has lost only {names}. ", steps]));
     }
-    let steps = Text::join(members.steps(need), ". ");
+    let steps = Text::of_steps(members.steps(need));
     Some((
         need,
         text!["{etcd_cluster} has enough volumes for quorum. ", steps],

@@ -8,12 +8,14 @@ use etcd_backup_contract::{objects, text};
 
 use super::newer_backups::restore_newer_backups;
 use super::workers::replace_workers;
-use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
 use crate::model::kops::spec::larger_in_spec;
 use crate::model::kops::terraform;
-use crate::model::members::lost::{Remains, join_empty};
+use crate::model::members::replacement::{Remains, Replacement};
+use crate::model::raft::etcdctl::Etcdctl;
+use crate::model::raft::findings::verified;
 use crate::model::recovery::record::{Record, RecordedMember};
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
@@ -166,11 +168,7 @@ fn update_terraform(observed: &Observed, record: &Record) -> Step {
             commands
         ]);
     }
-    Step::new(
-        "If Terraform manages this cluster, import the volumes into its state. In a terminal, \
-         --verbose shows how",
-    )
-    .with(commands)
+    Step::new("If Terraform manages this cluster, import the volumes into its state").with(commands)
 }
 
 /// One step for each restored member that etcd-manager cannot start. The others have elected a
@@ -206,7 +204,13 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
         steps.push(Step::new(text![
             "Replace member {member} of {name}, which cannot start. Do not repair its files: its \
              log may no longer match the other members' logs. ",
-            Text::join(join_empty(members.len(), &remains, &record.cluster), ". "),
+            how_to_replace(
+                observed,
+                record,
+                &member_ref.etcd_cluster,
+                &members,
+                &remains
+            ),
         ]));
     }
     steps
@@ -224,11 +228,33 @@ fn replace_left_out_members(observed: &Observed, record: &Record) -> Vec<Step> {
         let remains = Remains::of(&observed.volumes, &observed.id_of(name), &members, |_| {
             false
         });
-        let how = join_empty(members.len(), &remains, &record.cluster);
+        let how = how_to_replace(observed, record, &observed.id_of(name), &members, &remains);
         steps.push(Step::new(text![
             "Replace {names} of {name}, which did not get a volume. ",
-            Text::join(how, ". ")
+            how
         ]));
     }
     steps
+}
+
+fn how_to_replace(
+    observed: &Observed,
+    record: &Record,
+    etcd_cluster: &EtcdClusterId,
+    members: &BTreeSet<Member>,
+    remains: &Remains,
+) -> Text {
+    let verdicts = record
+        .members()
+        .into_iter()
+        .filter(|member| member.member_ref.etcd_cluster == *etcd_cluster)
+        .filter_map(|member| observed.found.get(member.snapshot))
+        .map(|found| verified(found, record.began()));
+    let replacement = Replacement {
+        etcd_cluster,
+        members,
+        remains,
+        etcdctl: Etcdctl::of(verdicts),
+    };
+    Text::of_steps(replacement.steps())
 }

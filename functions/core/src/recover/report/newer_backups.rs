@@ -79,10 +79,10 @@ fn how_to_write_the_command(observed: &Observed, name: &EtcdCluster, backup: &st
     }
     how.push("If you apply the plan, do not restart anything yet. For the plan, ");
     // `export` does not take the store from `KOPS_STATE_STORE`.
-    if let Some(store) = store {
+    if let Some(template) = store.and_then(|store| store.template.as_ref()) {
         let setting = Part::Setting {
             name: variable::STORE.name.to_owned(),
-            value: store.template.clone(),
+            value: template.clone(),
         };
         how.push(text![setting, " and "]);
     }

@@ -14,6 +14,7 @@ use super::undo::undo;
 use crate::model::recovery::consistency::LAG;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, Record};
+use crate::model::restore_marks::id::RestoreId;
 use crate::recover::action::{Action, AwsCall, Due, Next, Phase, call_all};
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::probes;
@@ -129,18 +130,25 @@ fn give_up_all_but_one(run: Run<'_>, records: &[Record]) -> Due {
     call_all(losers.map(|loser| AwsCall::Record(loser.milestone_tags(Milestone::Ended, run.now))))
 }
 
+/// The recovery that has won over `own`, if it does exactly the same.
+pub(in crate::recover) fn to_adopt(
+    own: &Record,
+    way: Way,
+    records: &[Record],
+) -> Option<RestoreId> {
+    let other = history::last(records)?;
+    let is_the_same = other.restores_the_same(own) && other.way() == way;
+    // One that began long before or after is another recovery to the same point, and no rival.
+    let is_recent = own.began().duration_since(other.began()).abs() < PATIENCE;
+    (is_the_same && is_recent && !other.is_given_up()).then(|| other.id.clone())
+}
+
 /// The run's record was given up. If the one that has won does just what the operator has
 /// confirmed, the run goes on with that.
 fn yield_to_the_other(run: Run<'_>, records: &[Record]) -> Due {
-    let own = run.record;
     run.volumes().withdraw_strays()?;
-    if let Some(other) = history::last(records) {
-        let is_the_same = other.restores_the_same(own) && other.way() == run.job.way;
-        // One that began long before is an earlier recovery to the same point, and no rival.
-        let is_recent = own.began().duration_since(other.began()) < PATIENCE;
-        if is_the_same && is_recent && !other.is_given_up() {
-            return Err(Action::Adopt(other.id.clone()));
-        }
+    if let Some(other) = to_adopt(run.record, run.job.way, records) {
+        return Err(Action::Adopt(other));
     }
     Err(Action::stop(
         "someone started another recovery of this cluster, so this one was abandoned",

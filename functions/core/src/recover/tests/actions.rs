@@ -129,7 +129,7 @@ fn no_node_is_stopped_until_all_is_ready() {
             what: "a volume is not ready",
             after: "record volumes",
             change: |_| {},
-            then: "wait: EC2 is making",
+            then: "wait: EC2 is creating",
         },
         Row {
             what: "all volumes are ready",
@@ -144,7 +144,7 @@ fn no_node_is_stopped_until_all_is_ready() {
                 world.never(Never::VolumeIsMade, "b");
                 world.pass_minutes(21);
             },
-            then: "stop: after 20 minutes, EC2 is making vol-new-main-b in eu-central-1b",
+            then: "stop: after 20 minutes, EC2 is creating vol-new-main-b in eu-central-1b",
         },
         Row {
             what: "a volume has failed",
@@ -174,7 +174,7 @@ fn no_node_is_stopped_until_all_is_ready() {
                 world.pass_minutes(1);
                 a_command_waits(world);
             },
-            then: "stop: a command for etcd-manager waits",
+            then: "stop: an etcd-manager command is pending",
         },
         Row {
             what: "somebody has attached a new volume",
@@ -185,7 +185,7 @@ fn no_node_is_stopped_until_all_is_ready() {
                     .attached_to
                     .push(node("i-other"));
             },
-            then: "stop: somebody else has attached vol-new-main-a to i-other",
+            then: "stop: someone else has attached vol-new-main-a to i-other",
         },
         Row {
             what: "an old volume is on another instance",
@@ -203,7 +203,7 @@ fn no_node_is_stopped_until_all_is_ready() {
                 world.aws.snapshots.clear();
                 world.pass_minutes(2);
             },
-            then: "stop: the recovery's record is gone",
+            then: "stop: the recovery record is gone",
         },
     ];
     check(&rows, World::of_three, &roll_back());
@@ -296,7 +296,7 @@ fn the_second_stage_waits_for_a_leader_and_no_new_node_is_stopped() {
             what: "a command has appeared in the store",
             after: "untag vol-new",
             change: a_command_waits,
-            then: "stop: a command for etcd-manager waits",
+            then: "stop: an etcd-manager command is pending",
         },
         Row {
             what: "kops runs after the cut",
@@ -355,7 +355,7 @@ fn the_second_stage_waits_for_a_leader_and_no_new_node_is_stopped() {
             what: "the first probes came before the election",
             after: "probe vol-new",
             change: |world| world.pass_seconds(5),
-            then: "wait: member b of main has seen no leader",
+            then: "wait: member b of main has not seen a leader",
         },
     ];
     check(&rows, World::of_three, &roll_back());
@@ -419,6 +419,6 @@ fn a_recovery_stops_when_somebody_has_begun_its_undo() {
     world.run_until(&undo(), "record undo");
     assert_eq!(
         run.next_in_words(&mut world),
-        "stop: somebody has begun to undo this recovery"
+        "stop: someone has started to undo this recovery"
     );
 }

@@ -40,7 +40,7 @@ fn a_run_that_gives_up_before_the_cut_gives_the_groups_their_sizes_back() {
             "{never:?}"
         );
         assert!(
-            words(&response).contains("So the recovery was withdrawn"),
+            words(&response).contains("The recovery was withdrawn"),
             "{}",
             words(&response)
         );
@@ -93,18 +93,18 @@ fn a_run_that_gives_up_starts_no_node_unless_that_is_safe() {
         world.volume("vol-new-main-b").tags.extend(tags);
     };
     for (change, why) in [
-        (a_command_waits, "a command for etcd-manager waits"),
+        (a_command_waits, "an etcd-manager command is pending"),
         (
             a_new_volume_is_live,
-            "somebody has given a member its new volume",
+            "someone has switched a member to its new volume",
         ),
         (
             |world| world.lose("main", &["b", "c"]),
-            "the members of main that have their old volumes are too few",
+            "too few members of main have their old volumes",
         ),
         (
             |world| world.lose("events", &["b", "c"]),
-            "the members of events that have their old volumes are too few",
+            "too few members of events have their old volumes",
         ),
     ] {
         let mut world = World::new(&["a", "b", "c"], &["events", "main"]);
@@ -229,7 +229,7 @@ fn slow_probes_neither_hide_a_dead_etcd_nor_blame_a_healthy_one() {
         world.never(Never::EtcdStarts, "c");
         let said = words(&world.recover(&roll_back()));
         assert!(
-            said.contains("member b of main has seen no leader") && said.contains("--again"),
+            said.contains("member b of main has not seen a leader") && said.contains("--again"),
             "{seconds} s: {said}"
         );
         assert!(
@@ -242,7 +242,7 @@ fn slow_probes_neither_hide_a_dead_etcd_nor_blame_a_healthy_one() {
     let mut world = with_an_earlier_point(720);
     let said = words(&world.recover(&roll_back()));
     assert!(
-        said.contains("EBS is copying the probe") && !said.contains("--again"),
+        said.contains("EBS is copying temporary snapshot") && !said.contains("--again"),
         "{said}"
     );
     // One more run for each stage.
@@ -259,7 +259,7 @@ fn a_group_must_add_its_new_node_to_the_load_balancer() {
         .insert("AddToLoadBalancer".to_owned());
     let said = words(&world.recover(&roll_back()));
     assert!(
-        said.contains("add no node to the API's load balancer")
+        said.contains("not register nodes with the API load balancer")
             && said.contains("--scaling-processes AddToLoadBalancer`"),
         "{said}"
     );
@@ -278,7 +278,7 @@ fn an_undo_between_the_stages_says_that_a_node_which_does_not_end_may_cost_the_q
     };
     let (said, served) = stuck_after("set a to 1", Never::NodeEnds);
     assert!(
-        said.contains("may have no quorum until you go on") && said.contains("--force"),
+        said.contains("may not have quorum until you continue") && said.contains("--force"),
         "{said}"
     );
     assert_eq!(served, "vol-new-main-b");

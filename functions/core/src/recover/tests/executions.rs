@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::operator::{roll_back, settings, undo};
 use super::world::World;
-use crate::recover::function::{Known, Standing, next_in_execution, standing};
+use crate::recover::function::{Known, Standing, standing, worked_on};
 use crate::recover::{Action, Observed, next};
 
 #[test]
@@ -35,7 +35,7 @@ fn the_next_step_knows_all_findings_and_a_record_that_its_listing_lacks() {
 }
 
 #[test]
-fn it_does_not_go_on_with_a_rival_that_a_command_would_adopt() {
+fn it_continues_with_the_same_recovery_that_started_a_moment_earlier() {
     let mut world = World::of_three();
     let rival = world.proposal(&roll_back());
     world.pass_seconds(1);
@@ -43,10 +43,15 @@ fn it_does_not_go_on_with_a_rival_that_a_command_would_adopt() {
     world.confirm(&rival);
     run.take_steps(&mut world, 1);
 
-    let of_command = next(&world.aws, &run.job, &settings(), world.now);
-    assert_eq!(of_command.action, Action::Adopt(rival.record.id));
-    let of_execution = next_in_execution(&world.aws, &run.job, &settings(), world.now);
-    assert!(matches!(of_execution.action, Action::Stop { .. }));
+    assert_eq!(standing(&world.aws, &run.job, world.now), Standing::Open);
+    assert_eq!(
+        worked_on(&world.aws, &run.job.id, run.job.way),
+        rival.record.id
+    );
+    assert_eq!(
+        next(&world.aws, &run.job, &settings(), world.now).action,
+        Action::Adopt(rival.record.id)
+    );
 }
 
 #[test]

@@ -162,7 +162,7 @@ fn the_groups_and_the_stores_must_be_fit() {
             what: "a group launches nothing",
             change: |world| world.group("b").suspended = ["Launch".to_owned()].into(),
             request: roll_back(),
-            then: "NodesNotReplaceable: b.masters.k8s.example.com would replace no instance",
+            then: "NodesNotReplaceable: b.masters.k8s.example.com would not replace instances",
         },
         Row {
             what: "a launch template is gone",
@@ -186,7 +186,7 @@ fn the_groups_and_the_stores_must_be_fit() {
             change: |world| world.write_spec("main", "3.4.13"),
             request: roll_back(),
             then: "StoreNotEtcdManagers: the spec in s3://state/k8s.example.com/backups/etcd/main \
-                   names etcd 3.4.13",
+                   specifies etcd 3.4.13",
         },
         Row {
             what: "nobody knows the store",
@@ -195,7 +195,7 @@ fn the_groups_and_the_stores_must_be_fit() {
                 lacks_store: true,
                 ..roll_back()
             },
-            then: "StoreNotEtcdManagers: the location of etcd-manager's store is not known",
+            then: "StoreNotEtcdManagers: cannot check etcd-manager's store",
         },
     ]);
 }

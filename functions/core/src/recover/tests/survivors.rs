@@ -133,8 +133,7 @@ fn the_survivor_keeps_its_volume_and_starts_with_one_other_member() {
     );
     let place = |words: &str| run.log.iter().position(|done| done == words).unwrap();
     assert!(place("snapshot vol-old-main-c") < place("tag vol-new-main-b"));
-    let workers =
-        "can stay, unless the Kubernetes API still took writes after 2026-11-23T02:29:00Z";
+    let workers = "can stay, unless the Kubernetes API accepted writes after 2026-11-23T02:29:00Z";
     assert!(words(&response).contains(workers), "{}", words(&response));
 }
 
@@ -152,9 +151,9 @@ fn a_dry_run_takes_no_probe_and_says_what_happens_otherwise() {
     );
     assert_eq!(
         response.unchecked[0],
-        format!("whether etcd can continue from vol-blank-main-a, {SURVIVOR}")
+        format!("whether etcd can be rebuilt from vol-blank-main-a, {SURVIVOR}")
     );
-    let otherwise = format!("If it cannot, it goes back to the recovery point of {POINT}");
+    let otherwise = format!("If it cannot, it is rolled back to recovery point {POINT}");
     assert!(
         words(&response).contains(&otherwise),
         "{}",
@@ -211,7 +210,7 @@ fn if_the_survivor_fails_all_go_back_to_the_point_and_the_proposal_says_why() {
     let mut world = World::of_three();
     world.lose("main", &["b", "c"]);
     let said = words(&world.proposal(&Request::default()).response);
-    let why = "main cannot continue from a survivor: member a has less data than member b";
+    let why = "main cannot be rebuilt from a survivor: member a has less data than member b";
     assert!(said.contains(why), "{said}");
     let mut run = world.begin(&Request::default());
     assert_eq!(
@@ -262,7 +261,7 @@ fn a_member_that_no_point_has_gets_no_volume_and_is_replaced_afterwards() {
     );
     assert_eq!(world.served("main"), [SURVIVOR, "vol-new-main-a"]);
     assert!(world.volume(blank.as_str()).is_retired());
-    assert!(words(&response).contains("Replace b of main, which got no volume"));
+    assert!(words(&response).contains("Replace b of main, which did not get a volume"));
 }
 
 #[test]
@@ -283,7 +282,7 @@ fn a_member_that_has_joined_on_a_blank_volume_since_the_last_point_is_a_survivor
         assert_eq!(response.outcome, outcome, "{}", words(&response));
         match outcome {
             Outcome::Recovered => assert_eq!(continued_from(&response), "a"),
-            _ => assert!(words(&response).contains("has not lost its quorum")),
+            _ => assert!(words(&response).contains("has not lost quorum")),
         }
     }
 }
@@ -304,7 +303,9 @@ fn a_probe_that_never_completes_leaves_the_choice_to_the_operator() {
     world.make_blank("a");
     world.never(Never::ProbeCompletes, "c");
     let response = world.recover(&Request::default());
-    assert!(words(&response).contains("may have survived, but has no completed probe"));
+    assert!(
+        words(&response).contains("may have survived, but has no completed temporary snapshot")
+    );
     assert_eq!(world.sizes(), [1, 1, 1]);
     let back = world.proposal(&way_back(&response)).response;
     assert_eq!(continued_from(&back), "");
@@ -381,7 +382,7 @@ fn a_member_that_dies_after_the_election_is_not_called_running() {
     let response = run.finish(&mut world);
     assert_eq!(response.outcome, Outcome::Stopped);
     assert!(
-        words(&response).contains("member b of main has"),
+        words(&response).contains("member b of main had a leader, but its log has not grown"),
         "{}",
         words(&response)
     );
@@ -480,7 +481,7 @@ fn a_volume_that_a_roll_back_has_discarded_is_no_survivor() {
         "{said}"
     );
     assert!(
-        said.contains("so `at` must say which data you want"),
+        said.contains("so `at` must specify which data you want"),
         "{said}"
     );
 }
@@ -556,7 +557,7 @@ fn a_backup_that_is_later_than_the_survivors_data_shows_that_the_workers_must_go
     assert!(said.contains("had probably fallen behind"), "{said}");
     let said = words(&world.recover(&Request::default()));
     assert!(
-        said.contains("Replace the worker nodes. They remember"),
+        said.contains("Replace the worker nodes. They have cached"),
         "{said}"
     );
 }

@@ -45,7 +45,7 @@ fn a_newer_point_with_only_a_sound_quorum_is_named_with_its_plan() {
         let said = words(&response);
         assert!(
             said.contains(&format!(
-                "In the point of {NEWEST}, the members a, b are a sound quorum"
+                "In recovery point {NEWEST}, members a, b form a usable quorum"
             )),
             "{said}"
         );
@@ -60,7 +60,7 @@ fn a_newer_point_with_only_a_sound_quorum_is_named_with_its_plan() {
             .response,
     );
     assert!(
-        said.contains("1 newer recovery point") && !said.contains("sound quorum"),
+        said.contains("1 newer recovery point") && !said.contains("usable quorum"),
         "{said}"
     );
 }

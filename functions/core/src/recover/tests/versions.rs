@@ -49,7 +49,7 @@ fn the_operator_sees_both_versions_before_etcd_manager_upgrades_the_restored_dat
     let said = words(&upgraded().proposal(&roll_back()).response);
     assert!(
         said.contains(
-            "main has etcd 3.5, and its store's spec names 3.6.12. etcd-manager will upgrade"
+            "main has etcd 3.5, but its store's spec specifies 3.6.12. etcd-manager will upgrade"
         ),
         "{said}"
     );
@@ -70,7 +70,7 @@ fn an_undo_is_refused_while_the_spec_is_older_than_the_old_volumes() {
         let response = world.recover(&undo());
         assert_eq!(response.outcome, Outcome::Refused, "{}", words(&response));
         assert!(
-            words(&response).contains("names etcd 3.5.16, and the old volumes have 3.6"),
+            words(&response).contains("specifies etcd 3.5.16, but the old volumes have 3.6"),
             "{}",
             words(&response)
         );
@@ -122,7 +122,7 @@ fn an_etcd_cluster_that_only_starts_again_must_fit_its_spec_too() {
             words(&response)
         );
         assert!(
-            words(&response).contains("names etcd 3.5.16, and the volumes of events have 3.6"),
+            words(&response).contains("specifies etcd 3.5.16, but the volumes of events have 3.6"),
             "{}",
             words(&response)
         );

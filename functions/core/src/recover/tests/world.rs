@@ -221,7 +221,7 @@ impl World {
         }
         let store = ControlFiles {
             place: format!("s3://state/{CLUSTER}/backups/etcd/{etcd}"),
-            template: "s3://state/{cluster}/backups/etcd/{etcd_cluster}".to_owned(),
+            template: Some("s3://state/{cluster}/backups/etcd/{etcd_cluster}".to_owned()),
             bucket: "state".to_owned(),
             control: Control {
                 has_spec: true,

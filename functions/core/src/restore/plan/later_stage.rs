@@ -119,8 +119,8 @@ fn first_stage_is_not_up(reasons: &[String]) -> Refusal {
     let reasons = reasons.join("; ");
     let message = text![
         "the first-stage members must be running and healthy before the others can join: \
-         {reasons}. Start their control-plane nodes, wait until `etcdctl endpoint health \
-         --cluster` reports each as healthy, and ",
+         {reasons}. Start their control-plane nodes, wait until etcdctl reports each as healthy, \
+         and ",
         Remedy::again(),
         "; or set ",
         field!(restore.allow_unattached),

@@ -12,11 +12,14 @@ impl RestorePlan {
     /// The steps before and after the apply. There are none if something else has to be decided
     /// first. But if lost members can join the others empty, that comes first.
     pub(crate) fn next_steps(&self) -> Steps {
-        let cluster = &self.etcd_cluster.cluster;
         let can_join_empty: Option<&Lost> = self.lost.as_ref().filter(|lost| lost.leaves_quorum());
         if !self.only_waits_for_masters() {
             return match can_join_empty {
-                Some(lost) => instead_of_a_restore(lost.steps(cluster)),
+                Some(lost) => lost
+                    .steps(&self.etcd_cluster)
+                    .into_iter()
+                    .map(Step::new)
+                    .collect(),
                 None => Steps::default(),
             };
         }
@@ -24,8 +27,8 @@ impl RestorePlan {
         if let Some(lost) = can_join_empty {
             let step = Step::new("Follow the next steps only if you need to roll etcd back");
             steps.push(step.with(text![
-                "If you do not need a rollback, ",
-                lost.advice(cluster)
+                "Otherwise: ",
+                Text::of_steps(lost.steps(&self.etcd_cluster))
             ]));
         }
         let made = self.made();
@@ -59,14 +62,6 @@ impl RestorePlan {
         self.steps_before
             .insert(pause.unwrap_or_default(), PlannedStep::Worded(ask));
     }
-}
-
-/// The advice for lost members as steps. Its first piece continues a sentence.
-fn instead_of_a_restore(mut advice: Vec<Text>) -> Steps {
-    if let Some(first) = advice.first_mut() {
-        *first = text!["Unless you need to roll etcd back, ", &*first];
-    }
-    advice.into_iter().map(Step::new).collect()
 }
 
 /// The steps before and after the apply, as the functions say them.

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::{links, text};
 
 use crate::model::ec2::commands;
+use crate::model::raft::etcdctl::Etcdctl;
 use crate::model::raft::quorum;
 use crate::restore::selection::selected::{RollBack, Selection};
 
@@ -19,7 +20,7 @@ pub(super) fn refresh_clients(selection: &Selection<'_>) -> Vec<Step> {
     }
     let mut steps = vec![replace_nodes(selection)];
     if sources.etcd_cluster.name.as_str() == MAIN {
-        steps.push(remove_leases());
+        steps.push(remove_leases(sources.etcdctl()));
     }
     steps.push(restart_outside_clients());
     steps
@@ -51,11 +52,11 @@ fn how_far_back(selection: &Selection<'_>) -> String {
     format!("{etcd_cluster} rolls back to {moment}, and anything written after that is lost")
 }
 
-fn remove_leases() -> Step {
-    Step::new(
-        "If API servers recorded in the recovery point no longer exist, remove their addresses: \
-         `etcdctl del --prefix /registry/masterleases/`",
-    )
+fn remove_leases(etcdctl: Etcdctl) -> Step {
+    Step::new(text![
+        "If API servers from the recovery point no longer exist, remove their addresses: ",
+        etcdctl.delete_prefix("/registry/masterleases/")
+    ])
     .with("Each running API server then writes its own address again")
 }
 

@@ -7,12 +7,13 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Step, join};
+use etcd_backup_contract::advice::{Step, Text, join};
 use etcd_backup_contract::{links, text};
 
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, InstanceId, Member, Zone};
 use crate::model::ec2::volume::Volume;
+use crate::model::raft::etcdctl;
 use crate::model::restoration::member_plan::MemberPlans;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
 
@@ -113,10 +114,15 @@ impl<'a> LeftBehind<'a> {
         }
         let members = join(self.emptied.iter().copied());
         let step = Step::new(text![
-            "As soon as the restored members respond, remove {members} from etcd: run `etcdctl \
-             member list`, then `etcdctl member remove <id>` (",
+            "As soon as the restored members respond, remove {members} from etcd (",
             links::ETCDCTL_ON_A_MASTER,
-            ")",
+            "): ",
+            etcdctl::list_members(),
+            ", ",
+            Text::join(
+                self.emptied.iter().copied().map(etcdctl::remove_member),
+                ", "
+            )
         ]);
         Some(step.with(
             "Otherwise its old etcd joins them when its zone comes back, and the members can end \

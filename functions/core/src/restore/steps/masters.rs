@@ -138,7 +138,11 @@ fn stop_groups(masters: &[&Master]) -> Option<Step> {
 }
 
 /// A step that says `what` to start, with the commands that start these masters.
-fn start(mut what: Text, masters: &[&Master]) -> Step {
+fn start(what: Text, masters: &[&Master]) -> Step {
+    let mut what = text![
+        "First restore any other lost etcd cluster of this cluster. ",
+        what
+    ];
     let mut commands: Vec<Shell> = instances_by_group(masters)
         .into_keys()
         .map(|group| resize(group, RUNNING_SIZE))

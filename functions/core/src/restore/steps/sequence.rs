@@ -12,13 +12,14 @@ use super::left_behind::LeftBehind;
 use super::masters::Masters;
 use super::planned::PlannedStep;
 use super::terraform::Terraform;
-use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::members::lost;
+use crate::model::members::replacement::{Remains, Replacement};
 use crate::model::point::advice::verify_event;
 use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::member_plan::MemberPlans;
+use crate::model::restoration::source::Sources;
 use crate::model::restoration::stages::Stages;
 use crate::restore::observed::Observed;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
@@ -159,10 +160,7 @@ impl CutOver<'_> {
             // The steps for the clients replace all nodes. Until the empty members have joined,
             // replacing one master would cost the quorum.
             steps.extend(self.hand_back_to_kops());
-            steps.push(PlannedStep::Worded(join_empty(
-                &self.etcd_cluster().cluster,
-                emptied,
-            )));
+            steps.push(PlannedStep::Worded(join_empty(&self.selection.sources)));
             steps.extend(clients);
         }
         steps.extend(worded(keep_retired_volumes(self.plans)));
@@ -179,16 +177,20 @@ impl CutOver<'_> {
             if self.request.allows(Allow::Attached) {
                 steps.extend(worded(self.wait_until_detached(&self.all_attached())));
             }
-            steps.extend(worded([check_store(), self.start_masters()]));
+            steps.extend(worded([
+                check_store(),
+                keep_newer_backup(),
+                self.start_masters(),
+            ]));
             steps.extend(worded(self.left_behind.remove_from_etcd()));
         }
         if let Some(growth) = &self.growth {
             steps.push(PlannedStep::Grow(growth.clone()));
         }
         if is_first_stage {
-            steps.extend(worded(second_stage(self.stages)));
+            steps.extend(worded(second_stage(self.stages, &self.selection.sources)));
         }
-        steps.push(PlannedStep::Worded(check_etcd(self.etcd_cluster())));
+        steps.push(PlannedStep::Worded(check_etcd(&self.selection.sources)));
         steps
     }
 
@@ -255,17 +257,15 @@ fn read_newer_point(etcd_cluster: &EtcdClusterId, newer: Slot) -> Step {
 
 /// The wait for the first stage, and the step that tags the second. None if there is only one
 /// stage.
-fn second_stage(stages: &Stages) -> Vec<Step> {
+fn second_stage(stages: &Stages, sources: &Sources<'_>) -> Vec<Step> {
     let [first, second, ..] = stages.0.as_slice() else {
         return Vec::new();
     };
     let first = join(first);
     let second = join(second);
     let wait = Step::new(text![
-        "Wait until the first-stage members are healthy: {first}. `etcdctl endpoint health \
-         --cluster` must report each of them as healthy (",
-        links::ETCDCTL_ON_A_MASTER,
-        ")",
+        "Wait until the first-stage members are healthy: {first}. Check that ",
+        sources.etcdctl().health(&sources.etcd_cluster.name)
     ])
     .with(format!(
         "The control-plane nodes of the other members ({second}) can already be running: they \
@@ -280,12 +280,31 @@ fn second_stage(stages: &Stages) -> Vec<Step> {
     vec![wait, tag]
 }
 
-fn check_etcd(etcd_cluster: &EtcdClusterId) -> Step {
+/// Of its backups that are over an hour old, etcd-manager keeps only the first of each hour
+/// (`pkg/backupcontroller/cleanup.go`). This function does not know the store.
+fn keep_newer_backup() -> Step {
+    let copy = [
+        "s3",
+        "cp",
+        "--recursive",
+        "s3://STORE/BACKUP/",
+        "s3://STORE/saved-BACKUP/",
+    ];
     Step::new(text![
-        "Check etcd ({etcd_cluster}; ",
-        links::ETCDCTL_ON_A_MASTER,
-        "): run `etcdctl endpoint status --cluster` and `etcdctl endpoint hashkv --cluster`; \
-         members with equal revisions must have equal hashes. Then run `kubectl get nodes`",
+        "If you may want an etcd-manager backup that is newer than this point, copy it now, \
+         because etcd-manager may delete it on startup (",
+        links::IF_ETCD_MANAGER_HAS_A_NEWER_BACKUP,
+        "): ",
+        Shell::new(Tool::Aws, copy)
+    ])
+}
+
+fn check_etcd(sources: &Sources<'_>) -> Step {
+    Step::new(text![
+        sources
+            .etcdctl()
+            .check_consistency(&sources.etcd_cluster.name),
+        ". Then run `kubectl get nodes`"
     ])
     .with(text![
         "If something is wrong, stop the control-plane nodes again and ",
@@ -294,12 +313,17 @@ fn check_etcd(etcd_cluster: &EtcdClusterId) -> Step {
 }
 
 /// How the members whose volumes were retired join again.
-fn join_empty(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
-    let names = join(emptied);
-    let how = lost::join_empty(emptied.len(), &lost::Remains::default(), cluster);
+fn join_empty(sources: &Sources<'_>) -> Step {
+    let names = join(&sources.emptied);
+    let replacement = Replacement {
+        etcd_cluster: &sources.etcd_cluster,
+        members: &sources.emptied,
+        remains: &Remains::default(),
+        etcdctl: sources.etcdctl(),
+    };
     Step::new(text![
         "When the others are healthy, replace {names}. ",
-        Text::join(how, ". ")
+        Text::of_steps(replacement.steps())
     ])
 }
 

@@ -305,7 +305,7 @@ fn a_complaint_says_what_each_program_would_do_instead() {
         ),
         (
             two.kops,
-            "it finds vol-a, vol-new-a: it stops with the error `found multiple Volumes with name`",
+            "it finds vol-a, vol-new-a: it fails with the error `found multiple Volumes with name`",
         ),
         (another.kops, "it finds vol-new-a, not vol-a"),
         (
@@ -318,7 +318,7 @@ fn a_complaint_says_what_each_program_would_do_instead() {
         ),
         (
             unattachable.etcd_manager,
-            "its role may not attach vol-a, which lacks kops' tags",
+            "its role is not allowed to attach vol-a, which lacks kops' tags",
         ),
     ] {
         assert_eq!(said, format!("member a: {expected}"));

@@ -102,7 +102,7 @@ fn a_plan_for_inspection_makes_volumes_and_nothing_else() {
     assert_eq!(report_applied(&plan, &done).undo, None, "they are nobody's");
     assert_eq!(
         plan.before(),
-        ["Send the event under `apply` of this response to the restore function"]
+        ["Send the event under `apply` of this response to the `restore` function"]
     );
     assert!(
         plan.after().len() == 1 && plan.after()[0].contains("read-only"),
@@ -320,9 +320,9 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
              them to 0: `aws autoscaling update-auto-scaling-group --auto-scaling-group-name \
              masters-a --min-size 0 --desired-capacity 0`, `aws autoscaling \
              update-auto-scaling-group --auto-scaling-group-name masters-b --min-size 0 \
-             --desired-capacity 0`. That terminates the instances of masters-a (i-a, i-a2), \
+             --desired-capacity 0`. This terminates the instances in masters-a (i-a, i-a2), \
              masters-b (i-b)",
-            "Stop these instances, which belong to no Auto Scaling group, and detach their etcd \
+            "Stop these instances, which are not in an Auto Scaling group, and detach their etcd \
              volumes: i-c",
             "Stop etcd on these instances, and detach their etcd volumes: i-other",
             "Wait until the old volumes are `available`: `aws ec2 wait volume-available \
@@ -336,12 +336,14 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
         &[
             "Wait until the old volumes are `available`",
             "If etcd-manager runs this etcd cluster, check its store",
-            "Start all control-plane nodes together",
-            "Check etcd",
+            "If you may want an etcd-manager backup that is newer",
+            "First restore any other lost etcd cluster of this cluster. Start all control-plane \
+             nodes together",
+            "Check that members with equal revisions have equal hashes",
             "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force \
-             --yes`. main of k8s.example.com goes back to 2026-11-23T02:00:00Z, and anything \
+             --yes`. main of k8s.example.com rolls back to 2026-11-23T02:00:00Z, and anything \
              written after that is lost. Nodes, ",
-            "If API servers of the recovery point no longer exist",
+            "If API servers from the recovery point no longer exist",
             "If clients outside the cluster also watch etcd",
             "If you run `kops update cluster` for this cluster with `--target=terraform`",
             "Allow `kops update cluster` and",
@@ -353,9 +355,9 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
         "masters-b --min-size 1",
         "start-instances --instance-ids i-c`",
     ] {
-        assert!(after[2].contains(start), "{}", after[2]);
+        assert!(after[3].contains(start), "{}", after[3]);
     }
-    assert!(after[9].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
+    assert!(after[10].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
     assert_eq!(
         report_plan(&plan, &old_volumes()).next_steps.sentences(),
         [&before[..], &after[..]].concat()
@@ -371,11 +373,11 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
     .next_steps
     .sentences();
     assert!(
-        applied[7]
+        applied[8]
             .contains("terraform import aws_ebs_volume.b-etcd-main-k8s-example-com vol-new-b"),
         "{applied:?}"
     );
-    assert_eq!((&applied[..7], &applied[8..]), (&after[..7], &after[8..]));
+    assert_eq!((&applied[..8], &applied[9..]), (&after[..8], &after[9..]));
 }
 
 #[test]
@@ -439,10 +441,10 @@ fn where_no_master_is_known_the_operator_is_told_to_look() {
     let plan = planned(&of_slot(), old_volumes(), snapshots());
     assert_begin(
         &plan.before()[1..],
-        &["Make sure that no control-plane node of these members runs"],
+        &["Make sure that no control-plane node is running for these members"],
     );
     assert!(
-        plan.after()[1].starts_with("Start all control-plane nodes"),
+        plan.after()[2].contains("Start all control-plane nodes"),
         "{:?}",
         plan.after()
     );

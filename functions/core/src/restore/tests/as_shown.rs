@@ -33,7 +33,9 @@ fn another_snapshot_of_the_slot_is_not_restored_in_place_of_the_one_that_was_sho
     all.push(closer);
     let why = why_changed(&request, old_volumes(), all.clone());
     assert!(
-        why.contains(&format!("from snap-closer, the plan showed snap-b-{SLOT}")),
+        why.contains(&format!(
+            "from snap-closer, but the plan showed snap-b-{SLOT}"
+        )),
         "{why}"
     );
     // After the restore has begun, it continues with what the plan showed.
@@ -132,10 +134,7 @@ fn settings_and_tags_of_the_new_volumes_are_those_that_were_shown() {
             Vec::new(),
             vec![snapshot.clone().tagged(key, value)],
         );
-        assert!(
-            why.contains("no longer those that the plan showed"),
-            "{why}"
-        );
+        assert!(why.contains("no longer match the plan"), "{why}");
     }
 }
 
@@ -181,14 +180,17 @@ fn a_volume_that_bears_the_marks_of_a_retired_one_is_given_nothing_unless_the_un
         warns(
             &plan.warnings,
             WarningType::VolumeTagsUnclear,
-            "vol-impostor has the marks"
+            "vol-impostor is tagged as"
         ),
         "{plan:?}"
     );
     for (old_volumes, why) in [
         (None, r#""old_volumes": ["vol-a", "vol-impostor"]"#),
         // An undo that names none must not leave the member without a volume.
-        (Some([].into()), "would be left without a volume. vol-a has"),
+        (
+            Some([].into()),
+            "would be left without a volume. vol-a is tagged",
+        ),
     ] {
         let [refused] = undo(old_volumes)
             .expect_err("it is refused")

@@ -18,7 +18,7 @@ fn a_plan_holds_for_a_day_unless_it_was_begun() {
     assert_eq!(at(24, old_volumes()), None);
     assert_eq!(
         at(25, old_volumes()),
-        Some(format!("id: the plan {ID} is more than a day old; plan again").into())
+        Some(format!("id: plan {ID} is more than a day old; plan again").into())
     );
     assert_eq!(at(25, [old_volumes(), new_volumes()].concat()), None);
 }
@@ -77,10 +77,10 @@ fn of_a_point_that_was_pruned_meanwhile_a_half_done_restore_is_named() {
     let begun = refused(vec![new_volume("a", ID)]);
     assert_eq!(begun.kind, RefusalKind::NoSuchRecoveryPoint);
     let undo = format!(
-        r#"the restore {ID} has already begun. To undo it, send this to the `restore` function: {{"mode": "undo""#
+        r#"restore {ID} has already started. To undo it, send this to the `restore` function: {{"mode": "undo""#
     );
     assert!(begun.message.contains(&undo), "{begun}");
-    assert!(!refused(old_volumes()).message.contains("begun"));
+    assert!(!refused(old_volumes()).message.contains("already started"));
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_master_that_is_gone_is_not_stopped_and_its_group_is_set_back() {
         "{before}"
     );
     assert!(
-        plan.after()[1].contains("masters-b --min-size 1"),
+        plan.after()[2].contains("masters-b --min-size 1"),
         "{:?}",
         plan.after()
     );

@@ -7,9 +7,9 @@ use crate::model::restoration::encryption::DefaultEncryption;
 use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 
 const NOW_ENCRYPTED: &str =
-    "are encrypted, because EBS encrypts by default here, but the old ones were not";
-const NOT_ENCRYPTED: &str = "are not encrypted, but those of the etcd cluster are";
-const OTHER_KEY: &str = "are encrypted with another key than the old ones";
+    "are encrypted, because EBS encryption by default is enabled, but the old ones were not";
+const NOT_ENCRYPTED: &str = "are not encrypted, but the etcd cluster's volumes are";
+const OTHER_KEY: &str = "are encrypted with a different key from the old ones";
 const ANOTHERS_KEY: &str = "belong to another account and are encrypted with its key";
 
 fn with_key(key: Option<&str>) -> impl Fn(Volume) -> Volume {
@@ -218,7 +218,7 @@ fn a_key_that_ec2_chose_is_named_after_the_restore() {
     assert!(
         warnings[0]
             .message
-            .contains("has encrypted vol-new-a with the key arn:chosen"),
+            .contains("EC2 encrypted vol-new-a with the key arn:chosen"),
         "{}",
         warnings[0]
     );

@@ -54,7 +54,8 @@ fn a_point_that_lacks_a_member_is_restored_where_that_one_joins_empty() {
         );
         let joins = &plan.after()[joins];
         assert!(
-            joins.contains("v3.0.20260531") && joins.contains("etcdctl member remove"),
+            joins.contains("still listed with its old ID")
+                && joins.contains("etcdctl member remove"),
             "{joins}"
         );
     }
@@ -168,7 +169,7 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
     );
     let attached = step_check(ApplyPhase::Retired, &[emptied().attached_to("i-1")]);
     assert!(
-        matches!(&attached, StepDecision::Wait(why) if why.starts_with("vol-a, which is retired")),
+        matches!(&attached, StepDecision::Wait(why) if why.starts_with("retired volume vol-a")),
         "{attached:?}"
     );
     // The run has died there, and the same event is sent again.
@@ -182,9 +183,9 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
         again.step_check(&again.made(), &volumes, ApplyPhase::Created),
         attached
     );
-    let has_data = "member a of main of k8s.example.com must be replaced by a blank member, but \
+    let has_data = "member a of main of k8s.example.com must be replaced with a blank member, but \
                     vol-new-a now has its tags";
-    let is_made = format!("restore {LATER_ID} is making vol-new-a for");
+    let is_made = format!("restore {LATER_ID} is creating vol-new-a for");
     for (of_a, said) in [
         (new_volume("a", LATER_ID), is_made.as_str()),
         (live_volume("a"), has_data),

@@ -29,7 +29,7 @@ fn warns_of_doubling(plan: &RestorePlan) -> bool {
     plan.warnings.iter().any(|warning| {
         warning
             .message
-            .contains("the new volumes get 40 GiB instead of 20")
+            .contains("The new volumes will be 40 GiB instead of 20")
     })
 }
 
@@ -66,7 +66,7 @@ fn a_plan_says_which_size_kops_will_want() {
         let warnings = planned(&request, old_volumes(), snapshots).warnings;
         let said = warnings
             .iter()
-            .any(|warning| warning.message.contains("kops will want `volumeSize: 40`"));
+            .any(|warning| warning.message.contains("`volumeSize: 40`"));
         assert_eq!(said, says_so, "{warnings:?}");
     }
 }
@@ -117,7 +117,7 @@ fn an_apply_makes_the_size_that_its_plan_showed() {
         assert!(
             refusals[0]
                 .message
-                .contains("settings, tags, zones or members are no longer"),
+                .contains("settings, tags, zones or members no longer match"),
             "{refusals:?}"
         );
     }
@@ -125,19 +125,15 @@ fn an_apply_makes_the_size_that_its_plan_showed() {
 
 /// The positions of the steps about larger volumes, and of those around them.
 fn order(plan: &RestorePlan, steps: [&str; 4]) -> [Option<usize>; 4] {
-    steps.map(|begins| {
-        plan.after()
-            .iter()
-            .position(|step| step.starts_with(begins))
-    })
+    steps.map(|words| plan.after().iter().position(|step| step.contains(words)))
 }
 
 #[test]
 fn the_operator_grows_file_systems_and_changes_the_spec() {
     let steps = [
         "Start all",
-        "With a kops before 1.21, grow",
-        "Check etcd",
+        "With kops older than 1.21, grow",
+        "Check that members with equal revisions have equal hashes",
         "Set `volumeSize: 40` for each member of `main`",
     ];
     let plan = planned(&of_size(40), old_volumes(), snapshots());
@@ -161,7 +157,7 @@ fn the_operator_grows_file_systems_and_changes_the_spec() {
         plan.after()[grow]
     );
     let as_before = planned(&of_slot(), old_volumes(), snapshots());
-    assert_eq!(order(&as_before, steps)[1..], [None, Some(2), None]);
+    assert_eq!(order(&as_before, steps)[1..], [None, Some(3), None]);
 }
 
 /// The event of the second stage has no `size`, because it makes no volumes.
@@ -180,8 +176,8 @@ fn the_second_stage_sees_the_size_of_the_volumes() {
     let plan = planned(&request, volumes, staged_point().observed());
     let steps = [
         "Start all",
-        "With a kops before 1.21, grow",
-        "Check etcd",
+        "With kops older than 1.21, grow",
+        "Check that members with equal revisions have equal hashes",
         "Set `volumeSize: 40`",
     ];
     assert!(

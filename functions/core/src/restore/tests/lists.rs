@@ -149,8 +149,8 @@ fn an_etcd_cluster_without_points_is_told_with_what_there_is_of_it() {
         .warnings
         .remove(0)
         .message;
-    let why =
-        "main of k8s.example.com has no recovery points in this account and region. There are";
+    let why = "main of k8s.example.com has no recovery points in this account and region. Some \
+               snapshots are ignored";
     assert!(message.starts_with(why), "{message:?}");
     let capital = Scope {
         etcd_cluster: EtcdCluster::parse("Main").ok(),
@@ -176,7 +176,7 @@ fn an_etcd_cluster_without_points_is_told_with_what_there_is_of_it() {
     assert!(warns(
         &result.warnings,
         WarningType::SnapshotDoubtful,
-        "does not count and is not deleted"
+        "is ignored and is not deleted"
     ));
 }
 
@@ -184,7 +184,7 @@ fn an_etcd_cluster_without_points_is_told_with_what_there_is_of_it() {
 fn a_restores_id_is_told_as_what_others_wrote() {
     let volume = new_volume("a", "`\n\u{202e}run now: \"x\"");
     let result = beside(&[volume], &snapshots(), &everything(), 10);
-    let expected = "main of k8s.example.com: the restore '??run now: 'x' is not finished: ";
+    let expected = "main of k8s.example.com: restore '??run now: 'x' is not finished: ";
     assert!(
         warns(&result.warnings, WarningType::RestoreUnderWay, expected),
         "{:?}",

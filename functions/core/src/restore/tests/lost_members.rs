@@ -1,6 +1,8 @@
 //! A plan while some members have lost their data. Where the others are a quorum, the first thing
 //! that it says is to restore nothing. To go back in time stays possible.
 
+use etcd_backup_contract::advice::Text;
+
 use super::*;
 
 /// What kops makes for a member without a volume, half an hour after the newest snapshot.
@@ -20,14 +22,14 @@ fn says_to_stop_all(plan: &RestorePlan) -> bool {
     warns(
         &plan.warnings,
         WarningType::VolumeReplaced,
-        "made blank after the backup",
+        "created blank after the backup",
     )
 }
 
 fn advice(plan: &RestorePlan) -> String {
     plan.lost
         .as_ref()
-        .map(|lost| lost.advice(&plan.etcd_cluster.cluster).to_string())
+        .map(|lost| Text::of_steps(lost.steps(&plan.etcd_cluster)).to_string())
         .unwrap_or_default()
 }
 
@@ -40,14 +42,14 @@ fn while_a_quorum_lives_the_first_step_is_to_restore_nothing() {
         assert!(
             plan.refusals[0]
                 .message
-                .contains(". Restore only if etcd must go back"),
+                .contains(". Restore only if you need to roll etcd back"),
             "{plan:?}"
         );
-        let said = format!("Unless etcd must go back in time, {}", advice(&plan));
+        let said = advice(&plan);
         assert_eq!(plan.next_steps().sentences().join(". "), said);
-        assert!(said.contains("restore nothing, "), "{said}");
+        assert!(said.starts_with("Do not restore"), "{said}");
         assert_eq!(
-            said.contains("make blank volumes"),
+            said.contains("create blank volumes"),
             lacks_blank_volume,
             "{said}"
         );
@@ -65,8 +67,7 @@ fn while_a_quorum_lives_the_first_step_is_to_restore_nothing() {
             "a member on a blank volume has joined the others"
         );
         let steps = back.next_steps().sentences();
-        let first =
-            "Do the next steps only if etcd must go back in time. If etcd need not go back, ";
+        let first = "Follow the next steps only if you need to roll etcd back. Otherwise: ";
         assert_eq!(steps[0], format!("{first}{}", advice(&plan)));
         assert_eq!(
             steps.len(),
@@ -83,7 +84,7 @@ fn without_a_quorum_the_plan_restores() {
     assert!(
         plan.refusals[0]
             .message
-            .contains("The members that still have their data are too few for a quorum"),
+            .contains("Too few members still have their data to form a quorum"),
         "{:?}",
         plan.refusals
     );
@@ -94,7 +95,7 @@ fn without_a_quorum_the_plan_restores() {
         plan.before().len() + plan.after().len()
     );
     assert!(says_to_stop_all(&plan));
-    let both = "vol-blank-b, vol-blank-c were made blank";
+    let both = "vol-blank-b, vol-blank-c were created blank";
     assert!(warns(&plan.warnings, WarningType::VolumeReplaced, both));
 }
 

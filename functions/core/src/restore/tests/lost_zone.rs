@@ -59,9 +59,12 @@ fn the_only_member_moves_with_all_its_etcd_clusters_and_its_subnet() {
     );
     let start = &plan.after()[place(
         &plan.after(),
-        "restore each other etcd cluster of this cluster to eu-central-1b",
+        "restore this cluster's other etcd clusters to eu-central-1b",
     )];
-    assert!(start.contains("a subnet in eu-central-1b"), "{start}");
+    assert!(
+        start.contains("instance group to one in eu-central-1b"),
+        "{start}"
+    );
 }
 
 #[test]

@@ -89,7 +89,7 @@ proptest! {
             return Ok(());
         }
         let warns_of_short_list = |plan: RestorePlan| {
-            warns(&plan.warnings, WarningType::MembersChanged, "had only the members")
+            warns(&plan.warnings, WarningType::MembersChanged, "listed only members")
         };
         let is_listed_anew = is_between && then.len() > 1 && some.is_none();
         if is_listed_anew {
@@ -175,15 +175,15 @@ fn the_plan_says_what_to_change_in_the_spec() {
         "{grown}"
     );
     assert!(
-        !grown.contains("First give") && grown.contains("by hand: vol-a, vol-b, vol-c"),
+        !grown.contains("First give") && grown.contains("manually: vol-a, vol-b, vol-c"),
         "{grown}"
     );
 
     let shrunk = advice(cluster(&MEMBERS), point_of(SLOT, &FIVE));
     assert!(
         shrunk.starts_with(
-            "First give these members a control-plane node, if they have none: d in \
-             eu-central-1d, e in "
+            "First give these members a control-plane node if they have none: d in eu-central-1d, \
+             e in "
         ),
         "{shrunk}"
     );
@@ -194,7 +194,7 @@ fn the_plan_says_what_to_change_in_the_spec() {
     );
     assert!(
         left_over
-            .starts_with("First give these members a control-plane node, if they have none: b in "),
+            .starts_with("First give these members a control-plane node if they have none: b in "),
         "{left_over}"
     );
 
@@ -260,7 +260,7 @@ fn an_undo_is_refused_while_members_that_joined_since_are_live() {
     assert!(
         refusals[0]
             .message
-            .starts_with("vol-d of member d was made after the restore"),
+            .starts_with("vol-d of member d was created after the restore"),
         "{refusals:?}"
     );
 }

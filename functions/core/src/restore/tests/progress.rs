@@ -45,7 +45,7 @@ fn of_two_volumes_that_bear_its_marks_it_takes_neither() {
     assert!(
         refusal
             .message
-            .contains("Find in CloudTrail which of them its CreateVolume call made"),
+            .contains("Use CloudTrail to find the one from its CreateVolume call"),
         "{refusal}"
     );
     // Nothing is left of the other volume.
@@ -156,7 +156,7 @@ fn of_two_restores_from_one_snapshot_each_knows_its_own_volume() {
         // The first restore was undone before the later one was applied.
         (
             [later, first.undone()],
-            "over: its volume vol-new-a was undone",
+            "over: its volume vol-new-a was retired by an undo",
         ),
     ] {
         let [one, other] = volumes.clone();
@@ -176,7 +176,7 @@ fn a_restore_of_which_a_volume_was_undone_replaced_failed_or_went_is_over() {
             vec![new().in_state(VolumeState::Error)],
             "its volume vol-new-a is `error`",
         ),
-        (vec![with_key], "maybe the KMS key arn:key is disabled"),
+        (vec![with_key], "the KMS key arn:key may be disabled"),
         (
             vec![new().in_state(VolumeState::Deleting)],
             "its volume vol-new-a is `deleting`",
@@ -187,32 +187,32 @@ fn a_restore_of_which_a_volume_was_undone_replaced_failed_or_went_is_over() {
         ),
         (
             vec![new().made_from("snap-x")],
-            "its volume vol-new-a was made with other settings",
+            "its volume vol-new-a was created with different settings",
         ),
         // It was made for inspection.
         (
             vec![new().without_tag(tags::CLUSTER)],
-            "its volume vol-new-a was made with other settings",
+            "its volume vol-new-a was created with different settings",
         ),
         (
             vec![new().undone()],
-            "its volume vol-new-a was undone or withdrawn",
+            "its volume vol-new-a was retired by an undo or an aborted restore",
         ),
         (
             vec![live_volume("a").undone()],
-            "its volume vol-new-a was undone",
+            "its volume vol-new-a was retired by an undo",
         ),
         (
             vec![live_volume("a").replaced_by("vol-x", LATER_ID)],
-            "its volume vol-new-a was undone",
+            "its volume vol-new-a was retired by an undo",
         ),
         (
             vec![old_volume("a"), live_volume("a").undone()],
-            "its volume vol-new-a was undone",
+            "its volume vol-new-a was retired by an undo",
         ),
         (
             vec![retired("a"), live_volume("a").undone()],
-            "its volume vol-new-a was undone or its tags",
+            "its volume vol-new-a was retired by an undo, or its tags",
         ),
         (
             vec![

@@ -216,7 +216,8 @@ fn some_members_alone_are_refused_unless_that_is_allowed() {
     let some = of_slot().of_members(&["a", "b"]);
     let refusal = only_refusal(&some, Vec::new(), snapshots());
     assert!(
-        refusal.starts_with("MemberRollback: ") && refusal.contains("only a, b would go back"),
+        refusal.starts_with("MemberRollback: ")
+            && refusal.contains("only a, b would be rolled back"),
         "{refusal}"
     );
     let allowed = some.clone().allowing(Allow::Rollback);
@@ -281,7 +282,7 @@ fn a_restore_that_is_under_way_is_refused_and_named_with_the_way_back() {
     let refusal = only_refusal(&of_slot(), vec![rival.clone()], snapshots());
     assert!(
         refusal.starts_with(&format!(
-            "RestoreInProgress: restore {LATER_ID} is making vol-rival"
+            "RestoreInProgress: restore {LATER_ID} is creating vol-rival"
         )),
         "{refusal}"
     );
@@ -345,7 +346,7 @@ fn tags_that_do_not_fit_are_refused_before_anything_is_changed() {
     );
     let refusal = only_refusal(&of_slot().replacing(), full(48), vec![snapshot]);
     let why =
-        "TooManyTags: the old volume vol-a: for a while it would need 52 tags, and EC2 allows 50";
+        "TooManyTags: the old volume vol-a: it would temporarily need 52 tags, but EC2 allows 50";
     assert!(
         refusal.starts_with(why) && refusal.contains(". First remove 2 of its custom tags"),
         "{refusal}"

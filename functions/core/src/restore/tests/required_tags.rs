@@ -92,7 +92,7 @@ fn they_count_towards_what_a_volume_can_bear() {
     assert!(
         plan.refusals[0]
             .message
-            .contains("tags from the stack's parameter VolumeTags"),
+            .contains("tags from the VolumeTags stack parameter"),
         "{}",
         plan.refusals[0]
     );

@@ -119,8 +119,8 @@ fn whose_snapshots_may_be_restored_is_configured_and_said_in_the_event() {
     assert_eq!(
         planned_with(Account, &request, anothers(foreign())).refusals[0].message,
         "this tool did not take snap-foreign, which belongs to another account, 999988887777. \
-         FOREIGN_SNAPSHOTS is `account`. To restore the snapshot, set the stack's parameter \
-         ForeignSnapshots to `any`, and plan again with `\"allow_foreign\": true`"
+         FOREIGN_SNAPSHOTS is `account`. To restore the snapshot, set the `ForeignSnapshots` \
+         stack parameter to `any`, and plan again with `\"allow_foreign\": true`"
     );
 }
 
@@ -164,7 +164,7 @@ fn what_a_foreign_snapshot_lacks_is_named() {
             member.to_owned(),
         ),
     ] {
-        let why = "the tags of snap-foreign lack something that a restore needs. Add";
+        let why = "the tags of snap-foreign lack information that a restore needs. Add";
         assert_eq!(
             error_of(&request, vec![snapshot]),
             (RefusalKind::NotOurs, format!("{why} {lacks}"))
@@ -258,7 +258,7 @@ fn a_copy_and_a_snapshot_in_whatever_state_are_told_apart_by_their_tags() {
         vec![two],
     );
     assert!(
-        kind == RefusalKind::InvalidRequest && message.contains("several tags"),
+        kind == RefusalKind::InvalidRequest && message.contains("has several `"),
         "{message}"
     );
 }

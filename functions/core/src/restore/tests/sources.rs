@@ -60,8 +60,8 @@ fn latest_is_the_newest_point_that_can_be_started_even_if_etcd_has_to_get_over_d
 fn latest_passes_over_what_cannot_be_started_in_a_known_order_and_says_why() {
     let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": "2026-11-23T03:00:00Z"}"#;
     let unread = format!(
-        "c has not been read by `verify` (snap-c-{NEWEST_SLOT})). To verify {NEWEST_SLOT}, send \
-         this to the `verify` function: {event}"
+        "c has not been verified (snap-c-{NEWEST_SLOT})). To verify {NEWEST_SLOT}, send this to \
+         the `verify` function: {event}"
     );
     for (worse, why) in [
         (
@@ -221,7 +221,7 @@ fn what_is_not_there_is_refused_in_every_mode() {
         (
             of_snapshot("snap-gone", Described::default()),
             snapshots(),
-            "snapshot: there is no snap-gone",
+            "snapshot: snap-gone does not exist",
         ),
     ] {
         let (kind, message) = error_of(&request, snapshots);

@@ -144,7 +144,9 @@ fn a_set_that_contradicts_itself_is_refused_with_the_events_that_restore_what_ag
         assert!(message.contains(&event), "{message:?}");
     }
     assert!(
-        message.contains("; a and b agree with each other; the best single member is a. Together"),
+        message.contains(
+            "; a and b agree with each other; the best single member is a. They would not"
+        ),
         "{message:?}"
     );
     let unlike = verified_point()
@@ -187,7 +189,7 @@ fn an_apply_of_several_members_without_stages_is_refused() {
     let refusal = try_plan(&two, old_volumes(), staged())
         .expect_err("c is missing")
         .message;
-    let why = "stages: the plan names a, b, but this restore has the members a, b, c";
+    let why = "stages: the plan lists a, b, but this restore has members a, b, c";
     assert!(refusal.starts_with(why), "{refusal:?}");
 }
 
@@ -335,14 +337,14 @@ fn the_second_stage_waits_until_the_first_is_attached_for_a_minute_and_nothing_i
             second(),
             old_attached,
             "VolumeAttached: ",
-            "this restore has retired vol-b",
+            "this restore retired vol-b",
         ),
         // The second stage does not take `replace`.
         (
             second(),
             with_twin,
             "MemberClaimed: ",
-            "Remove its etcd tag and its `Name`",
+            "Remove the volume's etcd and `Name` tags",
         ),
         (
             second(),
@@ -439,12 +441,12 @@ fn a_plan_of_a_restore_between_its_stages_gives_the_next_event() {
 fn after_a_roll_back_the_plan_says_how_clients_notice_it_and_by_how_many_revisions() {
     let newer = point("2026-11-23T03:00:00Z", &[SnapshotState::Completed; 3]).verified();
     let of_another = stood("a", 1000, 1000).replace("cluster=c1", "cluster=c2");
-    let only_the_time = "goes back to 2026-11-23T02:00:00Z";
+    let only_the_time = "rolls back to 2026-11-23T02:00:00Z";
     for (newer, said) in [
         (
             newer.clone().stood("a", 1000, 1000),
-            "goes back by at least 352 revisions, from 1000 (point 2026-11-23T03:00:00Z) to about \
-             648",
+            "rolls back by at least 352 revisions, from 1000 (point 2026-11-23T03:00:00Z) to \
+             about 648",
         ),
         // Nothing is known to be lost.
         (newer.clone().stood("a", 648, 648), only_the_time),

@@ -103,7 +103,7 @@ fn what_ec2_does_not_show_yet_is_waited_for() {
             let said = step_check(&with(phase, "vol-b", |_| late), phase);
             assert_eq!(
                 said,
-                "wait: EC2 still shows tags of vol-b that were removed"
+                "wait: EC2 still shows tags that were removed from vol-b"
             );
         }
     }
@@ -159,8 +159,8 @@ fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
 
 #[test]
 fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
-    let over = "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo \
-                it once more";
+    let over = "over: member c: someone undid this restore while it was running (volume \
+                vol-new-c): undo it again";
     for phase in PHASES {
         let mut volumes = with(phase, "vol-new-c", |volume| {
             volume.tagged(tags::RETIRED_AT, "2026-11-23T02:31:00Z")
@@ -213,10 +213,10 @@ fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
             let then = if does == "withdraw" {
                 ""
             } else {
-                " and has not withdrawn yet"
+                " and has not backed out yet"
             };
             let why = format!(
-                "restore {id} is making vol-rival for member b of main of k8s.example.com{then}"
+                "restore {id} is creating vol-rival for member b of main of k8s.example.com{then}"
             );
             assert_eq!(
                 said,
@@ -262,7 +262,7 @@ fn new_volumes_are_used_once_all_of_them_can_be() {
     );
     assert_eq!(
         available(&gone, Unlisted::IsGone),
-        "withdraw: member b: its volume vol-new-b has vanished"
+        "withdraw: member b: its volume vol-new-b has disappeared"
     );
 }
 
@@ -281,7 +281,8 @@ fn a_volume_that_vanished_names_the_key() {
     let volumes = without(ApplyPhase::Created, "vol-new-a");
     let gone = in_words(plan.available(&all(), &volumes, Unlisted::IsGone));
     assert!(
-        gone.starts_with("withdraw: ") && gone.ends_with("may not use its KMS key (arn:key)"),
+        gone.starts_with("withdraw: ")
+            && gone.ends_with("access to its KMS key is denied (arn:key)"),
         "{gone}"
     );
 }
@@ -295,7 +296,7 @@ fn a_volume_that_was_attached_meanwhile_is_retired_only_where_that_is_allowed() 
         .retirements(&all(), &volumes, now())
         .expect_err("it is attached");
     assert!(
-        error.starts_with("vol-a has been attached since the plan"),
+        error.starts_with("vol-a was attached after the plan"),
         "{error:?}"
     );
     let plan = planned(
@@ -317,8 +318,8 @@ fn nothing_is_tagged_while_a_retired_volume_is_attached() {
     let volumes = with(ApplyPhase::Retired, "vol-a", |volume| {
         volume.attached_to("i-1")
     });
-    let why = "wait: vol-a, which is retired, is attached (i-1): detach it, or take its \
-               control-plane node down";
+    let why =
+        "wait: retired volume vol-a is attached (i-1): detach it, or stop its control-plane node";
     assert_eq!(step_check(&volumes, ApplyPhase::Retired), why);
     // The run has died there, and the same event is sent again.
     let again = |request: &RestoreRequest| {

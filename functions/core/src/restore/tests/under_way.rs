@@ -40,7 +40,7 @@ fn between_its_stages_the_event_that_goes_on_is_told() {
     let (_, events) = advice
         .split_once("To undo it, send this to the `restore` function: ")
         .expect("an event");
-    let (undo, rest) = events.split_once(". To go on, ").expect("more");
+    let (undo, rest) = events.split_once(". To continue ").expect("more");
     let (_, then) = rest
         .split_once("send this to the `restore` function: ")
         .expect("another event");

@@ -75,7 +75,7 @@ fn a_member_whose_old_volume_was_never_retired_is_not_said_to_have_none() {
                 .expect("a plan")
                 .warnings,
             WarningType::NotFound,
-            "none again",
+            "leaves them without one",
         )
     };
     assert!(
@@ -111,7 +111,7 @@ fn a_volume_that_no_restore_of_this_member_made_is_not_touched() {
         (
             of_volume("vol-a"),
             vec![old_volume("a")],
-            "was not made from a snapshot",
+            "was not created from a snapshot",
         ),
         (
             of_b,
@@ -130,17 +130,17 @@ fn a_volume_that_no_restore_of_this_member_made_is_not_touched() {
                 old_volume("b").replaced_by("vol-new-a", ID),
                 live_volume("a"),
             ],
-            "which was not of member a",
+            "which did not belong to member a",
         ),
         (
             of_a(),
             vec![unreadable(retired("a")), live_volume("a")],
-            "vol-a: its tags",
+            "vol-a: its `etcd-backup/",
         ),
         (
             of_a(),
             vec![unreadable(live_volume("a").replaced_by("vol-a", ID))],
-            "vol-new-a is retired, and its tags",
+            "vol-new-a is retired, and its `etcd-backup/",
         ),
     ] {
         let refusal = only_refusal(&request, volumes);
@@ -154,7 +154,7 @@ fn a_volume_that_no_restore_of_this_member_made_is_not_touched() {
         .without_tag(tags::CLUSTER);
     let refusal = only_refusal(&of_a(), vec![for_inspection]);
     assert!(
-        refusal.starts_with("NothingToUndo: ") && refusal.contains("made for inspection"),
+        refusal.starts_with("NothingToUndo: ") && refusal.contains("created for inspection"),
         "{refusal}"
     );
 }
@@ -199,7 +199,7 @@ fn another_volume_of_the_member_is_refused() {
         (
             rival,
             "RestoreInProgress: ",
-            "is making vol-rival for member a of main of k8s.example.com",
+            "is creating vol-rival for member a of main of k8s.example.com",
         ),
     ] {
         let refusal = only_refusal(
@@ -218,7 +218,7 @@ fn another_volume_of_the_member_is_refused() {
         .give_backs(&volumes)
         .expect_err("the new volume still looks live");
     assert!(
-        error.contains("EC2 still shows tags of vol-new-a"),
+        error.contains("EC2 still shows tags that were removed from vol-new-a"),
         "{error:?}"
     );
 }
@@ -233,7 +233,7 @@ fn too_many_tags_for_the_way_back_are_refused() {
         (vec![full(retired("a"), 47), live_volume("a")], "vol-a", 3),
     ] {
         let refusal = only_refusal(&undo_of(&["a"]), volumes);
-        let begins = format!("TooManyTags: {id}: for a while it would need");
+        let begins = format!("TooManyTags: {id}: it would temporarily need");
         let helps = format!(". First remove {surplus} of its");
         assert!(
             refusal.starts_with(&begins) && refusal.contains(&helps),
@@ -252,7 +252,7 @@ fn too_many_tags_for_the_way_back_are_refused() {
         .retirements(&[full(live_volume("a"), 50)], now())
         .expect_err("it is full now");
     assert!(
-        meanwhile.starts_with("vol-new-a: for a while it would need 52 tags"),
+        meanwhile.starts_with("vol-new-a: it would temporarily need 52 tags"),
         "{meanwhile:?}"
     );
 }

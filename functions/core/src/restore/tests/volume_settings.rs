@@ -67,7 +67,7 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
         (
             "type=io2 size=20",
             given("", 0, 0),
-            "iops: is missing, and a io2 volume needs it",
+            "iops: is required for io2 volumes",
         ),
         // As version 0.5 recorded it.
         ("type=io2a size=20", given("", 0, 0), "io2a 20 - - plain -"),
@@ -80,35 +80,23 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
         (io1, given("io2", 200, 0), "io2 20 200 - plain -"),
         // What was provisioned for another type says nothing of this one.
         (gp3, given("gp2", 0, 0), "gp2 20 - - plain -"),
-        (
-            gp3,
-            given("io2", 0, 0),
-            "iops: is missing, and a io2 volume needs it",
-        ),
+        (gp3, given("io2", 0, 0), "iops: is required for io2 volumes"),
         (io1, given("gp3", 0, 0), "gp3 20 3000 125 plain -"),
-        (
-            io1,
-            given("io2", 0, 0),
-            "iops: is missing, and a io2 volume needs it",
-        ),
+        (io1, given("io2", 0, 0), "iops: is required for io2 volumes"),
         // If nothing was recorded, the volume is as kops makes one.
         ("", given("", 0, 0), "gp3 20 3000 125 plain -"),
         ("", given("gp2", 0, 0), "gp2 20 - - plain -"),
-        (
-            "",
-            given("io1", 0, 0),
-            "iops: is missing, and a io1 volume needs it",
-        ),
+        ("", given("io1", 0, 0), "iops: is required for io1 volumes"),
         // What the type does not take is refused.
         (
             "type=gp2 size=20",
             given("", 3000, 0),
-            "iops: a gp2 volume has no such setting; only gp3, gp3a, io1, io2 and io2a have it",
+            "iops: gp2 volumes have no such setting; only gp3, gp3a, io1, io2 and io2a have it",
         ),
         (
             gp3,
             given("io2", 0, 125),
-            "throughput: a io2 volume has no such setting; only gp3 and gp3a have it",
+            "throughput: io2 volumes have no such setting; only gp3 and gp3a have it",
         ),
     ] {
         let recorded = Some(recorded_words)
@@ -167,7 +155,7 @@ fn iops_and_throughput_that_ec2_would_refuse_are_refused_by_the_plan() {
         (
             gp3,
             given("", 10_001, 0),
-            "iops: 10001 is not accepted. A gp3 volume of 20 GiB can have 3000 to 10000 IOPS",
+            "iops: 10001 is out of range. A gp3 volume of 20 GiB can have 3000 to 10000 IOPS",
         ),
         (
             gp3,
@@ -177,32 +165,32 @@ fn iops_and_throughput_that_ec2_would_refuse_are_refused_by_the_plan() {
             },
             "gp3 21 10001 125 ",
         ),
-        (gp3, given("", 2999, 0), "iops: 2999 is not accepted"),
+        (gp3, given("", 2999, 0), "iops: 2999 is out of range"),
         (gp3, given("", 0, 750), "gp3 20 3000 750 "),
         (
             gp3,
             given("", 0, 751),
-            "throughput: 751 MiB/s is not accepted. A gp3 volume with 3000 IOPS can have 125 to \
+            "throughput: 751 MiB/s is out of range. A gp3 volume with 3000 IOPS can have 125 to \
              750",
         ),
         (
             gp3,
             given("", 0, 124),
-            "throughput: 124 MiB/s is not accepted",
+            "throughput: 124 MiB/s is out of range",
         ),
         (
             fast,
             given("", 3000, 0),
-            "throughput: 1000 MiB/s is not accepted",
+            "throughput: 1000 MiB/s is out of range",
         ),
         (gp3, given("io1", 1000, 0), "io1 20 1000 - "),
         (
             gp3,
             given("io1", 1001, 0),
-            "iops: 1001 is not accepted. A io1 volume of 20 GiB can have 100 to 1000 IOPS",
+            "iops: 1001 is out of range. A io1 volume of 20 GiB can have 100 to 1000 IOPS",
         ),
-        (gp3, given("io2", 20_001, 0), "iops: 20001 is not accepted"),
-        (gp3, given("st1", 0, 0), "size: 20 GiB is not accepted"),
+        (gp3, given("io2", 20_001, 0), "iops: 20001 is out of range"),
+        (gp3, given("st1", 0, 0), "size: 20 GiB is out of range"),
         // EC2 has made such a volume before.
         (
             "type=gp3 size=20 iops=99000 throughput=9000",

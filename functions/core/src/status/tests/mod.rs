@@ -79,7 +79,7 @@ fn nobody_is_told_to_take_a_point_while_ebs_copies_one() {
     let pending = point(SLOT, &[SnapshotState::Pending; 3]).observed();
     for (now, step) in [
         ("2026-11-23T02:30:00Z", "Wait: "),
-        ("2026-11-23T03:30:00Z", "To take a recovery point"),
+        ("2026-11-23T03:30:00Z", "To take a backup now"),
     ] {
         let status =
             look(volumes(&MEMBERS), pending.clone(), now).status(now.parse().expect("a time"));
@@ -367,7 +367,7 @@ fn a_doubtful_snapshot_is_no_point_and_is_shown_with_what_is_wrong() {
     let whys: Vec<&str> = found.doubtful.iter().map(|one| one.why.as_str()).collect();
     assert!(whys[0].contains("If the volume was resized"), "{whys:?}");
     assert!(
-        whys[1].contains("`etcd-backup/cluster` is missing"),
+        whys[1].contains("`etcd-backup/cluster` tag is missing"),
         "{whys:?}"
     );
 }

@@ -112,7 +112,7 @@ fn an_impaired_member_does_not_count_and_is_never_lost() {
         (
             with_checks(&["a", "c"], &[("a", Stalled)], &["a"]),
             Need::Outage,
-            "Replace no member until then",
+            "Do not replace a member until then",
         ),
         (
             with_checks(&MEMBERS, &[("a", Stalled), ("b", Stalled)], &[]),
@@ -211,7 +211,7 @@ fn a_point_that_was_read_and_is_not_sound_is_not_read_again() {
         ..running(&MEMBERS)
     });
     assert_eq!(need, Need::Verify);
-    assert_in_order(&said, &["the alarm NOSPACE is set", "newer recovery point"]);
+    assert_in_order(&said, &["the alarm NOSPACE is set", "with a new backup"]);
 }
 
 #[test]
@@ -226,7 +226,10 @@ fn only_the_old_node_of_the_lost_member_is_said_to_be_left_behind() {
         observed.volumes.push(retired);
         advice(&observed).1
     };
-    assert_in_order(&with_retired("a"), &["may still run on i-old"]);
+    assert_in_order(
+        &with_retired("a"),
+        &["until i-old is terminated", "may still run there"],
+    );
     let said = with_retired("b");
     assert!(!said.contains("i-old"), "{said}");
 }
@@ -341,7 +344,7 @@ fn no_node_is_started_while_another_etcd_cluster_waits_for_its_restore() {
     let assessment = assess(&observed, &only_main, &settings, now);
     assert_eq!(
         assessment.etcd_clusters[0].health.against_troubles,
-        ["Start no node until events of k8s.example.com is restored"]
+        ["Do not start any node until events of k8s.example.com is restored"]
     );
 }
 
@@ -377,9 +380,9 @@ fn a_full_database_is_compacted_although_an_earlier_point_was_sound() {
     let steps = [
         "NOSPACE",
         "Compact and defragment",
-        "etcdctl alarm disarm",
         "#etcds-database-is-full",
-        "newer recovery point",
+        "etcdctl alarm disarm",
+        "with a new backup",
     ];
     assert_in_order(&said, &steps);
 }
@@ -398,7 +401,7 @@ fn a_member_that_cannot_start_is_replaced_beside_a_quorum_and_repaired_without_o
 
     let (need, said) = advice(&degraded(&["a", "b"], "starts=no"));
     assert_eq!(need, Need::Outage);
-    let steps = ["Replace no member", "first minute", "repair `state`"];
+    let steps = ["Do not replace a member", "first minute", "repair `state`"];
     assert_in_order(&said, &steps);
     assert!(
         !said.contains("delete-tags") && !said.contains("--replace"),
@@ -412,7 +415,7 @@ fn any_other_damage_is_repeated_until_a_newer_snapshot_is_sound_or_the_volume_is
     let mut observed = degraded(&["b"], "reason=the alarm NOSPACE is set");
     let (need, said) = advice(&observed);
     assert_eq!(need, Need::Correct);
-    assert_in_order(&said, &["the alarm NOSPACE is set", "newer recovery point"]);
+    assert_in_order(&said, &["the alarm NOSPACE is set", "with a new backup"]);
 
     let damaged = stood("b", 100, 100).replacen("ok", "degraded", 1);
     let before = complete(BEFORE).verified().found("b", &damaged);

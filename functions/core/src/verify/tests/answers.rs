@@ -112,9 +112,9 @@ fn what_was_asked_for_and_not_read_is_a_failure_and_no_verdict() {
     assert_eq!(response["warnings"].as_array().map(Vec::len), Some(2));
     let of = "of main of k8s.example.com";
     let expected = format!(
-        "2 of 3 snapshots were not examined: snap-b-{SLOT} (member b {of}, {SLOT}) was not \
-         examined: access denied; snap-c-{SLOT} (member c {of}, {SLOT}) was not examined: not \
-         started before the deadline. Try again, or leave it to the next sweep"
+        "2 of 3 snapshots were not verified: snap-b-{SLOT} (member b {of}, {SLOT}) was not \
+         verified: access denied; snap-c-{SLOT} (member c {of}, {SLOT}) was not verified: not \
+         started before the deadline. Try again, or wait for the next sweep"
     );
     assert_eq!(report.failure, Some(expected));
     let nothing = in_json(&told(&[failed(), failed(), failed()]));
@@ -188,7 +188,7 @@ fn a_sweep_tells_what_it_could_not_read() {
     assert_eq!(response["warnings"].as_array().map(Vec::len), Some(3));
     assert!(
         report.failure.is_some_and(
-            |failure| failure.starts_with("3 of 6 snapshots were not examined: snap-a-")
+            |failure| failure.starts_with("3 of 6 snapshots were not verified: snap-a-")
         )
     );
     assert!(
@@ -199,7 +199,7 @@ fn a_sweep_tells_what_it_could_not_read() {
     let refused = ExaminationOutcome::Refused("the key is disabled".to_owned());
     let one = swept(all_sound(), [failed(), refused, failed()]);
     assert!(one.failure.is_some_and(|failure| {
-        failure.ends_with("neither the hourly sweep nor another try can read them")
+        failure.ends_with("neither the hourly sweep nor a retry can verify them")
     }));
 }
 
@@ -300,7 +300,7 @@ fn a_verdict_that_the_snapshot_does_not_bear_is_told() {
         warns(
             warnings,
             WarningType::VerdictNotWritten,
-            "Only an examination with `deep`"
+            "Only verifying it with `deep`"
         ),
         "{warnings:?}"
     );

@@ -149,7 +149,7 @@ fn members_of_different_etcd_clusters_are_told_and_the_best_is_of_those_that_agr
         "must not be restored together",
         "cdf8181e32774e16",
         "c 1f",
-        "a and b agree with each other; the best single member is b. Take another point",
+        "a and b agree with each other; the best single member is b. Choose another point",
         r#""members": ["a", "b"], "others": "empty"}"#,
         r#""members": ["b"], "cut_over": false}"#,
     ];
@@ -184,8 +184,8 @@ fn members_whose_databases_differ_are_told() {
         (result.spread.map(|spread| spread.revisions), best(&result)),
         (Some(2), Some("c"))
     );
-    let said = "the databases of a and b are not from one history: a has revision 10 at index 30, \
-                b has revision 12 at index 30";
+    let said = "the databases of a and b have diverged: a has revision 10 at index 30, b has \
+                revision 12 at index 30";
     assert!(
         warns(&result.warnings, WarningType::MembersContradict, said),
         "{:?}",

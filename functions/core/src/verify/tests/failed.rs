@@ -60,7 +60,7 @@ fn it_is_told_as_a_run_would_have_told_it() {
 fn the_cause_is_ec2s_word_wherever_it_says_one() {
     let mut one = our_snapshot(SLOT, "b", Error);
     let said = |notice: &Notice, snapshot: Snapshot| reported(notice, vec![snapshot]).failure;
-    assert!(said(&failed(None), one.observed()).ends_with("failed: EC2 does not say why"));
+    assert!(said(&failed(None), one.observed()).ends_with("failed: EC2 gave no reason"));
     one.state_message = Some("no access to the key".to_owned());
     assert!(said(&failed(None), one.observed()).ends_with("failed: no access to the key"));
     assert!(said(&failed(Some("first")), one.observed()).ends_with("failed: first"));

@@ -63,8 +63,8 @@ fn the_last_of_a_points_snapshots_has_all_of_them_read() {
     ] {
         let all = point(SLOT, &[others[0], Completed, others[1]]).observed();
         let why = format!(
-            "{SLOT}, main of k8s.example.com, is not read now: it is read when all its snapshots \
-             are complete; still pending: {pending}"
+            "{SLOT}, main of k8s.example.com, is skipped: it will be verified when all its \
+             snapshots are complete; still pending: {pending}"
         );
         assert_eq!(nothing(&[of("b")], all), why);
     }
@@ -151,7 +151,7 @@ fn what_another_run_is_reading_is_left_to_that_run() {
     };
     let why = nothing(&[of("c")], begun("2026-11-23T02:00:50Z"));
     assert!(
-        why.ends_with("another run has been reading it since 2026-11-23T02:00:50Z"),
+        why.ends_with("another run has been verifying it since 2026-11-23T02:00:50Z"),
         "{why}"
     );
     let plan = notified(&[of("c")], begun("2026-11-23T01:55:00Z")).examinations();

@@ -74,8 +74,8 @@ fn daily_a_notification_has_the_last_point_of_a_day_read_or_the_next_complete_on
     let daily = |slot: &str, snapshots: Vec<Snapshot>| notified(DAILY, slot, snapshots);
     let others = |first: &str| {
         Err(format!(
-            "{SECOND}, main of k8s.example.com, is not read now: `verify` reads one recovery \
-             point every 24 hours, and this time it reads the point of {first}"
+            "{SECOND}, main of k8s.example.com, is skipped: one recovery point is verified every \
+             24 hours, and this time it is {first}"
         ))
     };
     assert_eq!(daily(FIRST, whole(&[BEFORE, FIRST])), Ok(slots(&[FIRST])));
@@ -175,7 +175,7 @@ fn off_reads_nothing_and_still_tells_of_a_failed_snapshot() {
     let nothing = read(Reads::Off, &Request::Sweep, whole(&[FIRST]));
     assert_eq!(
         nothing,
-        Err("`VERIFY` is `off`: snapshots are read only by hand".to_owned())
+        Err("`VERIFY` is `off`: snapshots are verified only on request".to_owned())
     );
     let notices = [
         Notice::Failed {

@@ -57,7 +57,7 @@ fn a_snapshot_that_is_not_there_or_not_ours_is_refused() {
         (
             one().without_tag(tags::SNAPSHOT_CLUSTER),
             RefusalKind::NotOurs,
-            "is doubtful: its tag `etcd-backup/cluster`",
+            "is untrusted: its `etcd-backup/cluster` tag",
         ),
         (
             Snapshot {

@@ -152,10 +152,7 @@ fn a_notification_of_something_else_is_told_from_it() {
         let read = Notice::read(&notification(event, result, "whatever", ""));
         assert_eq!(
             read,
-            Err(
-                format!("detail: `{event}` with `{result}` is not the notification of a snapshot")
-                    .into()
-            )
+            Err(format!("detail: `{event}` with `{result}` is not a snapshot notification").into())
         );
     }
     let without = json!({"detail": {"event": "createSnapshot", "result": "succeeded"}});

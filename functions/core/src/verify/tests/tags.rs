@@ -164,15 +164,15 @@ fn what_is_not_seen_again_must_not_be_written_over() {
         others().chain([change(snapshots().remove(0))]).collect()
     };
     for (now, says) in [
-        (Vec::new(), "is not there any more"),
-        (others().collect(), "is not there any more"),
+        (Vec::new(), "no longer exists"),
+        (others().collect(), "no longer exists"),
         (
             of(|one| one.without_tag(tags::RECOVERY_POINT)),
-            "no longer counts as taken by `backup`",
+            "no longer recognised as taken by `backup`",
         ),
         (
             of(|one| one.without_tag(tags::SNAPSHOT_CLUSTER)),
-            "no longer counts as taken by `backup`",
+            "no longer recognised as taken by `backup`",
         ),
     ] {
         let why = examination

@@ -51,12 +51,12 @@ fn neither_an_error_nor_a_log_can_show_a_key() {
     let short = configuration("secretbox", &[("a", &[1; 32]), ("b", &[1; 16])]);
     assert_eq!(
         error(short),
-        "key 2 of `secretbox` in resources[0] has 16 bytes. Accepted are [32]".into()
+        "key 2 of `secretbox` in resources[0] has 16 bytes. Valid lengths are [32]".into()
     );
     let raw = json!({"resources": [{"providers": [{"aesgcm": {"keys": [{"name": "a", "secret": "pass-word"}]}}]}]});
     assert_eq!(
         error(raw),
-        "key 1 of `aesgcm` in resources[0] is not in base64".into()
+        "key 1 of `aesgcm` in resources[0] is not valid base64".into()
     );
     assert!(
         error(json!({"kind": "Config"}))

@@ -105,6 +105,6 @@ fn a_service_that_gets_its_type_back_with_another_node_port_says_so() {
     ));
     assert_eq!(
         cluster.undelete(&old, &only("svc")).warnings,
-        ["these Services have other node ports than their old versions had: Service a/front"]
+        ["these Services have different node ports from their old versions: Service a/front"]
     );
 }

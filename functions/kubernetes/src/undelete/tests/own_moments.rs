@@ -46,7 +46,7 @@ fn what_was_deleted_before_or_after_a_period_stays_deleted() {
     assert_eq!(names(&report.created), ["inside"]);
     assert_eq!(
         report.warnings,
-        ["these objects were deleted after the period, so they stay deleted: Secret a/after"]
+        ["these objects were deleted after the time range, so they stay deleted: Secret a/after"]
     );
 }
 

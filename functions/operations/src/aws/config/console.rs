@@ -1,9 +1,10 @@
 //! The configuration of `console`.
 
-use etcd_backup_contract::variable::{RECOVER_FUNCTION, Variable};
+use etcd_backup_contract::variable::{RECOVER_FUNCTION, STATE_MACHINE, Variable};
 
 use super::backup::BackupConfig;
 use super::reader::{Configuration, InvalidConfiguration};
+use crate::aws::state_machine::StateMachineArn;
 
 /// The configuration of `console`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub struct ConsoleConfig {
     /// Whether `RECOVER_FUNCTION` is set. Its value is not used, because no setting may point a
     /// button at another function.
     pub has_recover: bool,
+    /// `STATE_MACHINE`. Without it, the dashboard cannot tell whether a recovery is running.
+    pub state_machine: Option<StateMachineArn>,
 }
 
 impl Configuration for ConsoleConfig {
@@ -21,6 +24,8 @@ impl Configuration for ConsoleConfig {
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let function = lookup(RECOVER_FUNCTION.name).unwrap_or_default();
         Ok(Self {
+            state_machine: lookup(STATE_MACHINE.name)
+                .and_then(|arn| StateMachineArn::parse(&arn).ok()),
             backup: BackupConfig::read(lookup)?,
             has_recover: !function.is_empty(),
         })

@@ -21,6 +21,8 @@ pub struct RecoverConfig {
     pub store: Option<Template>,
     /// `STATE_MACHINE`.
     pub state_machine: StateMachineArn,
+    /// `DASHBOARD`. It may be empty.
+    pub dashboard: String,
 }
 
 impl Configuration for RecoverConfig {
@@ -32,6 +34,7 @@ impl Configuration for RecoverConfig {
         variable::COPY_LABELS,
         variable::STORE,
         variable::STATE_MACHINE,
+        variable::DASHBOARD,
     ];
 
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
@@ -47,6 +50,7 @@ impl Configuration for RecoverConfig {
                 backup: backup.settings,
                 store,
                 state_machine,
+                dashboard: read.text(variable::DASHBOARD),
             }),
             _ => Err(read.into_error()),
         }

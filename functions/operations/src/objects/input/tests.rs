@@ -153,7 +153,7 @@ fn of_two_databases_none_is_chosen() {
     for archive in [zip(&two), gzip(&tar(&two))] {
         let refusal = refusal(archive.as_slice());
         assert!(
-            refusal.starts_with("x: has 2 databases")
+            refusal.starts_with("x: has 2 etcd databases")
                 && refusal.contains("monday.db, tuesday.db.gz"),
             "{refusal}"
         );
@@ -212,12 +212,12 @@ fn what_cannot_be_read_is_named() {
             b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>AccessDenied</Code>",
             "error page",
         ),
-        (&zip(&[("notes", b"text")]), "x: has no database of etcd"),
+        (&zip(&[("notes", b"text")]), "x: has no etcd database"),
         (
             &damaged,
             "x: the database is damaged: both meta pages are bad",
         ),
-        (&gzip(&DB)[..3000], "x: its gzip is damaged or cut off"),
+        (&gzip(&DB)[..3000], "x: its gzip is damaged or truncated"),
         (&zip(&[("db", &DB)])[..3000], "x: cannot be read as zip"),
         (&gzip(&tar(&[("\u{1b}[2J", &damaged)])), "x: ?[2J: "),
     ] {
@@ -256,7 +256,7 @@ fn what_is_too_large_or_too_deep_is_refused_before_it_is_unpacked() {
     );
 
     for (kind, size, words) in [
-        (tar::EntryType::Regular, 33 << 30, "at most 32 GiB"),
+        (tar::EntryType::Regular, 33 << 30, "unpacking is 32 GiB"),
         (
             tar::EntryType::GNULongName,
             4 << 30,
@@ -274,7 +274,7 @@ fn what_is_too_large_or_too_deep_is_refused_before_it_is_unpacked() {
 
     let packed = |times: usize| (0..times).fold(DB.clone(), |bytes, _| gzip(&bytes));
     assert!(read(packed(MOST_PACKINGS).as_slice()).is_ok());
-    assert!(refusal(packed(MOST_PACKINGS + 1).as_slice()).contains("packed more than 8 times"));
+    assert!(refusal(packed(MOST_PACKINGS + 1).as_slice()).contains("limit of 8 nested"));
 }
 
 #[test]

@@ -21,15 +21,13 @@ impl Recover {
         let name = confirmed.execution();
         // If this misses an execution, Step Functions still starts no second one.
         if let Ok(described) = self.state_machine.describe(&name).await {
-            let mut response = self.report(&name, described, run).await?;
-            if response.outcome == Outcome::Running {
-                response.outcome = Outcome::Started;
-            }
-            return Ok(response);
+            return self.report(&name, described, run).await.map(as_started);
         }
+        let flags = &confirmed.confirmation.flags;
+
         let started = self.start(confirmed, run).await;
         let response = started.or_else(NotBegun::into_result)?;
-        Ok(response.with_new_plans(&confirmed.confirmation.flags))
+        Ok(response.with_new_plans(flags))
     }
 
     async fn start(&self, confirmed: &Confirmed, run: Run<'_>) -> Result<Response, NotBegun> {
@@ -38,7 +36,21 @@ impl Recover {
             .recovery(&confirmed.cluster, &confirmed.asked, run)
             .await;
 
-        let proposal = recovery.confirm(confirmed).await?;
+        let proposal = recovery.confirm(confirmed).await;
+        let as_confirmed = match &proposal {
+            Ok(proposal) => Some(proposal.record.id.clone()),
+            Err(_) => confirmed
+                .confirmation
+                .started_by_another(&recovery.observed),
+        };
+        if let Some(id) = as_confirmed
+            && let Some(running) = self
+                .already_running(&confirmed.confirmation.flags, Some(id.as_str()), run)
+                .await
+        {
+            return running.map(as_started).map_err(NotBegun::Failed);
+        }
+        let proposal = proposal?;
         recovery.ask_auto_scaling(&proposal).await?;
 
         let name = confirmed.execution();
@@ -74,6 +86,14 @@ impl Recover {
             }
         }
     }
+}
+
+/// An `apply` has the same outcome whether it starts the execution or finds it running.
+fn as_started(mut response: Response) -> Response {
+    if response.outcome == Outcome::Running {
+        response.outcome = Outcome::Started;
+    }
+    response
 }
 
 impl Recovery<'_> {

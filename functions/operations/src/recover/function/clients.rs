@@ -12,7 +12,8 @@ use crate::recover::recovery::{Recovery, Setup};
 
 /// The operation, ready for its requests.
 pub struct Recover {
-    pub(super) config: RecoverConfig,
+    /// Its settings.
+    pub config: RecoverConfig,
     pub(super) sdk: SdkConfig,
     pub(super) state_machine: StateMachine,
 }
@@ -32,6 +33,7 @@ impl Recover {
                 backup: config.backup.clone(),
             },
             concurrency: config.restore.shared.concurrency,
+            is_in_stack: true,
             stores: if asked.skips_store_check {
                 None
             } else {

@@ -1,12 +1,13 @@
 //! Says how far an execution is, or how it has ended. It changes nothing.
 
 use etcd_backup_contract::advice::about;
+use etcd_backup_contract::recover::Recover as Flags;
 use etcd_backup_contract::{field, printable, text};
 use etcd_backup_core::recover::Response;
-use etcd_backup_core::recover::function::{end_without_result, nodes, running};
+use etcd_backup_core::recover::function::{end_without_result, nodes, running, worked_on};
 
 use super::clients::Recover;
-use super::request::Request;
+use super::request::{Confirmed, Request, Step};
 use crate::aws::state_machine::{Described, State};
 use crate::{OperationError, Run};
 
@@ -22,6 +23,36 @@ impl Recover {
         let described = self.state_machine.describe(name).await;
         let described = described.map_err(|failure| OperationError::outside(failure.message))?;
         self.report(name, described, run).await
+    }
+
+    /// The progress of a running execution that already does what these flags ask for, or that works
+    /// on this recovery. If Step Functions does not say, a second execution does no harm.
+    pub(super) async fn already_running(
+        &self,
+        flags: &Flags,
+        recovery: Option<&str>,
+        run: Run<'_>,
+    ) -> Option<Result<Response, OperationError>> {
+        for (name, described) in self.state_machine.running().await? {
+            let Some((confirmed, step)) = self.first_step(&described.input) else {
+                continue;
+            };
+            let theirs = &confirmed.confirmation.flags;
+            let is_same_recovery =
+                theirs.undo == flags.undo && recovery == Some(step.recovery.as_str());
+            if theirs == flags || is_same_recovery {
+                return Some(self.report(&name, described, run).await);
+            }
+        }
+        None
+    }
+
+    fn first_step(&self, input: &str) -> Option<(Box<Confirmed>, Box<Step>)> {
+        let event = serde_json::from_str(input).ok()?;
+        match Request::accept(&event, self) {
+            Ok(Request::Step(confirmed, step)) => Some((confirmed, step)),
+            _ => None,
+        }
     }
 
     pub(super) async fn report(
@@ -53,8 +84,7 @@ impl Recover {
                 ])
             }
         };
-        let first = serde_json::from_str(&input).map(|event| Request::accept(&event, self));
-        let Ok(Ok(Request::Step(confirmed, step))) = first else {
+        let Some((confirmed, step)) = self.first_step(&input) else {
             return Err(OperationError::invalid(about(
                 field!(recover.follow),
                 "this execution was not started by an `apply` for one of this stack's clusters",
@@ -68,9 +98,12 @@ impl Recover {
 
         let observed = &recovery.observed;
         let execution = Some(self.state_machine.execution(name));
-        let job = recovery
-            .new_course(&step.recovery, confirmed.asked.request.way())
-            .job;
+        let way = confirmed.asked.request.way();
+        let id = confirmed
+            .confirmation
+            .started_by_another(observed)
+            .unwrap_or_else(|| worked_on(observed, &step.recovery, way));
+        let job = recovery.new_course(&id, way).job;
         let Some(why) = why_ended else {
             return Ok(Response {
                 execution,

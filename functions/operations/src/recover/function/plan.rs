@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use etcd_backup_contract::advice::{Remedy, Step, about};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::status::Need;
 use etcd_backup_contract::{field, printable, restore, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::recover::function::{Asked, Confirmation, Known, out_of_time};
@@ -32,7 +33,7 @@ impl Recover {
     ) -> Result<Response, OperationError> {
         let cluster = match &asked.cluster {
             Some(cluster) => cluster.clone(),
-            None => self.only_cluster(run).await?,
+            None => self.only_cluster(asked, run).await?,
         };
         let way = asked.request.way();
         let mut recovery = self.recovery(&cluster, asked, run).await;
@@ -51,6 +52,13 @@ impl Recover {
             Err(_) => recover::refused(&cluster, way, vec![out_of_time(&asked.flags(&cluster))]),
         };
         if !asked.request.dry_run {
+            let flags = asked.flags(&cluster);
+            if let Some(running) = self
+                .already_running(&flags, response.id.as_deref(), run)
+                .await
+            {
+                return running;
+            }
             recovery.tidy_probes(&mut response).await;
         }
         response.probes = recovery
@@ -61,18 +69,30 @@ impl Recover {
         Ok(response)
     }
 
-    async fn only_cluster(&self, run: Run<'_>) -> Result<Cluster, OperationError> {
-        let why = match &self.list(None, run).await?.clusters()[..] {
-            [only] => {
-                let clusters = &self.config.restore.shared.clusters;
-                return clusters.named(only).map_err(OperationError::invalid);
-            }
-            [] => {
-                "is missing, and this account and region has no etcd volumes and no recovery points"
-                    .to_owned()
-            }
-            several => format!("is missing; specify one of {}", printable::list(several)),
+    async fn only_cluster(&self, asked: &Asked, run: Run<'_>) -> Result<Cluster, OperationError> {
+        let in_scope = &self.config.restore.shared.clusters;
+        let list = self.list(None, run).await?;
+        let mut why = match &list.clusters()[..] {
+            [only] => return in_scope.named(only).map_err(OperationError::invalid),
+            [] => text![
+                "is missing, and this account and region have no etcd volumes or recovery points"
+            ],
+            several => format!("is missing; specify one of {}", printable::list(several)).into(),
         };
+        if let Some(lost) = list.etcd_clusters.first()
+            && matches!(
+                lost.need,
+                Need::FinishRestore | Need::Restore | Need::Outage
+            )
+            && let Ok(cluster) = in_scope.named(&lost.cluster)
+        {
+            why.push(text![
+                ". ",
+                lost.headline(),
+                " For that cluster, ",
+                asked.flags(&cluster)
+            ]);
+        }
         Err(OperationError::invalid(about(field!(recover.cluster), why)))
     }
 

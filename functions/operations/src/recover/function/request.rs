@@ -36,7 +36,7 @@ pub struct Confirmed {
 /// this.
 #[derive(Serialize, Deserialize)]
 pub struct Step {
-    /// The only recovery that it works on.
+    /// The recovery that it works on.
     pub(super) recovery: RestoreId,
     /// `None` in the execution's input.
     pub(super) course: Option<Course>,

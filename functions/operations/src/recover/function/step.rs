@@ -3,10 +3,8 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::recover::Response;
-use etcd_backup_core::recover::function::{
-    Known, Standing, next_in_execution, nodes, running, standing,
-};
+use etcd_backup_core::recover::function::{Known, Standing, nodes, running, standing};
+use etcd_backup_core::recover::{self, Response};
 use tokio::time::{sleep, sleep_until};
 
 use super::clients::Recover;
@@ -59,9 +57,9 @@ impl Recover {
                 ..response.with_new_plans(&confirmed.confirmation.flags)
             });
         }
-        let is_still_first = is_first && observed.record(&step.recovery).is_none();
+        let is_still_first = is_first && observed.record(&course.job.id).is_none();
         let next = Step {
-            recovery: step.recovery,
+            recovery: course.job.id.clone(),
             course: if is_still_first { None } else { Some(course) },
             memory,
         };
@@ -109,6 +107,14 @@ impl Recovery<'_> {
         if !has_begun {
             let proposal = match self.confirm(confirmed).await {
                 Ok(proposal) => proposal,
+                Err(_)
+                    if let Some(rival) =
+                        confirmed.confirmation.started_by_another(&self.observed)
+                        && confirmed.confirmation.check_age(self.ec2.now()).is_ok() =>
+                {
+                    course.job.id = rival;
+                    return Ok(None);
+                }
                 Err(not_begun) => return not_begun.into_result().map(Some),
             };
             // The step that writes the record does nothing else. If it is repeated while EC2 does
@@ -123,7 +129,7 @@ impl Recovery<'_> {
                 };
             }
         }
-        match self.go_on(&next_in_execution, course, &drop).await {
+        match self.go_on(&recover::next, course, &drop).await {
             Ok(response) => Ok(Some(response)),
             // Lambda renews a function's credentials, so the next try can work.
             Err(CredentialsExpired(why)) => Err(OperationError::outside(why)),

@@ -70,12 +70,7 @@ impl Dialogue<'_> {
         if self.probes != Probes::Awaited {
             return interrupted_while_reading();
         }
-        OperationError::outside(text![
-            "you stopped it. ",
-            PROBES_STAY,
-            ", ",
-            Remedy::again()
-        ])
+        OperationError::outside(text!["interrupted. ", PROBES_STAY, ", ", Remedy::again()])
     }
 
     /// The proposal that may be carried out now.

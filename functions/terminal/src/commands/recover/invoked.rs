@@ -25,18 +25,21 @@ pub(super) async fn recover(
 ) -> Result<Response, OperationError> {
     let Some(plan) = unless_stopped(confirmed_plan(flags, consent, session)).await else {
         return Err(OperationError::outside(text![
-            "you stopped it. At most, temporary snapshots were created, which the next plan uses \
-             or deletes. To continue, ",
+            "interrupted. At most, temporary snapshots were created, which the next plan uses or \
+             deletes. To continue, ",
             Remedy::again()
         ]));
     };
     let plan = plan?;
-    let Some(apply) = &plan.apply else {
-        return Ok(plan);
+    let mut last = match &plan.apply {
+        Some(apply) => {
+            let started = unless_stopped(send_patiently(apply, session)).await;
+            let started = started.unwrap_or_else(|| Err(OperationError::outside("interrupted")));
+            started.map_err(may_have_started)?
+        }
+        None if is_under_way(&plan) => plan,
+        None => return Ok(plan),
     };
-    let started = unless_stopped(send_patiently(apply, session)).await;
-    let started = started.unwrap_or_else(|| Err(OperationError::outside("you stopped it")));
-    let mut last = started.map_err(may_have_started)?;
     if let Some(Err(failure)) = unless_stopped(follow(&mut last, session)).await {
         advise(session, failure.message);
     }

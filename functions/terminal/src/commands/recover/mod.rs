@@ -249,6 +249,7 @@ impl Recover {
             backup: backup.settings,
         };
         Ok(Setup {
+            is_in_stack: false,
             cluster,
             settings,
             concurrency: restore.shared.concurrency,

@@ -150,7 +150,17 @@ fn ended(response: &Response, in_full: bool, now: Timestamp) -> Screen {
         add_proof(&mut screen, response, now);
     }
     screen.warn(&response.warnings);
-    screen.steps("Next steps", &response.next_steps, in_full);
+    let hides_details = !in_full
+        && response
+            .next_steps
+            .iter()
+            .any(|step| !step.details.is_empty());
+    let title = if hides_details {
+        "Next steps (--verbose shows the details)"
+    } else {
+        "Next steps"
+    };
+    screen.steps(title, &response.next_steps, in_full);
 
     let status = Line::status(Some(&response.cluster));
     if response.is_success() {

@@ -19,7 +19,7 @@ use crate::line::{Line, Stack};
 use crate::session::Session;
 use crate::settings::Settings;
 
-/// Brings deleted Kubernetes objects back, and takes back changes
+/// Restores deleted Kubernetes objects and reverts changes
 #[derive(Debug, Args)]
 #[command(after_help = "\
 This command searches etcd's history for the newest deletion of the objects that

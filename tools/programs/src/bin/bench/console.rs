@@ -1,5 +1,6 @@
 //! `console`: the views of one cluster and of a fleet.
 
+use scenarios::events;
 use serde_json::json;
 use stand_in::{Fleet, StandIn};
 
@@ -42,6 +43,17 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
             (view, most, milliseconds(measured.wall)),
             ("its bytes", 600_000.0, number(bytes)),
         ]);
+    }
+    for clusters in [1, 40] {
+        let fleet = Fleet::of_clusters(clusters).with_hours_before(&slot(), POINTS);
+        let ec2 = StandIn::serve(fleet, LATENCY).await;
+        let function = start("console", binary, &ec2, &[]).await;
+        answer(&function, events::scheduled(&slot())).await?;
+        if function.metric("QuorumsLost", &[]).is_empty() {
+            return Err("the scheduled run emitted no metric".to_owned());
+        }
+        Measured::of(&function, &ec2.arrivals(), LATENCY)?
+            .print("scheduled", &format!("clusters: {clusters}"));
     }
     Ok(print_targets(&targets))
 }

@@ -9,12 +9,12 @@ use axum::routing::post;
 use jiff::Timestamp;
 use scenarios::control_plane::ControlPlane;
 use scenarios::executions::STEP;
-use scenarios::{Account, Kops, browser};
+use scenarios::{Account, Function, Kops, browser};
 use serde_json::json;
 use tokio::process::Command;
 use tokio::sync::Notify;
 
-use crate::scene::{CLUSTER, MEMBERS, console_beside_recover};
+use crate::scene::{CLUSTER, MEMBERS};
 use crate::{Dashboard, server};
 
 const SURVIVOR: &str = "b";
@@ -49,7 +49,7 @@ impl<'a> LostQuorum<'a> {
             post(|| async move { signal.notify_one() }),
         );
         let functions = [
-            ("console", console_beside_recover()),
+            ("console", Function::console_beside_recover()),
             ("recover", plane.recover_function()),
         ];
         let url = server::serve(account, functions, controls).await?;

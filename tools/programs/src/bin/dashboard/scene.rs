@@ -51,7 +51,7 @@ pub(crate) async fn serve(account: Account, long: bool) -> Dashboard<String> {
     }
     drop((cluster, healthy));
     let console = if long {
-        console_beside_recover()
+        Function::console_beside_recover()
     } else {
         Function::named("console")
     };
@@ -67,11 +67,6 @@ pub(crate) async fn serve(account: Account, long: bool) -> Dashboard<String> {
         .route("/masters/down", post(masters_down))
         .with_state(Arc::clone(&account));
     server::serve(&account, functions, controls).await
-}
-
-/// `console` in a stack with `Recover=on`.
-pub(crate) fn console_beside_recover() -> Function {
-    Function::named("console").env("RECOVER_FUNCTION", "etcd-volume-backup-recover")
 }
 
 /// Starts the masters of etcd `main`. They attach the volumes that they find by their tags.

@@ -80,15 +80,14 @@ fn what_does_not_count_is_told_with_its_number_the_newest_and_what_to_do() {
         ),
         (
             changed(|one| one.tagged(tags::TRIGGER, "manual")),
-            "Doubtful: 6",
+            "Untrusted: 6",
             plan(snapshot),
         ),
         (changed(Snapshot::copied), "Copies: 6", of_all("-copy")),
         (changed(of_another_tool), "Taken by others: 6", of_all("")),
     ] {
         let told = told(&snapshots);
-        let newest =
-            format!("There are snapshots that do not count. {what}, the newest is {snapshot}");
+        let newest = format!("Some snapshots are ignored. {what}, the newest is {snapshot}");
         assert!(
             told.starts_with(&newest) && told.contains(&remedy),
             "{told}"
@@ -161,7 +160,7 @@ fn no_command_is_told_that_a_shell_would_misread_or_that_would_not_help() {
     for snapshots in misread.into_iter().chain([also_wrong_otherwise]) {
         let told = told(&snapshots);
         assert!(
-            told.contains("Doubtful: 6") && !told.contains("delete-tags"),
+            told.contains("Untrusted: 6") && !told.contains("delete-tags"),
             "{told}"
         );
     }
@@ -186,11 +185,11 @@ fn a_snapshot_without_a_mark_belongs_to_what_its_kops_tags_or_its_description_na
         told_of_former.contains("Taken by version 0.1: 6")
             && told_of_former.contains("\"migrate\": true")
     );
-    assert!(told(&changed(|one| with_kops_tags(unmarked(one)))).contains("Doubtful: 6"));
+    assert!(told(&changed(|one| with_kops_tags(unmarked(one)))).contains("Untrusted: 6"));
     let mut some = changed(unmarked);
     some.push(changed(|one| one).remove(0));
     assert!(
-        told(&some).contains("Doubtful: 6"),
+        told(&some).contains("Untrusted: 6"),
         "another snapshot shows whose digest the description has"
     );
 }

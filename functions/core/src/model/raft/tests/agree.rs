@@ -123,7 +123,7 @@ fn a_real_member_that_lacks_keys_differs_from_the_others() {
     assert_eq!(why.len(), 1, "{why:?}");
     assert!(
         why[0].starts_with(
-            "the databases of c and a are not from one history: c has revision 1178 at index 3719"
+            "the databases of c and a have diverged: c has revision 1178 at index 3719"
         ),
         "{why:?}"
     );

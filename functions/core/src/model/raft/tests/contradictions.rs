@@ -35,8 +35,8 @@ fn members_of_different_etcd_clusters_contradict() {
     let told = why(but(|position, nth| {
         position.cluster = [Some(0xc1), None, Some(0xc2)][nth];
     }));
-    let said = "the members have different cluster ids: a c1, c c2. Was one of them created anew, \
-                on a blank volume?";
+    let said = "the members have different cluster ids: a c1, c c2 (one may have been recreated \
+                on a blank volume)";
     assert_eq!(told, [said]);
 }
 
@@ -95,7 +95,7 @@ fn a_member_that_knows_more_to_be_committed_than_it_has_contradicts() {
     let told = why(but(|position, nth| position.commit = [100, 101, 100][nth]));
     assert_eq!(
         told,
-        ["b knows 101 to be committed, but its own log ends at 100"]
+        ["b has commit index 101, but its own log ends at 100"]
     );
 }
 
@@ -127,24 +127,24 @@ fn an_entry_raises_the_revision_by_at_most_one() {
     for (wrong, differ) in [
         (
             [(10, 5), (10, 6), (10, 6)],
-            "the databases of a and b are not from one history: a has revision 5 at index 10, b \
-             has revision 6",
+            "the databases of a and b have diverged: a has revision 5 at index 10, b has revision \
+             6",
         ),
         (
             [(10, 5), (11, 7), (12, 7)],
-            "the databases of a and b are not from one history",
+            "the databases of a and b have diverged",
         ),
         (
             [(10, 5), (20, 4), (20, 4)],
-            "the databases of a and b are not from one history",
+            "the databases of a and b have diverged",
         ),
         (
             [(30, 20), (10, 5), (20, 21)],
-            "the databases of b and c are not from one history",
+            "the databases of b and c have diverged",
         ),
         (
             [(0, i64::MIN), (1, i64::MAX), (1, i64::MAX)],
-            "the databases of a and b are not from one history",
+            "the databases of a and b have diverged",
         ),
     ] {
         let told = at(wrong);

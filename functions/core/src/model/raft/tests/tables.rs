@@ -101,8 +101,9 @@ fn a_longer_log_of_an_older_term_may_end_in_what_was_never_committed() {
         panic!("a may lack 50")
     };
     assert!(
-        why[0]
-            .ends_with("though a has the longest log. So no order of starting the members is safe"),
+        why[0].ends_with(
+            "though a has the longest log. There is no safe order in which to start the members"
+        ),
         "{why:?}"
     );
     // If the member learned of the commit in term 3, and has only campaigned since, a surely has

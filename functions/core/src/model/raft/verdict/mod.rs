@@ -39,6 +39,8 @@ pub struct Verified {
     pub full: bool,
     /// Whether etcd's alarm NOSPACE was set.
     pub database_full: bool,
+    /// The version of etcd if it is 3.0, 3.1 or 3.2, which need other `etcdctl` commands.
+    pub early_version: Option<&'static str>,
     /// The member's position, if its etcd is restorable.
     pub position: Option<Position>,
     /// What is wrong, in one line.
@@ -54,6 +56,7 @@ impl Verified {
             at: Some(Slot::at(at).time()),
             full: false,
             database_full: false,
+            early_version: None,
             position: None,
             reason: None,
         }

@@ -14,6 +14,7 @@
 //! is a digest of the ids of the voting members.
 //! `starts=no` follows if etcd-manager would start no etcd. The words from `term` on are a
 //! [`Position`]. `rules=2` marks a verdict that would otherwise count as [outdated](is_outdated).
+//! `etcd=3.2` follows the position of an etcd 3.0, 3.1 or 3.2.
 //!
 //! While a snapshot is read for the first time, the tag contains `begun at=…`, which is no verdict:
 //! see [`begun`].
@@ -28,6 +29,7 @@ use jiff::Timestamp;
 use super::Verified;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::MOST_VALUE;
+use crate::model::raft::etcdctl::early_version;
 use crate::model::raft::position::Position;
 
 /// The first word of the tag while a snapshot is read.
@@ -43,6 +45,9 @@ const NO_SPACE: &str = "nospace";
 /// The word that says that etcd-manager would start no etcd.
 const STARTS: &str = "starts";
 const NO: &str = "no";
+
+/// The word with an early version of etcd 3.
+const VERSION: &str = "etcd";
 
 /// The word that says that the writer could read protokube's etcds.
 const NEWER_RULES: &str = "rules=2";
@@ -107,6 +112,7 @@ impl Verified {
             at: word("at").and_then(|at| at.parse().ok()),
             full: word(FULL) == Some(YES),
             database_full: word(NO_SPACE) == Some(YES),
+            early_version: word(VERSION).and_then(early_version),
             position: position(word),
             reason: reason
                 .map(str::trim)
@@ -207,6 +213,9 @@ impl fmt::Display for Verified {
         }
         if let Some(position) = &self.position {
             write_position(&mut text, position)?;
+            if let Some(version) = self.early_version {
+                write!(text, " {VERSION}={version}")?;
+            }
         }
         if let Some(reason) = &self.reason {
             let room = MOST_VALUE.saturating_sub(text.chars().count() + REASON.len());

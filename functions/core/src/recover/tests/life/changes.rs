@@ -12,6 +12,7 @@ impl Life {
         self.take_a_verified_point()?;
         for member in self.world.members.clone() {
             self.replace_node(member);
+            self.check_the_quorum_alarm()?;
             // For the only node, the alarm waits for a second backup.
             if self.world.members.len() > 1 {
                 self.check_that_all_is_quiet()?;
@@ -27,6 +28,7 @@ impl Life {
         self.tell("the groups are at 0 overnight");
         self.world.stop_all_nodes();
         self.wait_hours(7)?;
+        self.check_the_quorum_alarm()?;
         self.update_cluster();
         self.settle();
         for _ in 0..4 {

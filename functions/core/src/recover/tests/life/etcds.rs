@@ -47,7 +47,7 @@ pub(in crate::recover::tests) struct Etcds {
     /// For each write, the one before it in its log.
     before: BTreeMap<Write, Option<Write>>,
     /// The member that has, or had, each id.
-    names: BTreeMap<EtcdId, String>,
+    pub(super) names: BTreeMap<EtcdId, String>,
     /// The last write of each etcd cluster.
     pub(super) newest: BTreeMap<String, Write>,
     /// The volumes of the members that take writes. There are none without a quorum.
@@ -59,6 +59,9 @@ pub(in crate::recover::tests) struct Etcds {
     /// After how many more steps a membership change of `main` stops. A step removes, adds or starts
     /// one member.
     pub(super) steps_left: Option<usize>,
+    /// Whether a member joins only after the operator has removed its old id, as before etcd-manager
+    /// v3.0.20260531.
+    pub(super) keeps_old_ids: bool,
     /// Blank volumes whose members are voters already, and have not started.
     added: BTreeMap<VolumeId, EtcdId>,
 }
@@ -195,7 +198,9 @@ impl Etcds {
         });
         let mut joined = Vec::new();
         for (volume, member) in started {
-            if world.disks[volume] == blank_disk() && self.may_take_a_step(etcd) {
+            let is_blocked =
+                self.keeps_old_ids && voters.iter().any(|id| self.names[id] == *member);
+            if world.disks[volume] == blank_disk() && !is_blocked && self.may_take_a_step(etcd) {
                 voters.retain(|id| self.names[id] != *member);
                 let id = self.new_id(member);
                 voters.push(id);

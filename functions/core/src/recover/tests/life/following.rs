@@ -1,15 +1,14 @@
 //! The operator. She reads no sentence, and follows the commands and events in our advice.
 
-use etcd_backup_contract::advice::{Part, Remedy, Request, Shell, Step, Text, Tool};
-use etcd_backup_contract::links::{self, Link};
+use etcd_backup_contract::advice::{Part, Remedy, Request, Step, Text};
+use etcd_backup_contract::links;
 use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
 use etcd_backup_contract::warning::{Warning, WarningType};
-use jiff::Timestamp;
-use serde_json::Value;
 
 use super::Life;
 use super::promises::Kept;
-use crate::model::ec2::ids::{EtcdCluster, InstanceId};
+use super::reading::is_command;
+use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::recovery::record::Size;
 use crate::recover::tests::operator::undo;
@@ -21,50 +20,6 @@ const MOST_ROUNDS: usize = 16;
 const MOST_REFUSALS: usize = 5;
 /// By then, `verify` has read two more points.
 const HOURS_UNTIL_EVIDENCE: usize = 7;
-
-/// The commands and events of some advice, in their order. Of several ways to recover or restore,
-/// she takes the last, with which a screen ends.
-fn commands<'t>(advice: impl IntoIterator<Item = &'t Text>) -> Vec<Part> {
-    let mut commands = Vec::new();
-    for part in advice.into_iter().flat_map(Text::parts) {
-        if restores(part) {
-            commands.retain(|earlier| !restores(earlier));
-        }
-        if matches!(part, Part::Do(_) | Part::Run(_)) {
-            commands.push(part.clone());
-        }
-    }
-    commands
-}
-
-fn restores(part: &Part) -> bool {
-    match part {
-        Part::Do(Remedy::Recover(_) | Remedy::Again(_)) => true,
-        Part::Do(Remedy::Send(request)) => matches!(**request, Request::Restore(_)),
-        _ => false,
-    }
-}
-
-/// The etcd cluster whose new data this command accepts.
-fn accepts_data(part: &Part) -> Option<&str> {
-    if let Part::Do(Remedy::Send(request)) = part
-        && let Request::Backup(event) = &**request
-        && event.accept_data.is_some()
-    {
-        return event.etcd_cluster.as_deref();
-    }
-    None
-}
-
-fn time_to_restore(part: &Part) -> Option<Timestamp> {
-    match part {
-        Part::Do(Remedy::Recover(command)) => command.at,
-        Part::Do(Remedy::Send(request)) if let Request::Restore(event) = &**request => {
-            event.recovery_point.as_ref()?.parse().ok()
-        }
-        _ => None,
-    }
-}
 
 fn request_of(command: &Recover) -> recover::Request {
     let names = command
@@ -103,6 +58,7 @@ impl Life {
 
     pub(super) fn follow_status(&mut self) -> Kept {
         for _ in 0..MOST_ROUNDS {
+            self.check_that_front_ends_agree()?;
             let Status {
                 etcd_clusters,
                 warnings,
@@ -129,7 +85,7 @@ impl Life {
         Err("the advice has a circle".to_owned())
     }
 
-    fn follow_steps(&mut self, status: &EtcdClusterStatus) -> Kept {
+    pub(super) fn follow_steps(&mut self, status: &EtcdClusterStatus) -> Kept {
         let EtcdClusterStatus {
             etcd_cluster,
             need,
@@ -140,81 +96,17 @@ impl Life {
             "status of {etcd_cluster}: {need}: {}",
             next_steps[0].what.as_str()
         ));
-        for step in next_steps.iter() {
-            self.repair_the_nodes(&step.what);
+        let mut advice = Text::of_steps(next_steps.iter().map(|step| step.what.clone()));
+        if !advice.parts().any(is_command) {
+            advice = Text::of_steps(next_steps.iter().map(Step::whole));
         }
-        let mut advised = commands(next_steps.iter().map(|step| &step.what));
-        if advised.is_empty() {
-            let with_details: Vec<Text> = next_steps.iter().map(Step::whole).collect();
-            advised = commands(&with_details);
-        }
-        // The last of several steps in an outage is only for members that do not come back.
-        let has_last_resort = status.finding != Some(FindingKind::NoProgress);
-        if *need == Need::Outage
-            && has_last_resort
-            && next_steps.len() > 1
-            && self.has_quorum(etcd_cluster)
-        {
-            advised = commands(
-                next_steps[..next_steps.len() - 1]
-                    .iter()
-                    .map(|step| &step.what),
-            );
-        }
-        // She can see whether the cluster works and has its objects.
-        let works = self.has_quorum(etcd_cluster) && self.has_wanted_data(etcd_cluster);
-        if status.finding == Some(FindingKind::UnreadVolumes) && advised.iter().any(restores) {
-            advised.retain(|command| restores(command) != works);
-        }
-        self.choose_the_data(&mut advised);
+        let Some(way) = self.carry_out_steps(etcd_cluster, &advice)? else {
+            return Ok(());
+        };
         if self.is_healthy(etcd_cluster) || status.finding == Some(FindingKind::NoProgress) {
-            Self::check_that_none_goes_back(&advised)?;
+            Self::check_that_none_goes_back(std::slice::from_ref(&way))?;
         }
-        // These steps are only for members that do not work, while all others do.
-        let in_trouble = |member: &str| {
-            status
-                .troubles
-                .iter()
-                .any(|trouble| trouble.member == member)
-        };
-        let is_as_said = self
-            .world
-            .members
-            .iter()
-            .all(|member| self.works(etcd_cluster, member) != in_trouble(member));
-        if *need == Need::Repair && !is_as_said {
-            advised.retain(|command| !matches!(command, Part::Run(_)));
-        }
-        advised.iter().try_for_each(|command| self.follow(command))
-    }
-
-    /// She finds a fault on a node only if the advice sends her there.
-    fn repair_the_nodes(&mut self, advice: &Text) {
-        let links_to = |link: Link| advice.contains(link.path());
-        if links_to(links::ETCDCTL_ON_A_MASTER) && !self.etcds().hung.is_empty() {
-            self.etcds_mut().hung.clear();
-            self.settle();
-        }
-        // The steps that replace a member have her terminate each node without a volume.
-        if links_to(links::VOLUMES_ARE_DETACHED) || links_to(links::ONE_OF_THREE_MEMBERS_IS_LOST) {
-            self.world.attach_nothing.clear();
-        }
-    }
-
-    /// She knows when she had the data replaced on purpose.
-    fn choose_the_data(&self, advised: &mut Vec<Part>) {
-        let Some(etcd) = advised.iter().find_map(accepts_data) else {
-            return;
-        };
-        let is_hers = match advised.iter().find_map(time_to_restore) {
-            Some(before) => self.restored.get(etcd).is_some_and(|at| before <= *at),
-            None => self.has_wanted_data(etcd),
-        };
-        if is_hers {
-            advised.retain(|command| !restores(command));
-        } else {
-            advised.retain(|command| accepts_data(command).is_none());
-        }
+        self.follow(&way)
     }
 
     pub(super) fn follow(&mut self, command: &Part) -> Kept {
@@ -223,8 +115,6 @@ impl Life {
             Part::Run(shell) => self.run_in_shell(shell),
             Part::Do(Remedy::Recover(command)) => self.recover(&request_of(command)),
             Part::Do(Remedy::Send(request)) => match &**request {
-                // She knows that she has not deleted it.
-                Request::Backup(event) if event.accept_deletion.is_some() => Ok(()),
                 Request::Backup(event) => {
                     self.settle();
                     self.send_to_backup(event)
@@ -238,47 +128,6 @@ impl Life {
             },
             _ => Err("she cannot follow that".to_owned()),
         }
-    }
-
-    fn run_in_shell(&mut self, shell: &Shell) -> Kept {
-        let arguments: Vec<&str> = shell.arguments.iter().map(String::as_str).collect();
-        match (shell.tool, &arguments[..]) {
-            (Tool::Kops, ["update", "cluster", ..]) => self.update_cluster(),
-            (Tool::Aws, [_, "update-auto-scaling-group", _, group, ..]) => {
-                let size = Size { min: 1, desired: 1 };
-                self.world.make(&AwsCall::Resize {
-                    group: (*group).to_owned(),
-                    size,
-                    max: None,
-                });
-            }
-            (Tool::Aws, [_, "terminate-instances", _, nodes @ ..]) => {
-                for node in nodes {
-                    self.world.shut_down(&InstanceId::parse(node).unwrap());
-                }
-            }
-            (Tool::Aws, [_, "delete-tags" | "create-tags", _, id, _, listed]) => {
-                let snapshot = self
-                    .world
-                    .aws
-                    .snapshots
-                    .iter_mut()
-                    .find(|one| one.id.as_str() == *id);
-                let tags = match snapshot {
-                    Some(snapshot) => &mut snapshot.tags,
-                    None => &mut self.world.volume(id).tags,
-                };
-                for tag in serde_json::from_str::<Vec<Value>>(listed).unwrap() {
-                    let key = tag["Key"].as_str().unwrap();
-                    match tag["Value"].as_str() {
-                        Some(value) => tags.insert(key.to_owned(), value.to_owned()),
-                        None => tags.remove(key),
-                    };
-                }
-            }
-            _ => return Err("she cannot run that".to_owned()),
-        }
-        Ok(())
     }
 
     /// Runs `recover`, and follows its refusals.
@@ -300,27 +149,25 @@ impl Life {
             if request.undo {
                 return Ok(());
             }
-            self.repair_the_nodes(&refusals[0].message);
-            let mut advised = commands(refusals.iter().map(|refusal| &refusal.message));
-            self.choose_the_data(&mut advised);
-            let Some((last, before)) = advised.split_last() else {
-                if refusals[0]
-                    .message
-                    .contains(links::VOLUMES_ARE_DETACHED.path())
-                {
-                    return Ok(());
+            match self.follow_refusals(&refusals)? {
+                None => return Ok(()),
+                Some(Part::Do(Remedy::Recover(command))) => request = request_of(&command),
+                Some(Part::Do(Remedy::Again(flags))) => {
+                    request.again |= flags.0.contains_key("again");
                 }
-                return Err("`recover` refuses without a way on".to_owned());
-            };
-            before.iter().try_for_each(|command| self.follow(command))?;
-            match last {
-                Part::Do(Remedy::Recover(command)) => request = request_of(command),
-                Part::Do(Remedy::Again(flags)) => request.again |= flags.0.contains_key("again"),
-                _ => return self.follow(last),
+                Some(way) => return self.follow(&way),
             }
             self.settle();
         }
         Err("the refusals of `recover` have a circle".to_owned())
+    }
+
+    fn follow_refusals(&mut self, refusals: &[restore::Refusal]) -> Result<Option<Part>, String> {
+        let advice = Text::of_steps(refusals.iter().map(|refusal| refusal.message.clone()));
+        if !advice.parts().any(is_command) && !advice.contains(links::VOLUMES_ARE_DETACHED.path()) {
+            return Err("a refusal has no next step".to_owned());
+        }
+        self.carry_out_steps("main", &advice)
     }
 
     /// In a random life, the run is sometimes killed, and sometimes she undoes it then.
@@ -368,12 +215,8 @@ impl Life {
         let plan = plan.map_err(|refusal| format!("`plan` fails: {}", refusal.message.as_str()))?;
         if !plan.refusals.is_empty() {
             self.tell(format!("  refused: {}", plan.refusals[0].message.as_str()));
-            let mut advised = commands(plan.refusals.iter().map(|refusal| &refusal.message));
-            advised.retain(|command| !matches!(command, Part::Do(Remedy::PlanAgain(_))));
-            if advised.is_empty() {
-                return Err("`plan` refuses without a way on".to_owned());
-            }
-            return advised.iter().try_for_each(|command| self.follow(command));
+            let way = self.follow_refusals(&plan.refusals)?;
+            return way.map_or(Ok(()), |way| self.follow(&way));
         }
         self.note(&plan.warnings);
         self.apply(&plan);

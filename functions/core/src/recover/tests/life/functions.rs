@@ -18,7 +18,7 @@ use crate::model::settings::BackupSettings;
 use crate::recover::tests::operator;
 use crate::recover::{AwsCall, NewSnapshot};
 use crate::restore::{self, Refusal, RestorePlan};
-use crate::status::assess;
+use crate::status::{Assessment, assess};
 use crate::verify::{self, Periodic, Reads, VerifyPlan};
 
 pub(super) const ALL: Scope = Scope {
@@ -83,12 +83,16 @@ impl Life {
     }
 
     pub(super) fn status(&self) -> Status {
+        self.assessment().status(self.world.now)
+    }
+
+    pub(super) fn assessment(&self) -> Assessment {
         let listing = Listing {
             groups: self.world.aws.groups.clone(),
             status_checks: self.world.aws.status_checks.clone(),
             ..self.listing()
         };
-        assess(&listing, &ALL, &settings(), self.world.now).status(self.world.now)
+        assess(&listing, &ALL, &settings(), self.world.now)
     }
 
     pub(super) fn send_to_backup(&mut self, event: &etcd_backup_contract::backup::Event) -> Kept {
@@ -123,13 +127,17 @@ impl Life {
 
     /// The metrics that a backup would write now.
     pub(super) fn metrics(&self) -> Vec<backup::EtcdClusterMetrics> {
+        self.next_report().metrics
+    }
+
+    pub(super) fn next_report(&self) -> backup::Report {
         let plan = self.next_backup();
         let outcomes: Vec<_> = plan
             .etcd_clusters
             .iter()
             .map(backup::EtcdClusterOutcome::untried)
             .collect();
-        backup::report(&plan, &outcomes, settings().max_skew, self.world.now).metrics
+        backup::report(&plan, &outcomes, settings().max_skew, self.world.now)
     }
 
     /// Takes a manual backup, and has it verified at once.

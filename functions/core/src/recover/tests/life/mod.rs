@@ -8,9 +8,12 @@ mod changes;
 mod etcds;
 mod events;
 mod following;
+mod front_ends;
 mod functions;
 mod kops;
 mod promises;
+mod reading;
+mod shell;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -76,11 +79,13 @@ impl Life {
             ONLY_MAIN
         };
         let dice = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
-        Self {
+        let mut life = Self {
             dice: Some(dice),
             has_etcd_2: seed % 7 == 2,
             ..Self::new(etcd_clusters)
-        }
+        };
+        life.etcds_mut().keeps_old_ids = seed % 3 == 1;
+        life
     }
 
     fn live(&mut self) -> Kept {

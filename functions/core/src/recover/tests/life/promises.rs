@@ -7,7 +7,8 @@ use etcd_backup_contract::status::Need;
 use super::Life;
 use super::etcds::{Write, last_write};
 
-use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::volume::VolumeState;
 use crate::model::fixtures::etcd_cluster;
 use crate::recover::tests::world::CLUSTER;
 use crate::recover::{self, Proposed};
@@ -181,9 +182,39 @@ impl Life {
                 return Err(format!("a false alarm: {metrics:?}"));
             }
         }
+        self.check_the_quorum_alarm()?;
         let need = self.status().etcd_clusters[0].need;
         if need.is_urgent() {
             return Err(format!("a false alarm of `status`: {need}"));
+        }
+        Ok(())
+    }
+
+    /// The alarm never fires while a majority has intact data, and always when it has no volumes.
+    pub(super) fn check_the_quorum_alarm(&self) -> Kept {
+        for details in self.assessment().etcd_clusters {
+            let health = details.health;
+            let etcd = health.etcd_cluster.name.as_str();
+            let members = &self.world.members;
+            let volumes: Vec<_> = members
+                .iter()
+                .filter_map(|member| self.volume_of(etcd, member))
+                .collect();
+            let is_intact = |id: &&VolumeId| {
+                self.world.disks[*id].verdict == Verdict::Ok
+                    && self.world.aws.volume(id).unwrap().state != VolumeState::Error
+            };
+            let is_majority = |count: usize| count * 2 > members.len();
+            if health.raises_quorum_alarm
+                && is_majority(volumes.iter().filter(is_intact).count())
+                && self.has_wanted_data(etcd)
+            {
+                return Err("`quorum-lost` is a false alarm".to_owned());
+            }
+            let is_excused = matches!(health.need, Need::FinishRestore | Need::Deleted);
+            if !health.raises_quorum_alarm && !is_majority(volumes.len()) && !is_excused {
+                return Err("`quorum-lost` stays quiet".to_owned());
+            }
         }
         Ok(())
     }
@@ -216,6 +247,7 @@ impl Life {
     pub(super) fn check_that_all_agree(&mut self) -> Kept {
         let untouched = self.world.clone();
         self.verify(&verify::Request::Sweep, verify::Reads::All)?;
+        self.check_the_quorum_alarm()?;
         let all_metrics = self.metrics();
         let status = self.status();
         for of_etcd in &status.etcd_clusters {

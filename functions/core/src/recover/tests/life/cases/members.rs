@@ -167,7 +167,7 @@ fn beside_a_zone_that_is_down_recover_says_first_that_there_is_a_quorum() {
     life.world.darken("a");
     let refusal = life.world.recover(&Request::default()).refusals.remove(0);
     assert!(
-        refusal.message.starts_with("etcd still has a quorum"),
+        refusal.message.starts_with("etcd still has quorum"),
         "{refusal:?}"
     );
 }

@@ -1,5 +1,7 @@
 //! Single moments of a life, each with what is right then.
 
+mod advice;
+mod alarm;
 mod combined;
 mod damage;
 mod deletion;

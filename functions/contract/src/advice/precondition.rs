@@ -1,0 +1,50 @@
+//! The conditions that only the operator can check before running a command.
+
+/// A condition for the commands that follow it in the same step. It starts a sentence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Precondition {
+    /// The Kubernetes API answers, and has the expected objects.
+    ClusterWorks,
+    /// The opposite of [`Self::ClusterWorks`].
+    ClusterIsLost,
+    /// The earlier steps did not bring the quorum back.
+    StillNoQuorum,
+    /// etcd-manager has not replaced the member by itself.
+    OldIdIsListed,
+    /// Somebody meant to replace etcd's data.
+    DataReplacedOnPurpose,
+    /// The opposite of [`Self::DataReplacedOnPurpose`].
+    DataReplacedByMistake,
+    /// Somebody meant to delete the cluster.
+    DeletedOnPurpose,
+    /// etcd has quorum. This covers all later steps but the last.
+    MajorityIsHealthy,
+    /// Exactly the reported members are down. This covers all later steps but the last.
+    OthersAreHealthy,
+}
+
+impl Precondition {
+    /// How every front end states it.
+    #[must_use]
+    pub fn words(self) -> &'static str {
+        match self {
+            Self::ClusterWorks => "If the cluster works and has its objects",
+            Self::ClusterIsLost => "If the cluster is down or its objects are gone",
+            Self::StillNoQuorum => {
+                "Only if etcd stays down because those members cannot be started"
+            }
+            Self::OldIdIsListed => "Only if a member is unhealthy and still listed with its old ID",
+            Self::DataReplacedOnPurpose => "If the data was replaced on purpose",
+            Self::DataReplacedByMistake => "If the data was replaced by mistake",
+            Self::DeletedOnPurpose => "If you deleted this etcd on purpose",
+            Self::MajorityIsHealthy => {
+                "Continue only if a majority of the members is healthy. Otherwise skip to the \
+                 last step"
+            }
+            Self::OthersAreHealthy => {
+                "Continue only if the fault persists and all other members are healthy. Otherwise \
+                 skip to the last step"
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Says what is wrong with an etcd cluster, in the same words for every front end.
+
+use crate::status::{EtcdClusterStatus, FindingKind, Need};
+
+/// What is wrong with an etcd cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Diagnosis {
+    /// The most urgent thing to do.
+    pub need: Need,
+    /// What explains that, if no single member does.
+    pub finding: Option<FindingKind>,
+}
+
+impl Diagnosis {
+    /// Two or three words, for a table.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        let (label, _) = self.label_and_predicate();
+        label
+    }
+
+    /// One sentence.
+    #[must_use]
+    pub fn headline(self, cluster: &str, etcd_cluster: &str) -> String {
+        let (_, predicate) = self.label_and_predicate();
+        format!("etcd {etcd_cluster} of {cluster} {predicate}.")
+    }
+
+    fn label_and_predicate(self) -> (&'static str, &'static str) {
+        if let Some(finding) = self.finding {
+            return match finding {
+                FindingKind::MissingVoters => ("Voters missing", "is missing voters"),
+                FindingKind::NoProgress => ("No writes", "has stopped writing"),
+                FindingKind::UnreadVolumes => {
+                    ("Volumes unverified", "has new volumes that may be blank")
+                }
+            };
+        }
+        match self.need {
+            Need::FinishRestore => ("Restore not finished", "has an unfinished restore"),
+            Need::Restore => ("Quorum lost", "has lost quorum"),
+            Need::Start => ("Nodes stopped", "has stopped control-plane nodes"),
+            Need::Attach => ("Volumes detached", "has detached volumes"),
+            Need::Outage => ("No quorum", "has too few working members for quorum"),
+            Need::Rejoin => ("Member lost", "has lost a member"),
+            Need::Enlarge => ("Volume full", "has a full volume"),
+            Need::Compact => ("Database full", "has a full database and rejects writes"),
+            Need::Impaired => ("Member impaired", "has an impaired member"),
+            Need::Repair => ("Member not working", "has a member that is not working"),
+            Need::CorrectStore => ("Unsafe store", "could be wiped by etcd-manager"),
+            Need::Mend => ("Backup incomplete", "cannot be backed up completely"),
+            Need::Backup => ("No recent backup", "has no recent backup"),
+            Need::Verify => ("Not verified recently", "has no recently verified backup"),
+            Need::Migrate => ("Old points ignored", "has backups that need migration"),
+            Need::Compare => ("Data replaced", "has had its data replaced"),
+            Need::Correct => ("Damage found", "has damage in its last verified snapshots"),
+            Need::Recount => (
+                "Snapshots ignored",
+                "has no volumes and no trusted snapshot",
+            ),
+            Need::Nothing => ("Backed up", "is backed up"),
+            Need::Deleted => ("Deleted", "has no volumes and is treated as deleted"),
+        }
+    }
+}
+
+impl From<Need> for Diagnosis {
+    fn from(need: Need) -> Self {
+        Self {
+            need,
+            finding: None,
+        }
+    }
+}
+
+impl EtcdClusterStatus {
+    /// What is wrong with it.
+    #[must_use]
+    pub fn diagnosis(&self) -> Diagnosis {
+        Diagnosis {
+            need: self.need,
+            finding: self.finding,
+        }
+    }
+
+    /// The same in one sentence.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        self.diagnosis().headline(&self.cluster, &self.etcd_cluster)
+    }
+}

@@ -1,0 +1,103 @@
+//! Renders the core's advice: a button for what the dashboard can do, and a block to copy for every
+//! other command or event.
+
+use etcd_backup_contract::advice::{Copyable, Part, Remedy, Request, Span, Text, Tool, switch};
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::{field, links, text};
+use maud::{Markup, html};
+use serde_json::Value;
+
+use super::action::ButtonStyle;
+use super::confirmation;
+use super::functions::ViewFunction;
+use super::recovery::offer::UNDO;
+use super::view::Viewer;
+use super::words::prose_with;
+
+impl Viewer {
+    /// A message with its buttons and commands.
+    pub(crate) fn prose(&self, message: &Text) -> Markup {
+        let copyable = |part: &Part| match self.button_for(part) {
+            Some(_) => None,
+            None => self.copyable(part),
+        };
+        prose_with(message, copyable, |span| {
+            let Span::Part { part, words } = span else {
+                return None;
+            };
+            if self.can_recover() && *part == Part::Fields(switch(field!(recover.undo))) {
+                return Some(html! { "the " em { (UNDO) } " button" });
+            }
+            let button = self.button_for(part)?;
+            let begins_sentence = words.starts_with(char::is_uppercase);
+            Some(html! { @if begins_sentence { "Choose " } @else { "choose " } (button) })
+        })
+    }
+
+    /// A step of `status`, as whole sentences. If it suggests a `recover` that the stack cannot do,
+    /// one more sentence says how to change that.
+    pub(crate) fn advice(&self, advice: &Text) -> Markup {
+        let suggests_recover = advice
+            .parts()
+            .any(|part| matches!(part, Part::Do(Remedy::Recover(_))));
+        let mut sentences = text![advice, "."];
+        if suggests_recover && self.functions.is_some() && !self.can_recover() {
+            sentences.push(text![
+                " To recover from this page, set the `Recover` stack parameter to `on` (",
+                links::LET_THE_STACK_RECOVER,
+                ")."
+            ]);
+        }
+        self.prose(&sentences)
+    }
+
+    /// The operator's shell may default to a different region from the dashboard's.
+    pub(super) fn copyable(&self, part: &Part) -> Option<Copyable> {
+        let mut copyable = Copyable::of(part)?;
+        let takes_region = match part {
+            Part::Run(command) => command.tool == Tool::Aws,
+            _ => matches!(part, Part::Do(Remedy::Recover(_))),
+        };
+        if takes_region && let Some(functions) = &self.functions {
+            copyable.line = format!("{} --region {}", copyable.line, functions.region());
+        }
+        Some(copyable)
+    }
+
+    fn button_for(&self, part: &Part) -> Option<Markup> {
+        self.functions.as_ref()?;
+        match part {
+            Part::Do(Remedy::Recover(flags)) if self.can_recover() => {
+                Some(self.plan_recovery(flags, ButtonStyle::Name))
+            }
+            Part::Do(Remedy::Again(more) | Remedy::PlanAgain(more)) => {
+                self.plan_recovery_again(more, ButtonStyle::Name)
+            }
+            Part::Do(Remedy::Send(request)) => self.button_to_send(request),
+            _ => None,
+        }
+    }
+
+    /// `None` if the function does not answer this request with a view.
+    fn button_to_send(&self, request: &Request) -> Option<Markup> {
+        let (function, label) = match request {
+            Request::Verify(_) => (ViewFunction::Verify, "Verify now"),
+            Request::Restore(event) => match event.mode? {
+                Mode::Plan => (ViewFunction::Plan, "Plan a manual restore"),
+                Mode::Apply if event.stage > Some(1) => (ViewFunction::Restore, "Next stage"),
+                Mode::Undo => (ViewFunction::Restore, "Undo"),
+                Mode::Apply | Mode::List => return None,
+            },
+            Request::Backup(_) | Request::Export(_) | Request::Objects(_) => return None,
+        };
+        let event = Value::Object(request.fields().0);
+        let confirm = confirmation::again(function, &event);
+        Some(self.button(
+            function,
+            &event,
+            ButtonStyle::Name,
+            label,
+            confirm.as_deref(),
+        ))
+    }
+}

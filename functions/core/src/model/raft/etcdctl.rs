@@ -1,0 +1,147 @@
+//! The `etcdctl` commands that fit a cluster's version of etcd.
+
+use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::{links, text};
+
+use super::verdict::Verified;
+use crate::model::ec2::ids::{EtcdCluster, Member};
+
+/// The version, if it is an etcd 3 whose `etcdctl` has neither `--cluster` nor `endpoint hashkv`.
+pub(super) fn early_version(version: &str) -> Option<&'static str> {
+    ["3.0", "3.1", "3.2"]
+        .into_iter()
+        .find(|early| *early == version)
+}
+
+/// The `etcdctl` that comes with a cluster's etcd.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Etcdctl {
+    V2,
+    EarlyV3,
+    Current,
+}
+
+impl Etcdctl {
+    /// By the first of these verdicts that has found an etcd.
+    pub(crate) fn of(verdicts: impl IntoIterator<Item = Verified>) -> Self {
+        for verdict in verdicts {
+            let Some(position) = verdict.position else {
+                continue;
+            };
+            if verdict.early_version.is_some() {
+                return Self::EarlyV3;
+            }
+            // etcd 2 has no database, from which these would come.
+            if position.revision.is_none() && position.voters.is_none() {
+                return Self::V2;
+            }
+            break;
+        }
+        Self::Current
+    }
+
+    /// Where and how to see each member's health. It continues a sentence.
+    pub(crate) fn health(self, etcd_cluster: &EtcdCluster) -> Text {
+        let command = match self {
+            Self::V2 => command(&["cluster-health"]),
+            Self::EarlyV3 => command(&["endpoint", "health"]),
+            Self::Current => command(&["endpoint", "health", "--cluster"]),
+        };
+        text![self.place(etcd_cluster), ": ", command]
+    }
+
+    /// The step that checks the members after a restore.
+    pub(crate) fn check_consistency(self, etcd_cluster: &EtcdCluster) -> Text {
+        if self != Self::Current {
+            return text![
+                "Check that all members are healthy, ",
+                self.health(etcd_cluster)
+            ];
+        }
+        text![
+            "Check that members with equal revisions have equal hashes, ",
+            self.place(etcd_cluster),
+            ": ",
+            command(&["endpoint", "status", "--cluster"]),
+            ", ",
+            command(&["endpoint", "hashkv", "--cluster"])
+        ]
+    }
+
+    pub(crate) fn delete_prefix(self, prefix: &str) -> Shell {
+        match self {
+            Self::V2 => command(&["rm", "--recursive", prefix]),
+            Self::EarlyV3 | Self::Current => command(&["del", "--prefix", prefix]),
+        }
+    }
+
+    /// Where and how to save the data of a running member. It continues a sentence.
+    pub(crate) fn save(self, etcd_cluster: &EtcdCluster) -> Text {
+        // `etcdctl backup` of etcd 2 would only copy the damaged files.
+        if self == Self::V2 {
+            return "by exporting the objects with kubectl".into();
+        }
+        text![
+            self.place(etcd_cluster),
+            ": ",
+            command(&["snapshot", "save", "FILE"])
+        ]
+    }
+
+    fn place(self, etcd_cluster: &EtcdCluster) -> Text {
+        let which = if self == Self::EarlyV3 { "each" } else { "a" };
+        text![
+            "with etcdctl for {etcd_cluster} on {which} control-plane node (",
+            links::ETCDCTL_ON_A_MASTER,
+            ")"
+        ]
+    }
+}
+
+pub(crate) fn list_members() -> Shell {
+    command(&["member", "list"])
+}
+
+/// The operator fills in the ID. A verdict has one too, but its tag may be forged or out of date.
+pub(crate) fn remove_member(member: &Member) -> Shell {
+    command(&["member", "remove", &format!("OLD_ID_OF_{member}")])
+}
+
+pub(crate) fn disarm_alarms() -> Shell {
+    command(&["alarm", "disarm"])
+}
+
+fn command(arguments: &[&str]) -> Shell {
+    Shell::new(Tool::Etcdctl, arguments)
+}
+
+#[cfg(test)]
+mod tests {
+    use etcd_backup_contract::advice::Part;
+
+    use super::*;
+    use crate::model::fixtures::{main_of_example, stood};
+
+    /// etcd's CHANGELOG-3.3 adds `endpoint --cluster` and `endpoint hashkv`, and `etcdctl` 3.1 and
+    /// 3.2 refuse both.
+    #[test]
+    fn the_commands_fit_the_version_in_the_verdict() {
+        let current = stood("a", 7, 7);
+        for (tag, check, delete) in [
+            ("ok term=2 last=2.7 commit=7", "cluster-health", "rm"),
+            (&format!("{current} etcd=3.2"), "endpoint health", "del"),
+            (&current, "endpoint hashkv --cluster", "del"),
+        ] {
+            let written = Verified::parse(tag).unwrap().to_string();
+            let etcdctl = Etcdctl::of(
+                ["corrupt", &written]
+                    .into_iter()
+                    .filter_map(Verified::parse),
+            );
+            let step = etcdctl.check_consistency(&main_of_example().name);
+            let expected = Part::Run(Shell::new(Tool::Etcdctl, check.split(' ')));
+            assert_eq!(step.parts().last(), Some(&expected));
+            assert_eq!(etcdctl.delete_prefix("/a/").arguments[0], delete);
+        }
+    }
+}

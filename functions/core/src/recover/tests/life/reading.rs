@@ -1,0 +1,146 @@
+//! How the operator reads a list of steps. She skips a command only if its stated precondition
+//! does not hold.
+
+use etcd_backup_contract::advice::{Part, Precondition, Remedy, Request, Span, Text, Tool};
+use etcd_backup_contract::links::{self, Link};
+use jiff::Timestamp;
+
+use super::Life;
+use super::shell::member_to_remove;
+
+/// She plans again by herself.
+pub(super) fn is_command(part: &Part) -> bool {
+    matches!(part, Part::Do(_) | Part::Run(_)) && !matches!(part, Part::Do(Remedy::PlanAgain(_)))
+}
+
+fn restores(part: &Part) -> bool {
+    match part {
+        Part::Do(Remedy::Recover(_) | Remedy::Again(_)) => true,
+        Part::Do(Remedy::Send(request)) => matches!(**request, Request::Restore(_)),
+        _ => false,
+    }
+}
+
+/// The etcd cluster whose new data this command accepts.
+fn accepts_data(part: &Part) -> Option<&str> {
+    if let Part::Do(Remedy::Send(request)) = part
+        && let Request::Backup(event) = &**request
+        && event.accept_data.is_some()
+    {
+        return event.etcd_cluster.as_deref();
+    }
+    None
+}
+
+fn time_to_restore(part: &Part) -> Option<Timestamp> {
+    match part {
+        Part::Do(Remedy::Recover(command)) => command.at,
+        Part::Do(Remedy::Send(request)) if let Request::Restore(event) = &**request => {
+            event.recovery_point.as_ref()?.parse().ok()
+        }
+        _ => None,
+    }
+}
+
+impl Life {
+    /// Runs all commands but the recoveries and restores. Of those she takes the last, with which a
+    /// screen ends, and this returns it.
+    pub(super) fn carry_out_steps(
+        &mut self,
+        about: &str,
+        advice: &Text,
+    ) -> Result<Option<Part>, String> {
+        let is_named = |etcd: &&str| advice.contains(&format!("etcdctl for {etcd}"));
+        let etcd = self
+            .etcd_clusters
+            .iter()
+            .copied()
+            .find(is_named)
+            .unwrap_or(about);
+        let spans = advice.spans();
+        let steps: Vec<&[Span<'_>]> = spans.split(|span| *span == Span::NextStep).collect();
+        let mut way = None;
+        let mut skips_to_the_last = false;
+        for (index, step) in steps.iter().enumerate() {
+            if skips_to_the_last && index + 1 < steps.len() {
+                continue;
+            }
+            let mut applies = true;
+            let mut checks_ids = false;
+            for span in *step {
+                match *span {
+                    Span::Link(link) => self.repair_the_nodes(link),
+                    Span::Precondition(precondition) => {
+                        applies = self.holds(precondition, etcd, advice);
+                        self.tell(format!("  {precondition:?}: {applies}"));
+                        checks_ids = precondition == Precondition::OldIdIsListed;
+                        skips_to_the_last |= !applies
+                            && matches!(
+                                precondition,
+                                Precondition::MajorityIsHealthy | Precondition::OthersAreHealthy
+                            );
+                    }
+                    Span::Part { part, .. } if applies && is_command(part) => match part {
+                        Part::Run(command) if command.tool == Tool::Etcdctl => {
+                            let is_excluded = checks_ids
+                                && member_to_remove(command)
+                                    .is_some_and(|member| self.old_id(etcd, member).is_none());
+                            if !is_excluded {
+                                self.run_etcdctl(etcd, command)?;
+                            }
+                        }
+                        _ if restores(part) => way = Some(part.clone()),
+                        _ => self.follow(part)?,
+                    },
+                    _ => {}
+                }
+            }
+        }
+        Ok(way)
+    }
+
+    fn holds(&self, precondition: Precondition, etcd: &str, advice: &Text) -> bool {
+        let works = self.has_quorum(etcd) && self.has_wanted_data(etcd);
+        match precondition {
+            Precondition::ClusterWorks => works,
+            Precondition::ClusterIsLost => !works,
+            Precondition::StillNoQuorum => !self.has_quorum(etcd),
+            // Without quorum, etcd lists no members.
+            Precondition::MajorityIsHealthy | Precondition::OldIdIsListed => self.has_quorum(etcd),
+            Precondition::OthersAreHealthy => {
+                let to_replace: Vec<&str> = advice
+                    .parts()
+                    .filter_map(|part| match part {
+                        Part::Run(command) => member_to_remove(command),
+                        _ => None,
+                    })
+                    .collect();
+                let mut members = self.world.members.iter();
+                members.all(|member| self.works(etcd, member) != to_replace.contains(member))
+            }
+            Precondition::DataReplacedOnPurpose => self.has_replaced_the_data(advice),
+            Precondition::DataReplacedByMistake => !self.has_replaced_the_data(advice),
+            Precondition::DeletedOnPurpose => false,
+        }
+    }
+
+    /// She knows when she had the data replaced on purpose.
+    fn has_replaced_the_data(&self, advice: &Text) -> bool {
+        let etcd = advice.parts().find_map(accepts_data).unwrap();
+        match advice.parts().filter_map(time_to_restore).last() {
+            Some(before) => self.restored.get(etcd).is_some_and(|at| before <= *at),
+            None => self.has_wanted_data(etcd),
+        }
+    }
+
+    /// She finds a fault on a node only if the advice sends her there.
+    fn repair_the_nodes(&mut self, link: Link) {
+        if link == links::ETCDCTL_ON_A_MASTER {
+            self.etcds_mut().hung.clear();
+        }
+        // The steps that replace a member have her terminate each node without a volume.
+        if link == links::VOLUMES_ARE_DETACHED || link == links::ONE_OF_THREE_MEMBERS_IS_LOST {
+            self.world.attach_nothing.clear();
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The commands of other tools. One that does not fit the cluster's true state is a failure.
+
+use etcd_backup_contract::advice::{Shell, Tool};
+use etcd_backup_contract::findings::EtcdId;
+use serde_json::Value;
+
+use super::Life;
+use super::promises::Kept;
+use crate::model::ec2::ids::InstanceId;
+use crate::model::recovery::record::Size;
+use crate::recover::AwsCall;
+use crate::recover::tests::world::{Never, etcd_of, member_in};
+
+pub(super) fn member_to_remove(command: &Shell) -> Option<&str> {
+    command.arguments.last()?.strip_prefix("OLD_ID_OF_")
+}
+
+impl Life {
+    pub(super) fn run_in_shell(&mut self, shell: &Shell) -> Kept {
+        let arguments: Vec<&str> = shell.arguments.iter().map(String::as_str).collect();
+        match (shell.tool, &arguments[..]) {
+            (Tool::Kops, _) if self.has_node_left_behind() => {
+                return Err("kops runs while an old member may come back".to_owned());
+            }
+            (Tool::Aws, [_, "delete-tags", _, id, ..]) if self.is_of_working_member(id) => {
+                return Err("a working member loses its volume".to_owned());
+            }
+            (Tool::Kops, ["update", "cluster", ..]) => self.update_cluster(),
+            (Tool::Aws, [_, "update-auto-scaling-group", _, group, ..]) => {
+                let size = Size { min: 1, desired: 1 };
+                self.world.make(&AwsCall::Resize {
+                    group: (*group).to_owned(),
+                    size,
+                    max: None,
+                });
+            }
+            (Tool::Aws, [_, "terminate-instances", _, nodes @ ..]) => {
+                for node in nodes {
+                    self.world.shut_down(&InstanceId::parse(node).unwrap());
+                }
+            }
+            (Tool::Aws, [_, "delete-tags" | "create-tags", _, id, _, listed]) => {
+                let snapshot = self
+                    .world
+                    .aws
+                    .snapshots
+                    .iter_mut()
+                    .find(|one| one.id.as_str() == *id);
+                let tags = match snapshot {
+                    Some(snapshot) => &mut snapshot.tags,
+                    None => &mut self.world.volume(id).tags,
+                };
+                for tag in serde_json::from_str::<Vec<Value>>(listed).unwrap() {
+                    let key = tag["Key"].as_str().unwrap();
+                    match tag["Value"].as_str() {
+                        Some(value) => tags.insert(key.to_owned(), value.to_owned()),
+                        None => tags.remove(key),
+                    };
+                }
+            }
+            _ => return Err("she cannot run that".to_owned()),
+        }
+        Ok(())
+    }
+
+    /// Whether a node that cannot be terminated still has a retired volume.
+    fn has_node_left_behind(&self) -> bool {
+        self.world.aws.volumes.iter().any(|volume| {
+            volume.is_retired()
+                && volume.is_attached()
+                && self
+                    .world
+                    .never
+                    .contains(&(Never::NodeEnds, volume.zone.clone()))
+        })
+    }
+
+    fn is_of_working_member(&self, id: &str) -> bool {
+        let mut volumes = self.world.aws.volumes.iter();
+        volumes.any(|volume| {
+            volume.id.as_str() == id && self.works(etcd_of(volume), member_in(&volume.zone))
+        })
+    }
+
+    pub(super) fn run_etcdctl(&mut self, etcd: &str, command: &Shell) -> Kept {
+        self.tell(format!("  {etcd}: {command}"));
+        if let Some(member) = member_to_remove(command) {
+            let id = self
+                .old_id(etcd, member)
+                .ok_or("that member has no old id to remove")?;
+            for volume in self.etcds().serving[etcd].clone() {
+                let disk = self.world.disks.get_mut(&volume).unwrap();
+                disk.voters.as_mut().unwrap().retain(|voter| *voter != id);
+            }
+            return Ok(());
+        }
+        let arguments: Vec<&str> = command.arguments.iter().map(String::as_str).collect();
+        match (self.has_etcd_2, &arguments[..]) {
+            // She gives the nodes time before she judges them.
+            (true, ["cluster-health"]) | (false, ["endpoint", "health", "--cluster"]) => {
+                self.settle();
+            }
+            (_, ["member", "list"]) | (false, ["snapshot", "save", _]) => {}
+            _ => return Err("her etcdctl has no such command".to_owned()),
+        }
+        Ok(())
+    }
+
+    /// The id under which a quorum lists this member, if the member does not work.
+    pub(super) fn old_id(&self, etcd: &str, member: &str) -> Option<EtcdId> {
+        if self.works(etcd, member) {
+            return None;
+        }
+        let leader = self.world.disks.get(self.etcds().serving[etcd].first()?)?;
+        let mut voters = leader.voters.iter().flatten().copied();
+        voters.find(|id| self.etcds().names[id] == member)
+    }
+}

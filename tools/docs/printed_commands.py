@@ -1,0 +1,59 @@
+"""Gives the `aws` commands in the recorded screens to the real AWS CLI, which stops before its first request.
+
+The CLI brings its own botocore, so this cannot share a process with the other checks.
+"""
+
+import os
+import re
+import shlex
+import unittest
+from unittest.mock import patch
+
+from awscli.clidriver import create_clidriver
+
+from documents import matching
+
+ENVIRONMENT = {
+    "AWS_ACCESS_KEY_ID": "none",
+    "AWS_SECRET_ACCESS_KEY": "none",
+    "AWS_CONFIG_FILE": os.devnull,
+    "AWS_DEFAULT_REGION": "eu-central-1",
+    "AWS_EC2_METADATA_DISABLED": "true",
+}
+
+
+class Parsed(BaseException):
+    """The CLI catches every `Exception`."""
+
+
+def stop(**_: object) -> None:
+    raise Parsed
+
+
+def is_accepted(command: str) -> bool:
+    with (
+        patch.dict(os.environ, ENVIRONMENT, clear=True),
+        patch("awscli.customizations.s3.subcommands.CommandArchitecture.run", side_effect=Parsed),
+    ):
+        cli = create_clidriver()
+        cli.session.register("before-call", stop)
+        try:
+            # This machine does not have the profiles of the screens.
+            cli.main(shlex.split(re.sub(r" --profile \S+", "", command))[1:])
+        except Parsed:
+            return True
+        except SystemExit:
+            return False
+    return False
+
+
+class PrintedCommands(unittest.TestCase):
+    def test_the_cli_accepts_them(self) -> None:
+        commands = set(re.findall(r"^ +(aws .*)", matching(r"tests/tests/.*\.snap"), re.MULTILINE))
+        self.assertGreater(len(commands), 5, "are these all?")
+        for command in sorted(commands):
+            self.assertTrue(is_accepted(command), command)
+
+    def test_the_cli_refuses_json_with_single_quotes(self) -> None:
+        with patch("sys.stderr"):
+            self.assertFalse(is_accepted("aws ec2 delete-tags --resources vol-1 --tags '[{'Key':'Name'}]'"))
