@@ -548,7 +548,7 @@ Resources:
         restorable. Dashboard: ${Dashboard} Backups continue, but snapshots of this kind cannot be checked. The
         snapshot's etcd-backup/verified tag gives the reason. If it is an unsupported file system or ext4 feature, or
         data that exceeds the size limits, look for a newer version of this tool. Until then, test a manual restore
-        periodically.
+        periodically, on a cluster that you can spare.
       Namespace: EtcdVolumeBackup
       MetricName: SnapshotsUnsupported
       Statistic: Maximum

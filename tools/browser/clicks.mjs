@@ -74,7 +74,7 @@ async function restore(page, press, name) {
   await press(page, 'Undo')
   await confirm(page, 'This retires', 'will be lost')
   await settled(page)
-  await shows(page, 'Undone:', 'had no volume before')
+  await shows(page, 'Undone:', 'had no volume before', 'Keep kops paused')
   await look(page, `${name}-undone`)
 }
 

@@ -55,7 +55,7 @@ async function recover() {
   await page.keyboard.press('Enter')
   await settled(page)
   // It stays in this phase until the restored members may start.
-  await until(page, 'Refresh', 'Now: Start new nodes')
+  await until(page, 'Refresh', 'The stack is at this step: Start new nodes')
   await look(page, 'recovery-running')
 
   // This page shares nothing with the first one, like a browser that was closed and opened again.

@@ -17,6 +17,8 @@ ENVIRONMENT = {
     "AWS_ACCESS_KEY_ID": "none",
     "AWS_SECRET_ACCESS_KEY": "none",
     "AWS_CONFIG_FILE": os.devnull,
+    # Importing the CLI has set this.
+    "AWS_DATA_PATH": os.environ["AWS_DATA_PATH"],
     "AWS_DEFAULT_REGION": "eu-central-1",
     "AWS_EC2_METADATA_DISABLED": "true",
 }

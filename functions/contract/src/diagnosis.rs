@@ -39,7 +39,7 @@ impl Diagnosis {
         match self.need {
             Need::FinishRestore => ("Restore not finished", "has an unfinished restore"),
             Need::Restore => ("Quorum lost", "has lost quorum"),
-            Need::Start => ("Nodes stopped", "has stopped control-plane nodes"),
+            Need::Start => ("Nodes stopped", "has members without a running node"),
             Need::Attach => ("Volumes detached", "has detached volumes"),
             Need::Outage => ("No quorum", "has too few working members for quorum"),
             Need::Rejoin => ("Member lost", "has lost a member"),

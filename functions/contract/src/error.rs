@@ -135,7 +135,8 @@ explained! {
         /// A step of the restore, or of its undo, would need more than the 50 tags that EC2 allows
         /// on a volume.
         TooManyTags = "TooManyTags" =>
-            "Remove as many custom tags from the volume as the message says",
+            "Remove as many custom tags from the volume as the message says. Never remove the \
+             tags that kops has set",
         /// Too many members are damaged for a quorum, and `recover` cannot prove that it would keep
         /// every write.
         WritesAtRisk = "WritesAtRisk" =>

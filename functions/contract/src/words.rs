@@ -1,8 +1,10 @@
 //! Numbers and ages, as the terminal and the dashboard write them.
 
+use std::fmt::Display;
+
 use jiff::{SignedDuration, Timestamp};
 
-use crate::advice::Text;
+use crate::advice::{Text, join};
 use crate::text;
 
 /// `1 volume`, `2 volumes`.
@@ -10,6 +12,13 @@ use crate::text;
 pub fn count(number: usize, singular: &str) -> String {
     let ending = if number == 1 { "" } else { "s" };
     format!("{number} {singular}{ending}")
+}
+
+/// `member a`, `members a, b`.
+pub fn members<T: Display>(names: impl IntoIterator<Item = T>) -> String {
+    let names = Vec::from_iter(names);
+    let ending = if names.len() == 1 { "" } else { "s" };
+    format!("member{ending} {}", join(&names))
 }
 
 /// A unit in which an age is told.

@@ -169,7 +169,7 @@ async fn through_a_stack() {
     );
     let (undo, early) = (person.suggested("undo "), person.follow().await);
     assert!(
-        early.code == 1 && early.words().contains("or set --allow-unattached"),
+        early.code == 1 && early.words().contains("--allow-unattached"),
         "{early:?}"
     );
     assert!(person.line(&undo).await.out.starts_with("Undone: "));

@@ -164,7 +164,8 @@ impl Response {
         };
         Some(text![
             "This replaces {nodes}{workers}. The Kubernetes API is down during the operation. \
-             Pause anything that runs `kops update cluster` or `terraform apply`."
+             Pause anything that runs `kops update cluster` or `terraform apply`. With Terraform, \
+             import the volumes afterwards."
         ])
     }
 

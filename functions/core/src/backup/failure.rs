@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::backup::{Action, MemberReport, PointReport};
 use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::notification::Notice;
 use etcd_backup_contract::status::Need;
-use etcd_backup_contract::text;
+use etcd_backup_contract::{text, words};
 
 use super::plan::{BackupPlan, MemberPlan};
 use crate::model::ec2::ids::EtcdClusterId;
@@ -164,7 +164,7 @@ fn most_urgent(plan: &BackupPlan) -> Option<Notice> {
             let cause = text!["a recovery is still running, or has stopped"];
             found.push((planned, Diagnosis::from(Need::FinishRestore), cause));
         } else if let Some(lost) = &planned.lost {
-            let members = join(&lost.members);
+            let members = words::members(&lost.members);
             let cause = text!["the volume of {members} is missing, failed or blank"];
             found.push((planned, lost.diagnosis, cause));
         }

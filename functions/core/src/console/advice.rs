@@ -61,6 +61,11 @@ impl Viewer {
         if takes_region && let Some(functions) = &self.functions {
             copyable.line = format!("{} --region {}", copyable.line, functions.region());
         }
+        if let (Part::Do(Remedy::Send(request)), Some(functions)) = (part, &self.functions) {
+            let function = functions.name(request.function());
+            copyable.lead =
+                format!("send this event from the Test tab of the `{function}` Lambda function");
+        }
         Some(copyable)
     }
 

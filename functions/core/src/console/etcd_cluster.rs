@@ -57,7 +57,10 @@ pub fn etcd_cluster(
     let body = html! {
         (state(viewer, details))
         @for restore in &details.health.restores { (interrupted(viewer, details, restore)) }
-        @if let Some(ended) = &details.health.last_recovery { (recorded::last(viewer, &details.health.etcd_cluster.cluster, ended)) }
+        @if let Some(ended) = &details.health.last_recovery {
+            // Beside a new outage, it would look like an all-clear.
+            @if ended.can_be_undone || !details.health.need.is_urgent() { (recorded::last(viewer, &details.health.etcd_cluster.cluster, ended)) }
+        }
         @for restore in details.health.finished.iter().take(MOST_FINISHED) { (finished(viewer, restore)) }
         h3 { "Recovery points" }
         (timeline(viewer, details))

@@ -72,9 +72,9 @@ impl Functions {
     }
 
     /// The function's name, for people.
-    pub(crate) fn name(&self, function: ViewFunction) -> String {
-        let arn = self.arn(function);
-        arn.rsplit(':').next().unwrap_or_default().to_owned()
+    pub(crate) fn name(&self, word: &str) -> String {
+        let prefix = self.before_word.rsplit(':').next().unwrap_or_default();
+        format!("{prefix}{word}")
     }
 }
 
@@ -99,7 +99,7 @@ mod tests {
                 "{invoked}"
             );
             assert_eq!(
-                functions.name(ViewFunction::Verify),
+                functions.name(ViewFunction::Verify.word()),
                 "etcd-volume-backup-verify"
             );
         }

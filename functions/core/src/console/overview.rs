@@ -13,7 +13,7 @@ use super::timeline::last_day;
 use super::view::Viewer;
 use super::words::{age, count, foreign};
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::status::{Assessment, EtcdClusterDetails, MemberHealth, Need};
+use crate::status::{Assessment, EtcdClusterDetails, MemberHealth};
 
 /// The most etcd clusters that are shown. Those without a problem come last.
 const MOST_ROWS: usize = 40;
@@ -111,7 +111,7 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
             div class="actions" { (steps::button(viewer, &details.health).unwrap_or_default()) }
             @if details.health.need.is_any() { div class="advice" { (steps::first(viewer, &details.health)) } }
             // After a new loss, the last recovery is no news.
-            @if details.health.need != Need::Restore {
+            @if !details.health.need.is_urgent() {
                 @if let Some(ended) = &details.health.last_recovery { (recorded::news(viewer, ended)) }
             }
         }

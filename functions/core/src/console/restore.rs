@@ -167,8 +167,11 @@ fn state(result: &RestoreResult) -> Markup {
 fn accepted(acceptance: &Acceptance, outcome: Outcome) -> Markup {
     html! {
         p class="soft" {
-            @if outcome == Outcome::Planned { "What kops components will find afterwards" } @else { "What \
-                kops components find now" }
+            @if outcome == Outcome::Planned {
+                "Whether these programs will accept the volumes' tags"
+            } @else {
+                "Whether these programs accept the volumes' tags"
+            }
         }
         dl class="facts" {
             div { dt { "protokube" } dd { (prose(acceptance.protokube.as_str())) } }
@@ -258,7 +261,7 @@ fn rights(viewer: &Viewer) -> Markup {
     html! {
         @if let Some(functions) = &viewer.functions {
             p class="soft" {
-                "Apply, Next stage and Undo invoke the " code { (functions.name(ViewFunction::Restore)) } " function \
+                "Apply, Next stage and Undo invoke the " code { (functions.name(ViewFunction::Restore.word())) } " function \
                     with your own permissions. "
                 "If CloudWatch says that you are not authorized, nothing was changed: ask someone \
                  who has permission to invoke it."

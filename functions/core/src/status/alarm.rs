@@ -5,7 +5,6 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restores::finished::finished;
 use crate::model::trial;
 
@@ -32,7 +31,7 @@ pub(super) fn raises_quorum_alarm(
 
 /// When each unfinished recovery, restore or undo started.
 fn starts_of_restores(state: &EtcdClusterState<'_>, volumes: &[Volume]) -> Vec<Timestamp> {
-    let mut starts = Vec::from_iter(state.recovery.as_ref().map(Unfinished::started));
+    let mut starts = Vec::from_iter(state.recovery.as_ref().map(|recovery| recovery.began));
     for volume in volumes {
         if let Some((member, _)) = volume.waits_for()
             && member.etcd_cluster == state.etcd_cluster

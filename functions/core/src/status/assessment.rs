@@ -110,7 +110,9 @@ pub fn assess(
     let seems_well = etcd_clusters
         .iter()
         .all(|details| !details.health.need.is_any());
-    if seems_well && listing.groups_unknown.is_none() {
+    // The warning advises running kops, which is safe only if no etcd cluster needs a restore.
+    let sees_whole_clusters = scope.etcd_cluster.is_none();
+    if seems_well && sees_whole_clusters && listing.groups_unknown.is_none() {
         warnings.extend(
             states
                 .iter()

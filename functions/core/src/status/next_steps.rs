@@ -3,7 +3,7 @@
 use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::status::{FindingKind, Need};
-use etcd_backup_contract::{backup, printable, text, words};
+use etcd_backup_contract::{backup, links, printable, text, words};
 
 use super::health::Health;
 use crate::model::ec2::commands;
@@ -125,7 +125,15 @@ fn finish_restores(health: &Health) -> Vec<Step> {
         let mut details = text!["Restore {id} is not finished: ", advice];
         if restore.next.then.is_some() {
             let check = health.etcdctl.health(&health.etcd_cluster.name);
-            details = text!["First check the members' health, ", check, ". ", details];
+            details = text![
+                "If the nodes are still stopped, check etcd-manager's store before you start them \
+                 (",
+                links::WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER,
+                "). Then check the members' health, ",
+                check,
+                ". ",
+                details
+            ];
         }
         steps.push(Step::new("Finish the restore, or undo it").with(details));
     }

@@ -207,7 +207,8 @@ fn more_tags_of_kops_than_fit_fail_the_member_alone() {
     ));
     let problem = "the snapshot cannot hold all required tags: the volume's kops tags, this \
                    tool's tags and `SNAPSHOT_TAGS` together exceed the limit by 19. Remove some \
-                   from the SnapshotTags stack parameter, or from the volume";
+                   from the SnapshotTags stack parameter, or from the volume. Never remove the \
+                   tags that kops has set";
     assert_eq!(
         words,
         [

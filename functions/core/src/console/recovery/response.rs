@@ -133,7 +133,7 @@ fn refused(viewer: &Viewer, response: &Response) -> Markup {
 
 fn running(viewer: &Viewer, response: &Response) -> Markup {
     let headline = match &response.phase {
-        Some(phase) => format!("Now: {}", foreign(phase)),
+        Some(phase) => format!("The stack is at this step: {}", foreign(phase)),
         None => "Started".to_owned(),
     };
     let follow = response.execution.as_ref().map(|execution| Event {

@@ -139,7 +139,8 @@ impl MemberProblem {
                 text![
                     "the snapshot cannot hold all required tags: the volume's kops tags, this \
                      tool's tags and `SNAPSHOT_TAGS` together exceed the limit by {over}. Remove \
-                     some from the SnapshotTags stack parameter, or from the volume"
+                     some from the SnapshotTags stack parameter, or from the volume. Never remove \
+                     the tags that kops has set"
                 ]
             }
             Self::SharedMember { volumes } => {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::diagnosis::Diagnosis;
-use etcd_backup_contract::text;
+use etcd_backup_contract::{text, words};
 
 use super::replacement::{Remains, Replacement, remove_old_ids};
 use super::steps::read_a_new_point;
@@ -57,7 +57,7 @@ impl Lost {
         if self.has_nodes_left_behind() {
             return self.while_old_nodes_may_run(etcd_cluster);
         }
-        let names = join(&self.members);
+        let names = words::members(&self.members);
         let replacement = Replacement {
             etcd_cluster,
             members: &self.members,
@@ -109,7 +109,8 @@ impl Lost {
                 "Check the members' health and IDs, ",
                 self.etcdctl.health(name),
                 ", ",
-                etcdctl::list_members()
+                etcdctl::list_members(),
+                ". Any ID that is listed for member {names} is its old one"
             ],
             remove_old_ids(&self.members),
             text![

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::{Need, TroubleKind};
-use etcd_backup_contract::{links, text};
+use etcd_backup_contract::{links, text, words};
 
 use super::judgement::{Members, Quorum};
 use super::replacement::{Remains, TaggedVolume};
@@ -69,7 +69,7 @@ impl Members<'_> {
                 self.way_back()
             ];
         }
-        let survivors = join(&survivors);
+        let survivors = words::members(&survivors);
         text![
             "Do not restart any node, because a damaged member may still be running. A recovery \
              checks that, and rebuilds etcd from {survivors}. To plan it, ",
@@ -156,7 +156,7 @@ impl Members<'_> {
             let remains = Remains::of(self.volumes, &self.etcd_cluster, &first, |_| true);
             (first, remains)
         };
-        let names = join(&members);
+        let names = words::members(&members);
         let mut steps = vec![
             text!["Replace the members one at a time. These steps replace {names}"],
             self.look_at_etcd(),
@@ -168,7 +168,7 @@ impl Members<'_> {
 
 /// How to give these members up, and what that loses.
 pub(crate) fn way_without(cluster: &Cluster, volumes: &[(&Member, &Volume)]) -> Text {
-    let members = join(volumes.iter().map(|(member, _)| member));
+    let members = words::members(volumes.iter().map(|(member, _)| member));
     let untag = volumes
         .iter()
         .map(|(_, volume)| TaggedVolume::of(volume).untag());

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool, join};
-use etcd_backup_contract::{links, text};
+use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool};
+use etcd_backup_contract::{links, text, words};
 use serde_json::{Value, json};
 
 use crate::model::ec2::commands;
@@ -22,10 +22,10 @@ pub(crate) struct Replacement<'a> {
 
 impl Replacement<'_> {
     pub(crate) fn steps(&self) -> Vec<Text> {
-        let names = join(self.members);
+        let names = words::members(self.members);
         let are_several = self.members.len() > 1;
         let mut steps = vec![text![
-            "Note the old member ID of {names}: ",
+            "Note the old ID of {names}: ",
             etcdctl::list_members()
         ]];
         // etcd rejects a new member as long as it has no connection to one of the others

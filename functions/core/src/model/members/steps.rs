@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool, join};
+use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool};
 use etcd_backup_contract::status::{Need, TroubleKind};
-use etcd_backup_contract::{links, text};
+use etcd_backup_contract::{links, text, words};
 
 use super::judgement::Members;
 use super::lost::Lost;
@@ -61,7 +61,7 @@ impl Members<'_> {
             .iter()
             .map(|trouble| trouble.member.clone())
             .collect();
-        let names = join(&members);
+        let names = words::members(&members);
         let how_to_fix = if troubles.iter().copied().all(is_unstartable) {
             format!(
                 "{IF_FIRST_MINUTE}. Do not repair the files: the WAL on that volume may no longer \
@@ -98,7 +98,7 @@ impl Members<'_> {
 
     /// Without these members there is no quorum, so none of them can be replaced.
     pub(super) fn to_repair_files(&self, troubles: &[&Trouble]) -> Vec<Text> {
-        let members = join(troubles.iter().map(|trouble| &trouble.member));
+        let members = words::members(troubles.iter().map(|trouble| &trouble.member));
         vec![
             text![
                 "etcd-manager cannot start {members}, because the `state` file or the keys are \
@@ -133,14 +133,13 @@ fn to_start(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
         .into_values()
         .partition(|group| group.size.desired == 0);
 
-    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    let members = words::members(troubles.iter().map(|trouble| &trouble.member));
     let mut sentences = vec![text![
         "No node is running for {members}. Do not restore: the volumes have etcd's newest data"
     ]];
     if !at_zero.is_empty() {
         sentences.push(text![
-            "Unless you have stopped the nodes for a restore, start each Auto Scaling group that \
-             is at 0: ",
+            "Unless you are about to apply a restore, start each Auto Scaling group that is at 0: ",
             Text::join(at_zero.into_iter().map(start_one_node), ", "),
         ]);
     }
@@ -162,7 +161,7 @@ fn to_start(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
 }
 
 fn to_attach(troubles: &[&Trouble]) -> Vec<Text> {
-    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    let members = words::members(troubles.iter().map(|trouble| &trouble.member));
     vec![text![
         "No node has attached the volume of {members}. The nodes may still be booting. Do not \
          restore: the volumes have etcd's newest data. If they are still detached in ten minutes, \
@@ -218,7 +217,7 @@ pub(super) fn repair_files() -> Text {
 /// etcd keeps the alarm until somebody clears it (etcd's maintenance guide, "Space quota").
 fn to_compact(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
     let name = &etcd_cluster.name;
-    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    let members = words::members(troubles.iter().map(|trouble| &trouble.member));
     vec![
         text![
             "etcd has raised its NOSPACE alarm on {members}: the {name} database has reached its \
@@ -284,7 +283,7 @@ fn enable_io_and_reboot(volume: &Volume) -> Vec<Shell> {
 /// etcd-manager grows the file system at each start (`pkg/volumes/mounter.go`), in kops since 1.21.
 fn to_enlarge(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
     let EtcdClusterId { cluster, name } = etcd_cluster;
-    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    let members = words::members(troubles.iter().map(|trouble| &trouble.member));
     let mut steps = vec![text![
         "The volume of {members} is full. Do not restore: the data is intact. Enlarge the volume \
          instead"
@@ -322,8 +321,8 @@ fn size_if_not_enlarged(trouble: &Trouble) -> Option<u32> {
 
 fn reboot_the_nodes(troubles: &[&Trouble]) -> Text {
     let mut step = text![
-        "When the volumes have their new size, reboot their nodes, one at a time if etcd is still \
-         running. etcd-manager then grows the file systems (",
+        "When the volumes have their new size, reboot the nodes of the full ones, one at a time \
+         if etcd is still running. etcd-manager then grows the file systems (",
         links::ETCD_FILLED_ITS_VOLUME,
         ")"
     ];

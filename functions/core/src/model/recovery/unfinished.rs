@@ -33,7 +33,7 @@ pub struct Unfinished {
     pub id: String,
     cluster: Cluster,
     way: Way,
-    began: Timestamp,
+    pub(crate) began: Timestamp,
     /// The last milestone that it has reached in its present direction.
     pub(crate) last_milestone: Option<Milestone>,
     /// When it reached that, or else when it began.
@@ -91,14 +91,6 @@ impl Unfinished {
         }
     }
 
-    /// When it started. An undo can come days later, and is timed by its own progress.
-    pub(crate) fn started(&self) -> Timestamp {
-        match self.way {
-            Way::Forward => self.began,
-            Way::Back => self.advanced,
-        }
-    }
-
     /// What is under way, and how to go on.
     #[must_use]
     pub fn advice(&self, execution: &ExecutionState) -> Text {
@@ -129,7 +121,7 @@ impl Unfinished {
             advice.push(". It stops the control-plane nodes, so the Kubernetes API may be down");
             if self.way == Way::Forward && self.has_old_quorum {
                 let undo = commands::go_on(&self.cluster, Way::Back);
-                advice.push(text![". To undo it, ", undo]);
+                advice.push(text![". If it was a mistake, ", undo]);
             }
         }
         if matches!(execution, ExecutionState::Running(_)) {

@@ -122,8 +122,9 @@ fn first_stage_is_not_up(reasons: &[String]) -> Refusal {
          {reasons}. Start their control-plane nodes, wait until etcdctl reports each as healthy, \
          and ",
         Remedy::again(),
-        "; or set ",
+        ". To skip this check, set ",
         field!(restore.allow_unattached),
+        ". Members can then stay unhealthy, or end up with different data",
     ];
     Refusal::new(RefusalKind::QuorumNotUp, message)
 }

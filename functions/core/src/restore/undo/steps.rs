@@ -18,15 +18,26 @@ pub(super) fn steps_after_undo(
     members: &[UndoMember],
 ) -> Steps {
     let restored = join(members.iter().filter_map(|member| member.new.as_ref()));
-    let steps = [
-        check_store(),
-        Masters::all(observed, &[]).start_together(),
-        terraform_step(members),
-        resume_kops(cluster, &BTreeSet::new()),
-        Step::new(format!(
-            "The restored volumes are retired, not deleted: {restored}"
-        )),
-    ];
+    let mut steps = Vec::new();
+    if members
+        .iter()
+        .any(|member| member.old_ids().next().is_none())
+    {
+        steps.push(Step::new(
+            "Keep kops paused and the control-plane nodes stopped, because kops would create \
+             blank volumes for the members that have none. Check the cluster's status for the \
+             next steps",
+        ));
+        steps.push(terraform_step(members));
+    } else {
+        steps.push(check_store());
+        steps.push(Masters::all(observed, &[]).start_together());
+        steps.push(terraform_step(members));
+        steps.push(resume_kops(cluster, &BTreeSet::new()));
+    }
+    steps.push(Step::new(format!(
+        "The restored volumes are retired, not deleted: {restored}"
+    )));
     steps.into_iter().collect()
 }
 

@@ -87,12 +87,16 @@ impl Life {
     }
 
     pub(super) fn assessment(&self) -> Assessment {
+        self.assessment_of(&ALL)
+    }
+
+    pub(super) fn assessment_of(&self, scope: &Scope) -> Assessment {
         let listing = Listing {
             groups: self.world.aws.groups.clone(),
             status_checks: self.world.aws.status_checks.clone(),
             ..self.listing()
         };
-        assess(&listing, &ALL, &settings(), self.world.now)
+        assess(&listing, scope, &settings(), self.world.now)
     }
 
     pub(super) fn send_to_backup(&mut self, event: &etcd_backup_contract::backup::Event) -> Kept {

@@ -104,6 +104,15 @@ fn deleted_groups_get_a_warning_at_once_and_the_remedy_when_the_logs_stand_still
 }
 
 #[test]
+fn the_page_of_events_does_not_advise_kops_while_main_is_lost() {
+    let mut life = Life::of(3, &["main", "events"]);
+    life.suffer(Accident::GroupDeleted, &["a", "b", "c"]);
+    life.suffer(Accident::VolumeLost, &["a", "b"]);
+    let events = ClusterSet::All.narrowed(None, Some("events")).unwrap();
+    assert_eq!(life.assessment_of(&events).warnings, []);
+}
+
+#[test]
 fn a_survivor_is_kept_although_the_groups_are_gone() {
     let mut life = Life::of(3, ONLY_MAIN);
     life.suffer(Accident::GroupDeleted, &["a", "b", "c"]);
