@@ -19,7 +19,7 @@ Metadata:
       - Label: {default: Recovering a control plane}
         Parameters: [Recover]
       - Label: {default: etcd-manager's backup store}
-        Parameters: [Store, StoreRegion, StoreKmsKeyArn, Export, StoreBackupMaxAgeMinutes]
+        Parameters: [Store, StoreRegion, StoreKmsKeyArn, Export, ExportStore, ExportStoreKmsKeyArn, StoreBackupMaxAgeMinutes]
       - Label: {default: Alarms and notifications}
         Parameters: [AlarmEmail, AlarmTopicArn, EventBus, FailureText, Docs]
       - Label: {default: Keys and permissions}
@@ -42,7 +42,9 @@ Metadata:
       Recover: {default: Let the stack stop and recover a control plane}
       Store: {default: Location of etcd-manager's backups}
       StoreRegion: {default: Region of the store's bucket}
-      StoreKmsKeyArn: {default: KMS key that encrypts exports}
+      StoreKmsKeyArn: {default: KMS key of the store}
+      ExportStore: {default: Separate location for exports}
+      ExportStoreKmsKeyArn: {default: KMS key of the export location}
       Export: {default: Export snapshots automatically}
       StoreBackupMaxAgeMinutes: {default: Maximum age of etcd-manager's newest backup in minutes}
       AlarmEmail: {default: Email address for alarms}
@@ -88,9 +90,10 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether backups run on a schedule. "off" disables scheduled backups, the quorum-lost alarm, and the verify
-      function's hourly run, which catches up on missed snapshots. With "off", the recovery-point-too-old alarm does not
-      fire merely because no backups run. You can still invoke every function manually.
+      Whether backups run on a schedule. "off" disables scheduled backups, the daily readiness check, the
+      quorum-lost alarm, and the verify function's hourly run, which catches up on missed snapshots. With "off",
+      the recovery-point-too-old alarm does not fire merely because no backups run. You can still invoke every function
+      manually.
   Retention:
     Type: String
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
@@ -160,7 +163,7 @@ Parameters:
   StoreRegion:
     Type: String
     Default: ""
-    Description: The region of the Store bucket. Leave empty if the bucket is in this stack's region.
+    Description: The region of the Store bucket. It is detected automatically, so you can leave this empty.
     AllowedPattern: '^$|^[a-z]{2}(-[a-z]+)+-[0-9]$'
     ConstraintDescription: must be a region such as eu-west-1, or empty
   StoreKmsKeyArn:
@@ -177,9 +180,25 @@ Parameters:
     Default: "off"
     AllowedValues: ["off", daily, all]
     Description: >-
-      Which recovery points are automatically exported to Store after verification. "all" exports every verified point,
+      Which recovery points are automatically exported after verification. "all" exports every verified point,
       "daily" each etcd cluster's first verified point of the day (UTC), and "off" none. Automatic exports require
       Store, and EventBus must be the name (not the ARN) of a bus in this account.
+  ExportStore:
+    Type: String
+    Default: ""
+    Description: >-
+      The S3 location for exports, in the same format as Store. The bucket can be in another region or account. Leave
+      empty to export to Store. Requires Store.
+    AllowedPattern: '^$|^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/([A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*|[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*)(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$'
+    ConstraintDescription: must be s3://<bucket>/<folders> with {cluster} and {etcd_cluster} in two of the folders, such as s3://state-store/{cluster}/backups/etcd/{etcd_cluster}, or empty
+  ExportStoreKmsKeyArn:
+    Type: String
+    Default: ""
+    Description: >-
+      The ARN of the customer managed KMS key that encrypts exports to a separate ExportStore. Leave empty to use the
+      bucket's default encryption, unless that uses a customer managed key.
+    AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
+    ConstraintDescription: must be the ARN of a KMS key (not an alias), or empty
   StoreBackupMaxAgeMinutes:
     Type: Number
     Default: 120
@@ -187,8 +206,8 @@ Parameters:
     MaxValue: 10080
     Description: >-
       The store-backup-too-old alarm fires if etcd-manager's latest backup in Store is older than this many minutes. By
-      default, etcd-manager takes a backup every 15 minutes. 0 removes the alarm. Use 0 if etcd-manager does not write
-      its own backups to that location.
+      default, etcd-manager takes a backup every 15 minutes. 0 removes the alarm. Use 0 if your clusters do not run
+      etcd-manager.
     ConstraintDescription: must be a whole number of minutes from 0 to 10080
   RecycleBinDays:
     Type: Number
@@ -369,6 +388,15 @@ Rules:
         AssertDescription: "Export: automatic exports require the Store parameter. Set Store, or set Export to off"
       - Assert: !Not [!Equals [!Ref EventBus, ""]]
         AssertDescription: "Export: automatic exports are started by events from verify, so they require the EventBus parameter. Set EventBus, or set Export to off"
+  SeparateExportStore:
+    Assertions:
+      - Assert: !Or [!Equals [!Ref ExportStore, ""], !Not [!Equals [!Ref Store, ""]]]
+        AssertDescription: "ExportStore: requires the Store parameter, which is etcd-manager's own store"
+  ExportStoreKey:
+    RuleCondition: !Not [!Equals [!Ref ExportStoreKmsKeyArn, ""]]
+    Assertions:
+      - Assert: !Not [!Or [!Equals [!Ref ExportStore, ""], !Equals [!Ref ExportStore, !Ref Store]]]
+        AssertDescription: "ExportStoreKmsKeyArn: requires a separate ExportStore. For Store, use StoreKmsKeyArn"
 
 Mappings:
   # tools/stack/release.py writes the address of the release's documentation here.
@@ -559,6 +587,69 @@ Resources:
       LogGroupName: !Sub /aws/lambda/${NamePrefix}-recover
       RetentionInDays: !Ref LogRetentionDays
 
+  # The daily readiness checks. EventBridge may invoke only the alias, so permission to edit a rule is not permission to
+  # restore. The alias points to $LATEST, because a published version would keep its old code and settings.
+  RestoreCheckAlias:
+    Type: AWS::Lambda::Alias
+    Properties:
+      FunctionName: !Ref RestoreFunction
+      FunctionVersion: $LATEST
+      Name: check
+      Description: Runs only the readiness check, whatever the event says
+
+  RestoreCheckSchedule:
+    Type: AWS::Events::Rule
+    Properties:
+      Description: Checks every day that the restore function would work
+      ScheduleExpression: cron(20 9 * * ? *)
+      State: !If [IsScheduled, ENABLED, DISABLED]
+      Targets:
+        - Id: check
+          Arn: !Ref RestoreCheckAlias
+          Input: '{"check": true}'
+          RetryPolicy: {MaximumRetryAttempts: 185, MaximumEventAgeInSeconds: 21600}
+          DeadLetterConfig: {Arn: !GetAtt Failures.Arn}
+
+  RestoreCheckPermission:
+    Type: AWS::Lambda::Permission
+    Properties:
+      FunctionName: !Ref RestoreCheckAlias
+      Action: lambda:InvokeFunction
+      Principal: events.amazonaws.com
+      SourceArn: !GetAtt RestoreCheckSchedule.Arn
+
+  RecoverCheckAlias:
+    Type: AWS::Lambda::Alias
+    Condition: HasRecover
+    Properties:
+      FunctionName: !Ref RecoverFunction
+      FunctionVersion: $LATEST
+      Name: check
+      Description: Runs only the readiness check, whatever the event says
+
+  RecoverCheckSchedule:
+    Type: AWS::Events::Rule
+    Condition: HasRecover
+    Properties:
+      Description: Checks every day that the recover function would work
+      ScheduleExpression: cron(35 9 * * ? *)
+      State: !If [IsScheduled, ENABLED, DISABLED]
+      Targets:
+        - Id: check
+          Arn: !Ref RecoverCheckAlias
+          Input: '{"check": true}'
+          RetryPolicy: {MaximumRetryAttempts: 185, MaximumEventAgeInSeconds: 21600}
+          DeadLetterConfig: {Arn: !GetAtt Failures.Arn}
+
+  RecoverCheckPermission:
+    Type: AWS::Lambda::Permission
+    Condition: HasRecover
+    Properties:
+      FunctionName: !Ref RecoverCheckAlias
+      Action: lambda:InvokeFunction
+      Principal: events.amazonaws.com
+      SourceArn: !GetAtt RecoverCheckSchedule.Arn
+
   # The binary of restore, with a role that can only read. Only the caller sees its answers.
   PlanFunction:
     Type: AWS::Serverless::Function
@@ -728,6 +819,8 @@ Resources:
           STORE_REGION: !Ref StoreRegion
           STORE_KMS_KEY: !Ref StoreKmsKeyArn
           EXPORT: !Ref Export
+          EXPORT_STORE: !Ref ExportStore
+          EXPORT_STORE_KMS_KEY: !Ref ExportStoreKmsKeyArn
           # export sends no events.
           EVENT_BUS: ""
       EventInvokeConfig:
@@ -868,6 +961,8 @@ Resources:
                 aws:SourceArn:
                   - !GetAtt BackupFunctionSchedule.Arn
                   - !GetAtt VerifyFunctionSweep.Arn
+                  - !GetAtt RestoreCheckSchedule.Arn
+                  - !If [HasRecover, !GetAtt RecoverCheckSchedule.Arn, !Ref AWS::NoValue]
                   - !If [HasStore, !GetAtt ExportFunctionVerified.Arn, !Ref AWS::NoValue]
                   - !If [HasStore, !GetAtt ExportFunctionWatch.Arn, !Ref AWS::NoValue]
                   - !If [HasRecover, !GetAtt Recovery.Outputs.CutShortRuleArn, !Ref AWS::NoValue]
@@ -894,7 +989,9 @@ Resources:
         Store: !Ref Store
         # Store without s3://, and with * in place of the names.
         Stores: !Join ["*", !Split ["{etcd_cluster}", !Join ["*", !Split ["{cluster}", !Select [1, !Split ["s3://", !Sub "${Store}s3://"]]]]]]
-        StoreRegion: !Ref StoreRegion
+        ExportStore: !Ref ExportStore
+        ExportStores: !Join ["*", !Split ["{etcd_cluster}", !Join ["*", !Split ["{cluster}", !Select [1, !Split ["s3://", !Sub "${ExportStore}s3://"]]]]]]
+        ExportStoreKmsKeyArn: !Ref ExportStoreKmsKeyArn
         StoreKmsKeyArn: !Ref StoreKmsKeyArn
         FailuresArn: !GetAtt Failures.Arn
         NotificationsArn: !GetAtt Notifications.Arn
@@ -1004,6 +1101,9 @@ Outputs:
       Run this command to take the first recovery point now. The backup worked if the response contains
       "outcome":"succeeded" and names each of your etcd clusters
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${BackupFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"
+  CheckReadiness:
+    Description: Run this command after the first backup, to check that a restore would work (changes nothing)
+    Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${RestoreFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{\"check\":true}' /dev/stdout"
   ListRecoveryPoints:
     Description: Run this command to list the recovery points that can be restored (read-only)
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${PlanFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"

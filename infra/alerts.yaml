@@ -539,6 +539,25 @@ Resources:
       AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
       OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
 
+  NotReady:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: !Sub ${Prefix}-not-ready
+      AlarmDescription: !Sub >-
+        A dry run found that a restore of etcd would fail, or the check could not finish. Choose Check readiness on the
+        dashboard: ${Dashboard} This is not an outage, and nothing was changed. The check lists each problem and its fix.
+        The logs of the restore and recover functions have the earlier results. The alarm clears a day after the last
+        failed check, once a check has passed.
+      Namespace: EtcdVolumeBackup
+      MetricName: NotReady
+      Statistic: Maximum
+      Period: 86400
+      EvaluationPeriods: 1
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 1
+      TreatMissingData: ignore
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
   SnapshotUnsupported:
     Type: AWS::CloudWatch::Alarm
     Properties:

@@ -59,6 +59,7 @@ Resources:
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recovery-point-too-old",
                 ${VerifiedAlarm} ${StoreAlarms} ${StoreAgeAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-backup-failed",
+                "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-not-ready",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-missing",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-stalled",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-not-working",
@@ -97,6 +98,7 @@ Resources:
                 ["EtcdVolumeBackup", "SnapshotsCreated", {"label": "snapshots created"}],
                 ["EtcdVolumeBackup", "SnapshotsPruned", {"label": "old snapshots deleted"}],
                 ["EtcdVolumeBackup", "SnapshotsFailed", {"label": "snapshots failed", "color": "#d62728"}],
+                ["EtcdVolumeBackup", "NotReady", {"label": "failed readiness check", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "QuorumsLost", {"label": "etcd clusters that have lost quorum", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersMissing", {"label": "members without a usable volume", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersStalled", {"label": "stalled members (no WAL writes)", "stat": "Maximum"}],

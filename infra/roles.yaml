@@ -34,9 +34,15 @@ Parameters:
   Stores:
     Type: String
     Description: The value of Store without s3://, and with * in place of its two placeholders
-  StoreRegion:
+  ExportStore:
     Type: String
-    Description: The region of the bucket in Store; if empty, the stack's region
+    Description: A separate location for exports; empty if there is none
+  ExportStores:
+    Type: String
+    Description: The value of ExportStore, in the same form as Stores
+  ExportStoreKmsKeyArn:
+    Type: String
+    Description: The key that encrypts exports in ExportStore; empty if there is none
   StoreKmsKeyArn:
     Type: String
     Description: The key that encrypts exports; empty if there is none
@@ -57,7 +63,10 @@ Conditions:
   HasRecover: !Equals [!Ref Recover, "on"]
   HasStore: !Not [!Equals [!Ref Store, ""]]
   HasStoreKey: !Not [!Equals [!Ref StoreKmsKeyArn, ""]]
-  IsStoreElsewhere: !Not [!Equals [!Ref StoreRegion, ""]]
+  HasExportStore: !Not [!Equals [!Ref ExportStore, ""]]
+  HasExportStoreKey: !Not [!Equals [!Ref ExportStoreKmsKeyArn, ""]]
+  # A managed policy has at most 6,144 characters. With more than eight keys, the narrower RecoverPolicy might not fit.
+  HasRoomForVolumeConditions: !Equals [!Select [8, !Split [",", !Join ["", [!Join [",", !Ref KmsKeyArns], ",,,,,,,,"]]]], ""]
   IsBusArn: !Equals [!Select [0, !Split [":", !Sub "${EventBus}:"]], arn]
 
 Resources:
@@ -586,7 +595,7 @@ Resources:
                     StringEquals:
                       kms:ViaService: !Sub
                         - s3.${Region}.amazonaws.com
-                        - {Region: !If [IsStoreElsewhere, !Ref StoreRegion, !Ref AWS::Region]}
+                        - {Region: !Select [3, !Split [":", !Sub "${StoreKmsKeyArn}:::"]]}
                 - !Ref AWS::NoValue
               - !If
                 - HasKeys
@@ -602,6 +611,63 @@ Resources:
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-export:*
+        # The listings are limited in the same way as those of Store.
+        - !If
+          - HasExportStore
+          - PolicyName: export-store
+            PolicyDocument:
+              Version: "2012-10-17"
+              Statement:
+                - Sid: ListTheExportStores
+                  Effect: Allow
+                  Action: s3:ListBucket
+                  Resource: !Sub
+                    - arn:${AWS::Partition}:s3:::${Bucket}
+                    - {Bucket: !Select [0, !Split ["/", !Ref ExportStores]]}
+                  Condition:
+                    StringLike:
+                      s3:prefix: !Sub
+                        - ${First}*${Between}*${After}/*
+                        - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${ExportStores}/"]]]]
+                          Between: !Select [1, !Split ["*", !Sub "${ExportStores}**"]]
+                          After: !Select [2, !Split ["*", !Sub "${ExportStores}**"]]
+                - Sid: FindTheExportStores
+                  Effect: Allow
+                  Action: s3:ListBucket
+                  Resource: !Sub
+                    - arn:${AWS::Partition}:s3:::${Bucket}
+                    - {Bucket: !Select [0, !Split ["/", !Ref ExportStores]]}
+                  Condition:
+                    StringEquals: {s3:delimiter: /}
+                    StringLike:
+                      s3:prefix:
+                        - !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${ExportStores}/"]]]]
+                        - !Sub
+                          - ${First}/
+                          - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${ExportStores}/"]]]]
+                        - !Sub
+                          - ${First}*${Between}
+                          - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${ExportStores}/"]]]]
+                            Between: !Select [1, !Split ["*", !Sub "${ExportStores}**"]]
+                - Sid: WriteExports
+                  Effect: Allow
+                  Action: [s3:AbortMultipartUpload, s3:GetObject, s3:PutObject]
+                  Resource:
+                    - !Sub arn:${AWS::Partition}:s3:::${ExportStores}/etcd-volume-backup-*/_etcd_backup.meta
+                    - !Sub arn:${AWS::Partition}:s3:::${ExportStores}/etcd-volume-backup-*/etcd.backup.gz
+                - !If
+                  - HasExportStoreKey
+                  - Sid: EncryptThemThroughS3
+                    Effect: Allow
+                    Action: [kms:Decrypt, kms:GenerateDataKey]
+                    Resource: !Ref ExportStoreKmsKeyArn
+                    Condition:
+                      StringEquals:
+                        kms:ViaService: !Sub
+                          - s3.${Region}.amazonaws.com
+                          - {Region: !Select [3, !Split [":", !Sub "${ExportStoreKmsKeyArn}:::"]]}
+                  - !Ref AWS::NoValue
+          - !Ref AWS::NoValue
 
   EveryFunction:
     Type: AWS::IAM::ManagedPolicy
@@ -694,11 +760,30 @@ Resources:
               - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
               - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
             Condition: {StringEquals: {ec2:CreateAction: [CreateSnapshot, CreateVolume]}}
+          # PersistentVolumes and root disks have the cluster's tag too. A new etcd volume has its Name before its etcd tag.
           - Sid: VolumesOfClusters
             Effect: Allow
             Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
-            Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false"}}
+            Condition:
+              "Null": {aws:ResourceTag/KubernetesCluster: "false"}
+              StringLike: !If [HasRoomForVolumeConditions, {aws:ResourceTag/Name: "*.etcd-*"}, !Ref AWS::NoValue]
+          - !If
+            - HasRoomForVolumeConditions
+            - Sid: RenamedMain
+              Effect: Allow
+              Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
+              Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+              Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false", aws:ResourceTag/k8s.io/etcd/main: "false"}}
+            - !Ref AWS::NoValue
+          - !If
+            - HasRoomForVolumeConditions
+            - Sid: RenamedEvents
+              Effect: Allow
+              Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
+              Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+              Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false", aws:ResourceTag/k8s.io/etcd/events: "false"}}
+            - !Ref AWS::NoValue
           - Sid: RetiredVolumes
             Effect: Allow
             Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
@@ -764,7 +849,7 @@ Resources:
                 StringEquals:
                   kms:ViaService: !Sub
                     - s3.${Region}.amazonaws.com
-                    - {Region: !If [IsStoreElsewhere, !Ref StoreRegion, !Ref AWS::Region]}
+                    - {Region: !Select [3, !Split [":", !Sub "${StoreKmsKeyArn}:::"]]}
             - !Ref AWS::NoValue
 
 Outputs:

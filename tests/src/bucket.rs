@@ -24,13 +24,16 @@ impl Account {
         let place = aws_sdk_s3::types::CreateBucketConfiguration::builder()
             .location_constraint(region)
             .build();
-        client
+        let created = client
             .create_bucket()
             .bucket(name)
             .create_bucket_configuration(place)
             .send()
-            .await
-            .expect("a bucket");
+            .await;
+        if let Err(error) = created {
+            let error = error.into_service_error();
+            assert!(error.is_bucket_already_owned_by_you(), "{error:?}");
+        }
         Bucket {
             client,
             name: name.to_owned(),

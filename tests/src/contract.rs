@@ -4,7 +4,7 @@ use etcd_backup_contract::notification::Notification;
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{
-    backup, export, for_each_function, objects, recover, restore, status, verify,
+    backup, export, for_each_function, objects, readiness, recover, restore, status, verify,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -37,6 +37,9 @@ pub fn check_answer(function: &str, answer: &Value) {
         return;
     }
     let answer = &without_summary(answer);
+    if answer["outcome"] == "ready" || answer["outcome"] == "not_ready" {
+        return check::<readiness::Response>(answer);
+    }
     macro_rules! check_answer_of {
         ($($name:ident)+) => {
             match function {

@@ -138,6 +138,9 @@ impl<'a> Kops<'a> {
                     r#"{"timestamp":1}"#,
                 )
                 .await;
+            for key in plane.old_backup(&volume.etcd) {
+                plane.state.put(&key, "{}").await;
+            }
         }
         plane
     }
@@ -155,6 +158,15 @@ impl ControlPlane<'_> {
         Function::named("recover")
             .account(self.account)
             .env("STORE", &store)
+    }
+
+    /// The keys of the backup that shows that etcd-manager writes to this store.
+    pub fn old_backup(&self, etcd: &str) -> [String; 2] {
+        let folder = format!(
+            "{}/backups/etcd/{etcd}/2020-01-01T00:00:00Z-000001",
+            self.kops.name
+        );
+        ["_etcd_backup.meta", "etcd.backup.gz"].map(|file| format!("{folder}/{file}"))
     }
 
     /// The key of a file that controls etcd-manager.

@@ -37,7 +37,16 @@ async function plan(screen) {
 
 const nameField = page => page.getByLabel("type the cluster name")
 
+async function checkReadiness() {
+  const page = await open(browser, url, NARROW)
+  await press(page, 'Check readiness')
+  await shows(page, 'Readiness of the recover function', 'Ready:')
+  await look(page, 'readiness')
+  await page.close()
+}
+
 async function mistype() {
+  await checkReadiness()
   const page = await plan(NARROW)
   await look(page, 'recovery-narrow-plan')
   for (const name of ['', 'staging.example.com']) {

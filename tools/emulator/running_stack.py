@@ -3,6 +3,7 @@
 import json
 import urllib.request
 import zipfile
+from datetime import UTC, datetime
 from io import BytesIO
 from typing import Any
 from uuid import uuid4
@@ -24,6 +25,8 @@ class RunningStack:
     def __init__(self, account: Emulated) -> None:
         self.cloudformation = account.aws("cloudformation")
         self.events = account.aws("events")
+        self.cloudwatch = account.aws("cloudwatch")
+        self.logs = account.aws("logs")
         self.functions = account.aws("lambda")
         self.step_functions = account.aws("stepfunctions")
 
@@ -80,7 +83,9 @@ class RunningStack:
         enabled = [rule for rule in self.events.list_rules()["Rules"] if rule["State"] == "ENABLED"]
         [rule] = [rule for rule in enabled if rule.get("ScheduleExpression") == expression]
         [target] = self.events.list_targets_by_rule(Rule=rule["Name"])["Targets"]
-        assert not any(map(target.get, ("Input", "InputPath", "InputTransformer"))), "the target gets another event"
+        assert not any(map(target.get, ("InputPath", "InputTransformer"))), "the target gets another event"
+        if target.get("Input"):
+            return self.invoke(target["Arn"], json.loads(target["Input"]))
         event = {
             "version": "0",
             "id": str(uuid4()),
@@ -101,3 +106,22 @@ class RunningStack:
         entry = {"Source": "aws.ec2", "DetailType": "EBS Snapshot Notification", "Resources": [arn], "Detail": detail}
         response = self.events.put_events(Entries=[entry])
         assert response["FailedEntryCount"] == 0, response
+
+    def metric_of_schedule(self, function: str, expression: str) -> float:
+        """Returns the run's metric. The emulator does not extract embedded metrics from logs, so this publishes it."""
+        earlier = len(self.metric_records(function))
+        self.run_schedule(expression, datetime.now(UTC).isoformat())
+        wait_until("the metric is logged", lambda: len(self.metric_records(function)) > earlier)
+        record = self.metric_records(function)[-1]
+        [directive] = record["_aws"]["CloudWatchMetrics"]
+        [metric] = directive["Metrics"]
+        assert directive["Dimensions"] == [[]], directive
+        value = record[metric["Name"]]
+        datum = {"MetricName": metric["Name"], "Value": value}
+        self.cloudwatch.put_metric_data(Namespace=directive["Namespace"], MetricData=[datum])
+        return value
+
+    def metric_records(self, function: str) -> list[Json]:
+        events = self.logs.filter_log_events(logGroupName=f"/aws/lambda/{NAME}-{function}")["events"]
+        lines = [line for event in events for line in event["message"].splitlines()]
+        return [json.loads(line) for line in lines if '"_aws"' in line]

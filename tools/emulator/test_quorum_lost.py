@@ -1,13 +1,10 @@
 """From two deleted volumes to a running etcd, with nothing but the alarm's link and the dashboard's buttons."""
 
-import json
-from datetime import UTC, datetime
-
 from clone import Clone
 from emulator import DEFAULT_REGION, STATE_STORE, TWO_DAYS_AGO, Emulated
 from manual import first_deploy
 from protokube import CLUSTER, MEMBERS, Cluster
-from running_stack import NAME, FunctionFailed, Json, RunningStack
+from running_stack import NAME, FunctionFailed, RunningStack
 from subscriber import Subscriber
 from waiting import wait_until
 from widget import Widget
@@ -72,20 +69,4 @@ class QuorumLost(Emulated):
         return link
 
     def check_on_schedule(self) -> float:
-        """Returns the run's metric. The emulator does not extract embedded metrics from logs, so this publishes it."""
-        earlier = len(self.metric_records())
-        self.stack.run_schedule("cron(1/2 * * * ? *)", datetime.now(UTC).isoformat())
-        wait_until("the metric is logged", lambda: len(self.metric_records()) > earlier)
-        record = self.metric_records()[-1]
-        [directive] = record["_aws"]["CloudWatchMetrics"]
-        [metric] = directive["Metrics"]
-        self.assertEqual(directive["Dimensions"], [[]])
-        value = record[metric["Name"]]
-        datum = {"MetricName": metric["Name"], "Value": value}
-        self.aws("cloudwatch").put_metric_data(Namespace=directive["Namespace"], MetricData=[datum])
-        return value
-
-    def metric_records(self) -> list[Json]:
-        events = self.aws("logs").filter_log_events(logGroupName=f"/aws/lambda/{NAME}-console")["events"]
-        lines = [line for event in events for line in event["message"].splitlines()]
-        return [json.loads(line) for line in lines if '"_aws"' in line]
+        return self.stack.metric_of_schedule("console", "cron(1/2 * * * ? *)")

@@ -114,6 +114,8 @@ class Updates(Emulated):
         self.assertEqual(self.stack.parameters()["AlarmEmail"], "oncall@example.com")
         self.assertEqual(self.stack.variables("restore")["VOLUME_TAGS"], WITH_A_SPACE)
 
+        self.assertEqual(self.stack.variables("restore:check"), self.stack.variables("restore"))
+
         points = len(self.cluster.points())
         self.stack.begin_hour(self.set_clock(f"{points:02}:00"))
         self.assertEqual(len(self.cluster.points()), points + 1)

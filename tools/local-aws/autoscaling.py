@@ -114,10 +114,11 @@ def describe_activities(groups: dict[str, Group], params: Params) -> dict[str, A
     activities: list[dict[str, Any]] = [
         {"StatusCode": "MidTerminatingLifecycleAction"} for node in group.listed() if node.leaves_at is not None
     ]
+    launch = {"Description": "Launching a new EC2 instance"}
     if group.failed_at:
         message = f"{group.launch_fails}. Launching EC2 instance failed."
-        activities.append({"StatusCode": "Failed", "StatusMessage": message, "StartTime": group.failed_at})
-    activities += [{"StatusCode": "Successful", "StartTime": node.launch_time} for node in reversed(group.nodes)]
+        activities.append(launch | {"StatusCode": "Failed", "StatusMessage": message, "StartTime": group.failed_at})
+    activities += [launch | {"StatusCode": "Successful", "StartTime": node.launch_time} for node in reversed(group.nodes)]
     return {"Activities": activities[: int(params.get("MaxRecords", 100))]}
 
 

@@ -20,6 +20,7 @@ bench: check-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=
 	$(call measure,backup)
 	$(call measure,fleet,$(FLEET))
 	$(call measure,console)
+	@$(TARGET)/debug/bench readiness $(abspath $(TARGET))/release/etcd-backup
 	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup $(abspath $(BESIDE))
 	@$(TARGET)/debug/bench survivor $(abspath $(TARGET))/release/etcd-backup
 	@$(TARGET)/debug/bench large-survivor $(abspath $(TARGET))/release/etcd-backup

@@ -16,11 +16,13 @@ from unittest.mock import patch
 
 import boto3
 from moto import mock_aws
+from moto.awslambda.models import lambda_backends
 from moto.cloudformation import parsing
 from moto.cloudformation.exceptions import AlreadyExistsException
 from moto.cloudformation.models import cloudformation_backends
 from moto.cloudwatch.models import Dashboard, cloudwatch_backends
 from moto.core import DEFAULT_ACCOUNT_ID
+from moto.core.common_models import CloudFormationModel
 
 from plain import Template, plain, read
 
@@ -50,6 +52,25 @@ def make_global_dashboard(logical_id: str, resource: dict[str, Any], account: st
 
 
 Dashboard.create_from_cloudformation_json = staticmethod(make_global_dashboard)
+
+
+class Alias(CloudFormationModel):
+    """moto's CloudFormation has no aliases. `Ref` returns the alias's ARN (the reference for AWS::Lambda::Alias)."""
+
+    # moto takes the service of a model from the name of its module.
+    __module__ = "moto.awslambda.models"
+
+    def __init__(self, arn: str) -> None:
+        self.physical_resource_id = arn
+
+    @staticmethod
+    def cloudformation_type() -> str:
+        return "AWS::Lambda::Alias"
+
+    @classmethod
+    def create_from_cloudformation_json(cls, _: str, resource: Template, account: str, region: str, **__: Any) -> "Alias":
+        name, function, version = (resource["Properties"][key] for key in ("Name", "FunctionName", "FunctionVersion"))
+        return cls(lambda_backends[account][region].create_alias(name, function, version, "", "").arn)
 
 
 @cache

@@ -70,6 +70,9 @@ class Plain(unittest.TestCase):
             ({"Export": "all", "Store": STORE, "EventBus": ""}, ["Export"]),
             ({"Export": "all", "EventBus": ""}, ["Export", "Export"]),
             ({"Export": "daily", "Store": STORE}, []),
+            ({"ExportStore": STORE}, ["ExportStore"]),
+            ({"Store": STORE, "ExportStoreKmsKeyArn": "key"}, ["ExportStoreKmsKeyArn"]),
+            ({"Store": STORE, "ExportStore": f"{STORE}/x", "ExportStoreKmsKeyArn": "key"}, []),
             ({"Store": STORE, "EventBus": ""}, []),
         ):
             self.assertEqual(refusals(template, given), broken, given)

@@ -35,6 +35,8 @@ explained! {
         /// An event is in the stack's failure queue, because a Lambda function still failed on that
         /// event after all retries, or because the event could not be delivered to the function.
         FailureQueueNotEmpty = "failure-queue-not-empty" => "backup",
+        /// A [readiness check](readiness.md) was `not_ready` within the last day.
+        NotReady = "not-ready" => "restore",
         /// A restore ended with an error.
         RestoreFailed = "restore-failed" => "restore",
         /// A restore or an undo stopped half-way. This alarm also covers restores that were started

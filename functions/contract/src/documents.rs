@@ -15,7 +15,9 @@ use crate::metric::Metric;
 use crate::summary::Summary;
 use crate::variable::{VARIABLES, Variable};
 use crate::warning::WarningType;
-use crate::{backup, console, export, notification, objects, recover, restore, status, verify};
+use crate::{
+    backup, console, export, notification, objects, readiness, recover, restore, status, verify,
+};
 
 /// The schema of what a function reads.
 fn read<T: JsonSchema>() -> Schema {
@@ -86,6 +88,8 @@ macro_rules! fields {
 fn the_schemas_are_those_of_the_types() {
     let others = [
         ("console-event", read::<console::Event>()),
+        ("check-event", read::<readiness::Event>()),
+        ("check-answer", response::<readiness::Response>()),
         ("status", response::<status::Status>()),
         ("notifications", written::<notification::Notification>()),
     ];

@@ -39,6 +39,7 @@ mod one_line;
 pub mod point;
 pub mod position;
 pub mod printable;
+pub mod readiness;
 pub mod recover;
 pub mod restore;
 pub mod status;

@@ -58,6 +58,9 @@ explained! {
         /// The number of EC2's snapshot notifications that `verify` could not handle. This metric
         /// is not written while the number is zero.
         NotificationsFailed = "NotificationsFailed" => "verify",
+        /// 1 if a [readiness check](readiness.md) of `restore` or `recover` was `not_ready`, and
+        /// otherwise 0.
+        NotReady = "NotReady" => "restore",
         /// The number of restores that were applied.
         RestoresApplied = "RestoresApplied" => "restore",
         /// The number of restores that were undone.

@@ -184,8 +184,8 @@ pub const STORE: Variable = Variable {
 pub const STORE_REGION: Variable = Variable {
     page: Some("export"),
     name: "STORE_REGION",
-    default: WhenAbsent::Described("the function's region"),
-    about: "The region of the store's bucket",
+    default: WhenAbsent::Described("detected"),
+    about: "The region of the store's bucket, in case S3 does not report it",
 };
 
 /// The key for what is written into the stores.
@@ -193,7 +193,23 @@ pub const STORE_KMS_KEY: Variable = Variable {
     page: Some("export"),
     name: "STORE_KMS_KEY",
     default: WhenAbsent::Described("the bucket's default encryption"),
-    about: "The ARN or id of the KMS key that encrypts the files that `export` writes",
+    about: "The ARN or id of the KMS key that encrypts the files that `export` writes to `STORE`",
+};
+
+/// A separate location for exports.
+pub const EXPORT_STORE: Variable = Variable {
+    page: Some("export"),
+    name: "EXPORT_STORE",
+    default: WhenAbsent::Described("the same as `STORE`"),
+    about: "Where exports go, in the same format as `STORE`",
+};
+
+/// The key for exports to that location.
+pub const EXPORT_STORE_KMS_KEY: Variable = Variable {
+    page: Some("export"),
+    name: "EXPORT_STORE_KMS_KEY",
+    default: WhenAbsent::Described("the bucket's default encryption"),
+    about: "The ARN or id of the KMS key that encrypts exports to a separate `EXPORT_STORE`",
 };
 
 /// Which points `export` copies by itself.
@@ -243,6 +259,8 @@ pub const VARIABLES: &[Variable] = &[
     STORE,
     STORE_REGION,
     STORE_KMS_KEY,
+    EXPORT_STORE,
+    EXPORT_STORE_KMS_KEY,
     EXPORT,
     STATE_MACHINE,
     DASHBOARD,

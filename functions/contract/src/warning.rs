@@ -97,6 +97,14 @@ explained! {
     /// that it has launched and that is missing from the restored etcd data.
     NodesAffected = "NodesAffected" =>
         "Read the message before you confirm the recovery",
+    /// A control-plane Auto Scaling group is failing to launch a node, so the recovery may end
+    /// without new nodes.
+    LaunchesFailing = "LaunchesFailing" =>
+        "Fix the cause that the message quotes. The group retries automatically",
+    /// etcd-manager runs etcd, but `Store` has none of its backups, so the wrong store may have
+    /// been checked.
+    StoreMayBeWrong = "StoreMayBeWrong" =>
+        "Set `Store` to etcd-manager's own store. Use `ExportStore` for a separate export bucket",
     /// The spec in etcd-manager's store names a newer version of etcd than the one that wrote the
     /// recovery point, so etcd-manager will upgrade the restored data.
     EtcdWillUpgrade = "EtcdWillUpgrade" =>

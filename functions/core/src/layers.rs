@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The parts of the model. Each may name only those before it.
-const MODEL: [&str; 17] = [
+const MODEL: [&str; 18] = [
     "ec2",
     "raft",
     "snapshot",
@@ -26,6 +26,7 @@ const MODEL: [&str; 17] = [
     "inventory",
     "reading",
     "restoration",
+    "readiness",
 ];
 
 /// The modules at the top that `module` may name. Any other folder is a feature.

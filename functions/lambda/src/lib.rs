@@ -28,6 +28,7 @@ mod export;
 mod invocation;
 mod objects;
 mod plan;
+mod readiness;
 mod recover;
 mod restore;
 mod summary;

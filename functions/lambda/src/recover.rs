@@ -13,6 +13,7 @@ use crate::invocation::event::{accepted, read};
 use crate::invocation::pasted::ByHand;
 use crate::invocation::response::summarized;
 use crate::invocation::run::{Function, Invocation};
+use crate::readiness;
 use crate::summary::{self, mail};
 
 const BY_HAND: ByHand = ByHand {
@@ -27,6 +28,14 @@ const MOST_OF_AN_END: usize = 29_000;
 impl Function for Recover {
     const UNTOUCHED: &str = ". Nothing was changed";
 
+    fn without_settings(
+        event: Value,
+        invalid: &OperationError,
+        call: Invocation<'_>,
+    ) -> Option<Value> {
+        readiness::without_settings(event, invalid, call)
+    }
+
     fn accepted(&self) -> String {
         accepted(
             Event::FIELDS,
@@ -39,6 +48,9 @@ impl Function for Recover {
         mut event: Value,
         call: Invocation<'_>,
     ) -> Result<Value, OperationError> {
+        if readiness::is_requested(&event, call) {
+            return readiness::handle(self, event, call).await;
+        }
         if let Some(viewer) = call.viewer(&mut event) {
             // A dashboard has no other place for an error than a view.
             let view = show(self, event, &viewer, call)

@@ -15,6 +15,7 @@ use crate::invocation::event::accepted;
 use crate::invocation::pasted::ByHand;
 use crate::invocation::response::summarized;
 use crate::invocation::run::{Function, Invocation};
+use crate::readiness;
 use crate::summary;
 
 const BY_HAND: ByHand = ByHand {
@@ -24,6 +25,14 @@ const BY_HAND: ByHand = ByHand {
 
 impl Function for Restore {
     const UNTOUCHED: &str = ". Nothing was changed";
+
+    fn without_settings(
+        event: Value,
+        invalid: &OperationError,
+        call: Invocation<'_>,
+    ) -> Option<Value> {
+        readiness::without_settings(event, invalid, call)
+    }
 
     fn accepted(&self) -> String {
         let modes: &[Mode] = match self.config.modes {
@@ -57,6 +66,9 @@ impl Function for Restore {
         mut event: Value,
         call: Invocation<'_>,
     ) -> Result<Value, OperationError> {
+        if readiness::is_requested(&event, call) {
+            return readiness::handle(self, event, call).await;
+        }
         let viewer = call.viewer(&mut event);
         let asked = BY_HAND.read::<Event>(event);
         let Some(viewer) = viewer else {

@@ -11,6 +11,7 @@ mod deadline;
 mod error;
 pub mod export;
 pub mod objects;
+pub mod readiness;
 pub mod recover;
 pub mod restore;
 mod runtime;

@@ -6,7 +6,9 @@ use std::io::{self, IsTerminal};
 
 use etcd_backup_contract::advice::{Remedy, Request};
 use etcd_backup_contract::text;
-use etcd_backup_contract::variable::{CLUSTERS, EVENT_BUS, MODES, PRUNE, STORE_KMS_KEY};
+use etcd_backup_contract::variable::{
+    CLUSTERS, EVENT_BUS, EXPORT_STORE, EXPORT_STORE_KMS_KEY, MODES, PRUNE, STORE_KMS_KEY,
+};
 use etcd_backup_lambda as lambda;
 use etcd_backup_operations::aws::clients::{self, SdkConfig};
 use etcd_backup_operations::aws::config::{Configuration, Lenient};
@@ -228,7 +230,12 @@ impl Session {
         };
         // The stack cannot be corrected in a hurry, but a flag can. Without the key, an export
         // would be encrypted otherwise than the operator wants, and `CLUSTERS` is a guard.
-        let needed = [STORE_KMS_KEY.name, CLUSTERS.name];
+        let needed = [
+            STORE_KMS_KEY.name,
+            EXPORT_STORE.name,
+            EXPORT_STORE_KMS_KEY.name,
+            CLUSTERS.name,
+        ];
         let may_ignore = |name: &str| {
             given(name).is_none() && of_stack(name).is_some() && !needed.contains(&name)
         };

@@ -6,6 +6,7 @@ mod failures;
 mod hostile;
 mod parts;
 mod restore;
+mod separate_store;
 mod store;
 
 use scenarios::bucket::Bucket;

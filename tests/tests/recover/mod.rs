@@ -12,6 +12,7 @@ mod members;
 mod old_etcds;
 mod others;
 mod outages;
+mod readiness;
 mod reading;
 mod real_damage;
 mod real_health;
@@ -19,6 +20,7 @@ mod real_shrinking;
 mod real_sizes;
 mod real_survivors;
 mod refusals;
+mod risks;
 pub(crate) mod survivors;
 mod undo;
 

@@ -167,7 +167,9 @@ fn every_saved_event_of_plan_and_restore_is_one_of_the_runbook() {
     let runbook = include_str!("../restore/runbook.rs");
     let pages = crate::readme::pages();
     for (function, modes) in [("plan", ["list", "plan"]), ("restore", ["apply", "undo"])] {
-        for (name, event) in saved(function) {
+        let mut events = saved(function);
+        events.retain(|_, event| *event != json!({"check": true}));
+        for (name, event) in events {
             assert!(
                 runbook.contains(&format!("event!(\"{function}/{name}\")")),
                 "{name} is run by no test"

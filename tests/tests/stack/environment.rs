@@ -188,6 +188,7 @@ fn parameters_reach_the_code() {
     let of_export = json!({
         "CLUSTERS": "a.example.com,b.example.com", "CONCURRENCY": "3", "DOCS": DOCS, "EVENT_BUS": "",
         "EXPORT": "daily", "STORE": STORE, "STORE_KMS_KEY": STORE_KEY, "STORE_REGION": "eu-west-1",
+        "EXPORT_STORE": "", "EXPORT_STORE_KMS_KEY": "",
     });
     assert_eq!(json!(environment(&stack, "ExportFunction")), of_export);
     let of_restore = environment(&stack, "RestoreFunction");

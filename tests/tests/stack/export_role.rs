@@ -9,7 +9,9 @@ use scenarios::tags::Tags;
 use scenarios::{Disk, Function, Kops, LocalAws, Stack, events};
 use serde_json::{Value, json};
 
-use super::asked::{SNAPSHOT, asked, listing, of_snapshot, of_volume, on, on_object};
+use super::asked::{
+    SNAPSHOT, asked, listing, of_snapshot, of_volume, on, on_object, untagged, with,
+};
 use super::{CLUSTER, KEY, OTHER, STORE, STORE_KEY, is_exactly, with_store};
 
 /// Etcd `main`'s store.
@@ -405,4 +407,69 @@ fn wherever_the_names_are_in_the_place_the_role_is_limited_to_it() {
             assert_eq!(role.allows(&requests), [is_inside; 4], "{store}: {place}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_separate_export_store_gets_only_exports_with_a_key_of_its_own_region() {
+    let separate = "s3://exports/etcd/{cluster}/{etcd_cluster}";
+    let key = "arn:aws:kms:us-west-2:123456789012:key/exports";
+    let account = LocalAws::account();
+    crate::etcds::three(&account).await;
+    account.bucket("state-store").await;
+    account.bucket("exports").await;
+    let export = Function::named("export")
+        .account(&account)
+        .env("STORE", STORE)
+        .env("EXPORT_STORE", separate)
+        .start()
+        .await;
+    account.forget_calls().await;
+    let exported = export
+        .invoke(events::about(CLUSTER, "main", json!({})))
+        .await
+        .unwrap();
+    export.invoke(json!({})).await.unwrap();
+    for backup in [&exported["backup"], &json!("2026-01-01T00:00:00Z-000001")] {
+        let restore = json!({"mode": "restore", "backup": backup});
+        export
+            .invoke(events::about(CLUSTER, "main", restore))
+            .await
+            .unwrap();
+    }
+
+    let calls = account.all_calls().await;
+    let made = calls
+        .iter()
+        .flat_map(|call| asked(call, |_| of_snapshot(CLUSTER)));
+    let mut table: Vec<_> = made.map(|request| (true, "a call", request)).collect();
+    let through = |service| {
+        with(
+            untagged(key, "kms:GenerateDataKey"),
+            "kms:ViaService",
+            service,
+        )
+    };
+    table.extend([
+        (
+            true,
+            "the key's region",
+            through("s3.us-west-2.amazonaws.com"),
+        ),
+        (
+            false,
+            "the stack's region",
+            through("s3.eu-central-1.amazonaws.com"),
+        ),
+        (
+            false,
+            "a command",
+            on_object(
+                "s3:PutObject",
+                "exports/etcd/k8s/main/control/1/_command.json",
+            ),
+        ),
+    ]);
+    with_store(json!({"ExportStore": separate, "ExportStoreKmsKeyArn": key}))
+        .role("ExportRole")
+        .answers(&table);
 }

@@ -83,9 +83,10 @@ async fn it_is_enough_and_each_of_its_statements_and_actions_is_needed() {
         .collect();
     assert_eq!(trusted.actions(), used);
     let statements = of_stack["Statement"].as_array().unwrap();
+    let tested_elsewhere = ["ReadTheSettings", "RenamedMain", "RenamedEvents"];
     for left_out in statements
         .iter()
-        .filter(|one| one["Sid"] != "ReadTheSettings")
+        .filter(|one| !tested_elsewhere.contains(&one["Sid"].as_str().unwrap()))
     {
         let others: Vec<&Value> = statements.iter().filter(|one| *one != left_out).collect();
         let is_its = |call: &&Request| {
@@ -178,4 +179,51 @@ fn it_touches_no_worker_and_deletes_no_recovery_point() {
     with_recover(json!({}))
         .role("RecoverRole")
         .answers(&refused);
+}
+
+#[test]
+fn it_reaches_etcd_volumes_but_no_other_volume_of_the_cluster() {
+    let mut table = Vec::new();
+    for (is_allowed, name, other_tag) in [
+        (true, "a.etcd-cilium.k8s.example.com", "k8s.io/etcd/cilium"),
+        (true, "renamed", "k8s.io/etcd/main"),
+        (true, "renamed", "k8s.io/etcd/events"),
+        (
+            false,
+            "k8s.example.com-dynamic-pvc-1",
+            "kubernetes.io/created-for/pv/name",
+        ),
+        (
+            false,
+            "master-a.masters.k8s.example.com",
+            "k8s.io/role/master",
+        ),
+    ] {
+        let volume = tags::of([
+            ("KubernetesCluster", CLUSTER),
+            ("Name", name),
+            (other_tag, "1"),
+        ]);
+        for action in ["ec2:CreateSnapshot", "ec2:CreateTags", "ec2:DeleteTags"] {
+            table.push((is_allowed, name, on(VOLUME, action, &volume, &Tags::new())));
+        }
+    }
+    with_recover(json!({})).role("RecoverRole").answers(&table);
+}
+
+/// IAM allows a managed policy 6,144 characters. 23 keys fitted in version 0.7.
+#[test]
+fn it_is_narrowed_only_where_it_still_fits() {
+    let key = "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab";
+    let store = format!(
+        "s3://{}/{{cluster}}/backups/etcd/{{etcd_cluster}}",
+        "b".repeat(63)
+    );
+    for (keys, is_narrowed) in [(8, true), (9, false), (23, false)] {
+        let keys = vec![key; keys].join(",");
+        let policy =
+            policy(&json!({"KmsKeyArns": keys, "Store": store, "StoreKmsKeyArn": key})).to_string();
+        assert!(policy.len() <= 6144, "{}", policy.len());
+        assert_eq!(policy.contains("*.etcd-*"), is_narrowed);
+    }
 }

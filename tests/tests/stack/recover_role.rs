@@ -29,6 +29,7 @@ async fn every_call_of_a_roll_back_its_undo_and_a_recovery_is_allowed() {
     ] {
         plane.lose("main", lost).await;
         account.forget_calls().await;
+        assert_eq!(send(json!({"check": true})).await["outcome"], "ready");
         let plan = send(event).await;
         assert_eq!(send(plan["apply"].clone()).await["outcome"], "started");
         let mut execution = account.next_execution().await;
@@ -135,7 +136,9 @@ fn no_other_function_and_no_rule_can_start_a_recovery() {
     );
     for (name, permission) in stack.all("AWS::Lambda::Permission") {
         let function = permission["FunctionName"].as_str().unwrap();
-        assert!(!FUNCTION.ends_with(function), "{name}");
+        if function.contains("-recover") || function.contains("-restore") {
+            assert!(function.ends_with(":check"), "{name}");
+        }
     }
 }
 

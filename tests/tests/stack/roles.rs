@@ -150,7 +150,8 @@ fn keys_are_used_through_their_service_and_region_alone_and_only_those_given() {
             used(KEY, "kms:Decrypt", here),
         ),
     ]);
-    for (region, is_here) in [("", true), ("eu-west-1", false)] {
+    // A bucket's key is in the bucket's region, so `StoreRegion` makes no difference.
+    for region in ["", "eu-west-1"] {
         with_keys(region).role("ExportRole").answers(&[
             (
                 true,
@@ -160,22 +161,22 @@ fn keys_are_used_through_their_service_and_region_alone_and_only_those_given() {
             (false, "through S3", used(KEY, "kms:Decrypt", here)),
             (false, "written with", used(KEY, "kms:GenerateDataKey", ebs)),
             (
-                is_here,
+                false,
                 "the store's key through S3",
                 used(STORE_KEY, "kms:Decrypt", here),
             ),
             (
-                is_here,
+                false,
                 "written with",
                 used(STORE_KEY, "kms:GenerateDataKey", here),
             ),
             (
-                !is_here,
+                true,
                 "through S3 of the bucket's region",
                 used(STORE_KEY, "kms:Decrypt", there),
             ),
             (
-                !is_here,
+                true,
                 "written with there",
                 used(STORE_KEY, "kms:GenerateDataKey", there),
             ),

@@ -165,6 +165,9 @@ pub struct ListedBackup {
     /// For a day after a recovery has taken etcd back to a recovery point: which data it has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data: Option<BackupData>,
+    /// Whether it is only in `ExportStore`, and must be copied before it can be restored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub in_export_store: bool,
 }
 
 names! {

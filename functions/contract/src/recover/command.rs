@@ -36,6 +36,9 @@ pub struct Recover {
     /// Whether etcd-manager's store is left unchecked.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skip_store_check: bool,
+    /// Whether working nodes are stopped although a group is failing to launch new ones.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_launch_failures: bool,
 }
 
 /// The whole command. No name in it needs quotes.
@@ -50,6 +53,7 @@ impl fmt::Display for Recover {
             again,
             undo,
             skip_store_check,
+            allow_launch_failures,
         } = self;
         f.write_str("etcd-backup recover")?;
         if let Some(cluster) = cluster {
@@ -69,6 +73,7 @@ impl fmt::Display for Recover {
             ("again", again),
             ("undo", undo),
             ("skip-store-check", skip_store_check),
+            ("allow-launch-failures", allow_launch_failures),
         ] {
             if *is_set {
                 write!(f, " --{flag}")?;

@@ -27,6 +27,9 @@ event! {
         /// Skips the check of etcd-manager's store. This is dangerous: a wrong file in the store
         /// makes etcd-manager destroy the restored data.
         skip_store_check: bool = Switch(false),
+        /// Stops a control plane that has quorum even though one of its Auto Scaling groups is
+        /// failing to launch a node. New nodes may then not start.
+        allow_launch_failures: bool = Switch(false),
         /// The ARN of an execution. The response says how far it is, or how it has ended.
         follow: String,
         /// Only in an `apply` or a `then`: the id of the plan, which a new recovery takes over.
@@ -53,6 +56,7 @@ impl From<Recover> for Event {
             undo: flags.undo.then_some(true),
             initialization_rate: flags.initialization_rate,
             skip_store_check: flags.skip_store_check.then_some(true),
+            allow_launch_failures: flags.allow_launch_failures.then_some(true),
             ..Self::default()
         }
     }

@@ -204,9 +204,18 @@ pub struct GroupReport {
     pub found: u32,
     /// The group's desired capacity after the recovery.
     pub starts: u32,
+    /// When its newest running node was launched. Only a launch proves that nodes still boot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub launched: Option<Timestamp>,
 }
 
 impl Response {
+    /// When the newest control-plane node was launched.
+    #[must_use]
+    pub fn newest_launch(&self) -> Option<Timestamp> {
+        self.groups.iter().filter_map(|group| group.launched).max()
+    }
+
     /// Whether it has a refusal of this kind.
     #[must_use]
     pub fn is_refused_for(&self, kind: RefusalKind) -> bool {

@@ -72,7 +72,7 @@ impl Response {
     pub fn consequences(&self, now: Timestamp) -> Text {
         let mut sentences = Vec::new();
         sentences.extend(self.what_is_lost(now));
-        sentences.extend(self.what_happens_to_the_nodes());
+        sentences.extend(self.what_happens_to_the_nodes(now));
         if sentences.is_empty() {
             return "No nodes will be stopped.".into();
         }
@@ -138,7 +138,7 @@ impl Response {
         ]
     }
 
-    fn what_happens_to_the_nodes(&self) -> Option<Text> {
+    fn what_happens_to_the_nodes(&self, now: Timestamp) -> Option<Text> {
         if self.groups.is_empty() {
             return None;
         }
@@ -162,10 +162,19 @@ impl Response {
         } else {
             ", but no workers"
         };
+        let last_boot = match self.newest_launch() {
+            Some(launched) => text![
+                "The newest node was launched ",
+                age_text(launched, now),
+                ". "
+            ],
+            None => Text::default(),
+        };
         Some(text![
-            "This replaces {nodes}{workers}. The Kubernetes API is down during the operation. \
-             Pause anything that runs `kops update cluster` or `terraform apply`. With Terraform, \
-             import the volumes afterwards."
+            "This replaces {nodes}{workers}. ",
+            last_boot,
+            "The Kubernetes API is down during the operation. Pause anything that runs `kops \
+             update cluster` or `terraform apply`. With Terraform, import the volumes afterwards."
         ])
     }
 

@@ -14,6 +14,7 @@ use super::need::in_words;
 use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::point::kept;
+use super::readiness;
 use super::recovery::recorded;
 use super::steps;
 use super::timeline::timeline;
@@ -53,7 +54,8 @@ pub fn etcd_cluster(
     };
     let place = open_etcd_cluster(&details.health.etcd_cluster);
     let title = html! { "etcd " (details.health.etcd_cluster.name) " of " (details.health.etcd_cluster.cluster) };
-    let actions = html! { (viewer.refresh(&place)) (viewer.home()) };
+    let check = readiness::button(viewer, Some(details.health.etcd_cluster.cluster.as_str()));
+    let actions = html! { (viewer.refresh(&place)) (check) (viewer.home()) };
     let body = html! {
         (state(viewer, details))
         @for restore in &details.health.restores { (interrupted(viewer, details, restore)) }

@@ -1,5 +1,6 @@
 //! The view of all etcd clusters, the most urgent first.
 
+use etcd_backup_contract::field;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, open_etcd_cluster};
@@ -7,6 +8,7 @@ use super::functions::ViewFunction;
 use super::need::in_words;
 use super::notes::warnings;
 use super::page::page;
+use super::readiness;
 use super::recovery::recorded;
 use super::steps;
 use super::timeline::last_day;
@@ -31,7 +33,9 @@ pub fn overview(viewer: &Viewer, assessment: &Assessment) -> String {
         .iter()
         .filter(|details| is_found(&details.health.etcd_cluster))
         .collect();
-    let refresh = viewer.refresh(&viewer.home);
+    let only_cluster = viewer.home[field!(console.cluster).as_str()].as_str();
+    let actions =
+        html! { (viewer.refresh(&viewer.home)) (readiness::button(viewer, only_cluster)) };
     let body = html! {
         @if assessment.etcd_clusters.len() > MANY && viewer.functions.is_some() { (finder(viewer)) }
         @if found.is_empty() { p { (nothing_found(&viewer.find)) } }
@@ -45,7 +49,7 @@ pub fn overview(viewer: &Viewer, assessment: &Assessment) -> String {
         viewer,
         &viewer.home,
         &html! { (summary(&found)) },
-        &refresh,
+        &actions,
         &body,
     )
 }

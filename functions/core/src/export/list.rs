@@ -1,7 +1,7 @@
 //! Lists a store's backups together with the recovery points.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::export::{
     BackupData, ListResult, Listed, ListedBackup, ListedPoint, Outcome,
@@ -28,6 +28,7 @@ const RECOVERY_MATTERS_FOR: SignedDuration = SignedDuration::from_hours(24);
 pub fn list(
     observed: &ListedSnapshots,
     stores: &BTreeMap<EtcdClusterId, Result<Store, UnreadableStore>>,
+    export_stores: &BTreeMap<EtcdClusterId, Result<Store, UnreadableStore>>,
     scope: &Scope,
     limit: usize,
     now: Timestamp,
@@ -58,6 +59,26 @@ pub fn list(
                 warnings.push(etcd_cluster.warning(WarningType::AnswerIncomplete, message));
             }
         }
+        match export_stores.get(etcd_cluster) {
+            Some(Ok(exports)) => {
+                for backup in not_copied(exports, store.as_ref().ok())
+                    .into_iter()
+                    .take(limit)
+                {
+                    entries.push(Listed::Backup(ListedBackup {
+                        in_export_store: true,
+                        ..listed_backup(etcd_cluster, backup, now)
+                    }));
+                }
+                warnings.extend(incomplete_backups(etcd_cluster, exports));
+            }
+            Some(Err(why)) => {
+                let message =
+                    format!("{etcd_cluster}: the export store could not be listed: {why}");
+                warnings.push(etcd_cluster.warning(WarningType::AnswerIncomplete, message));
+            }
+            None => {}
+        }
         let points = points.remove(etcd_cluster).unwrap_or_default();
         for point in points.iter().take(limit) {
             entries.push(Listed::RecoveryPoint(listed_point(
@@ -74,6 +95,18 @@ pub fn list(
         backups: listed,
         warnings,
     }
+}
+
+/// The backups in the export store that etcd-manager's store does not have, newest first.
+fn not_copied<'s>(exports: &'s Store, store: Option<&Store>) -> Vec<&'s Backup> {
+    let copied: BTreeSet<&String> = store
+        .into_iter()
+        .flat_map(Store::newest_first)
+        .map(|backup| &backup.name)
+        .collect();
+    let mut backups = exports.newest_first();
+    backups.retain(|backup| !copied.contains(&backup.name));
+    backups
 }
 
 /// The last recovery that has started this etcd cluster, if it is recent and was not undone.
@@ -125,6 +158,7 @@ fn listed_backup(etcd_cluster: &EtcdClusterId, backup: &Backup, now: Timestamp) 
         made_by: backup.maker,
         bytes: backup.bytes,
         data: None,
+        in_export_store: false,
     }
 }
 

@@ -25,6 +25,7 @@ pub use list::list;
 pub use report::{Exported, report};
 pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings};
 pub use restore::{ObservedStore, RestorePlan, Soundness, pending_command, plan_restore};
+pub use steps::OnlyExported;
 pub use watch::{ContentsDue, StoreToWatch, WatchReport, watch};
 
 pub use crate::model::ec2::fields::WhichPoint;

@@ -7,7 +7,7 @@ use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{links, text};
 
 use super::request::RestoreRequest;
-use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
+use super::steps::{OnlyExported, WHAT_IS_LOST, restart_step, restore_event};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::reading::Candidate;
 use crate::model::store::restorers;
@@ -53,6 +53,8 @@ pub struct Exported {
     pub url: String,
     /// The store's location, as etcd-manager-ctl expects it.
     pub store: String,
+    /// Set if it went to a separate export store.
+    pub only_exported: Option<OnlyExported>,
     /// The version that it is labelled with.
     pub etcd_version: String,
     /// The db's length in bytes.
@@ -92,6 +94,9 @@ pub(super) fn next_steps(
             "The member's WAL is ahead of its database (entries: {behind}), so the backup is \
              missing those writes. A volume restore includes them"
         )));
+    }
+    if let Some(only_exported) = &exported.only_exported {
+        steps.push(Step::new(only_exported.how_to_copy(backup)));
     }
     let plan = text![
         "To plan an etcd-manager restore from it, ",

@@ -10,7 +10,7 @@ use etcd_backup_contract::{field, links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::request::RestoreRequest;
-use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
+use super::steps::{OnlyExported, WHAT_IS_LOST, restart_step, restore_event};
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::store::after_restore::check_and_take_a_point;
@@ -72,6 +72,8 @@ pub struct ObservedStore<'a> {
     pub spec: Result<Option<Spec<'a>>, UnreadableStore>,
     /// What was found in the backup. `None` if the store has no complete backup of that name.
     pub backup: Option<Soundness>,
+    /// Set if only a separate export store has the backup.
+    pub only_exported: Option<OnlyExported>,
 }
 
 /// Decides about a restore by etcd-manager. `shown` is the plan that an apply names: its time, and
@@ -104,7 +106,9 @@ pub fn plan_restore(
         }
     };
     match observed.backup {
-        None => plan.refusals.push(no_such_backup(request)),
+        None => plan
+            .refusals
+            .push(no_such_backup(request, observed.only_exported)),
         Some(Soundness::Unsound(why)) => plan.refusals.push(unsound_backup(request, &why)),
         Some(Soundness::Sound {
             etcd_version,
@@ -174,8 +178,11 @@ fn required_spec(spec: Result<Option<Spec<'_>>, UnreadableStore>) -> Result<Spec
     Err(Refusal::new(RefusalKind::StoreNotEtcdManagers, message))
 }
 
-fn no_such_backup(request: &RestoreRequest) -> Refusal {
+fn no_such_backup(request: &RestoreRequest, only_exported: Option<OnlyExported>) -> Refusal {
     let backup = &request.backup;
+    if let Some(only_exported) = only_exported {
+        return Refusal::new(RefusalKind::NoSuchBackup, only_exported.how_to_copy(backup));
+    }
     let message = text![
         "the store has no complete backup `{backup}`. To see all backups, ",
         Remedy::send(list_event(&request.etcd_cluster))

@@ -1,6 +1,6 @@
 //! What the answers of an export and of a restore both say about a restore by etcd-manager.
 
-use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::advice::{Shell, Step, Text, Tool};
 use etcd_backup_contract::export::{Event, Mode};
 use etcd_backup_contract::text;
 
@@ -13,6 +13,25 @@ pub(super) const WHAT_IS_LOST: &str = "etcd-manager restores the backup key by k
                                        etcd cluster. Leases are lost, so keys that had a lease \
                                        never expire. All revisions change: replace all nodes \
                                        afterwards, as after any rollback";
+
+/// Where a backup is, and where etcd-manager needs it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OnlyExported {
+    /// The etcd cluster's folder in the export store.
+    pub from: String,
+    /// Its folder in etcd-manager's store.
+    pub to: String,
+}
+
+impl OnlyExported {
+    pub(super) fn how_to_copy(&self, backup: &str) -> Text {
+        let [from, to] = [&self.from, &self.to].map(|store| format!("{store}/{backup}/"));
+        text![
+            "etcd-manager cannot read the export store. To restore this backup, first copy it: ",
+            Shell::new(Tool::Aws, ["s3", "cp", "--recursive", &from, &to])
+        ]
+    }
+}
 
 /// The event that plans a restore of a backup.
 pub(super) fn restore_event(request: &RestoreRequest) -> Event {

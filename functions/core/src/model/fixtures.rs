@@ -428,6 +428,7 @@ impl Group {
             has_warm_pool: false,
             members: Vec::new(),
             failure: None,
+            activities_unknown: None,
         }
     }
 }

@@ -53,6 +53,8 @@ pub struct Group {
     pub members: Vec<GroupMember>,
     /// Its last failed launch, if it lacks an instance.
     pub failure: Option<FailedLaunch>,
+    /// Why its activities could not be read, if it lacks an instance.
+    pub activities_unknown: Option<String>,
 }
 
 /// A launch that Auto Scaling gave up.

@@ -10,6 +10,7 @@ pub mod kops;
 pub mod members;
 pub mod point;
 pub mod raft;
+pub mod readiness;
 pub mod reading;
 pub mod recovery;
 pub mod restoration;

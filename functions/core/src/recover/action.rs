@@ -6,7 +6,8 @@ use etcd_backup_contract::recover::Way;
 use serde::{Deserialize, Serialize};
 
 use crate::model::ec2::ids::{InstanceId, SnapshotId, VolumeId};
-use crate::model::ec2::tags::Tags;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::inventory::snapshot_tags::LATER;
 use crate::model::recovery::record::Size;
 use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
@@ -135,8 +136,27 @@ pub struct NewSnapshot {
     pub volume: VolumeId,
     /// Its description.
     pub description: String,
-    /// Its tags.
+    /// The tags that it needs.
     pub tags: Tags,
+    /// The volume's custom tags. A policy may require one of them, or deny one.
+    pub custom_tags: Tags,
+}
+
+impl NewSnapshot {
+    /// Its tags, with as many custom tags as fit.
+    #[must_use]
+    pub fn all_tags(&self) -> Tags {
+        let room = tags::MOST.saturating_sub(self.tags.len() + LATER.len());
+        let mut all: Tags = self
+            .custom_tags
+            .clone()
+            .into_iter()
+            .rev()
+            .take(room)
+            .collect();
+        all.extend(self.tags.clone());
+        all
+    }
 }
 
 /// How far one step of a recovery is. `Ok` means that AWS shows the step as done. `Err` is no

@@ -9,7 +9,8 @@ use jiff::{SignedDuration, Timestamp};
 use super::action::{Action, AwsCall, Due, NewSnapshot, try_calls};
 use super::observed::{Observed, Settings};
 use super::survivors::probing;
-use crate::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::required_tags::custom_tags_beside;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::recovery::record::Record;
 use crate::model::snapshot::Snapshot;
@@ -69,11 +70,13 @@ impl<'a> Probes<'a> {
 
     /// The snapshot to take for another probe of this volume.
     pub(super) fn new_probe(&self, volume: &VolumeId, settings: &Settings) -> NewSnapshot {
-        NewSnapshot {
-            volume: volume.clone(),
-            description: self.description(),
-            tags: tags(&self.record.cluster, self.record.id.as_str(), settings),
-        }
+        new(
+            self.observed,
+            volume,
+            self.description(),
+            self.record.id.as_str(),
+            settings,
+        )
     }
 
     /// Those of a volume, the oldest first.
@@ -95,12 +98,38 @@ impl<'a> Probes<'a> {
     }
 }
 
-/// The tags of a probe. `of` says who has taken it.
-pub(super) fn tags(cluster: &Cluster, of: &str, settings: &Settings) -> Tags {
-    let mut tags = settings.backup.required_tags.clone();
+/// A probe to take. `of` says who takes it. It gets the same required and custom tags as a backup,
+/// so that a policy that allows backups allows it too.
+pub(super) fn new(
+    observed: &Observed,
+    volume: &VolumeId,
+    description: String,
+    of: &str,
+    settings: &Settings,
+) -> NewSnapshot {
+    let required = &settings.backup.required_tags;
+    let mut of_volume = observed
+        .volume(volume)
+        .map(|volume| tags::originals(&volume.tags))
+        .unwrap_or_default();
+    let mut tags = required.clone();
     tags.insert(tags::PROBE.to_owned(), of.to_owned());
-    tags.insert(tags::SNAPSHOT_CLUSTER.to_owned(), cluster.to_string());
-    tags
+    tags.insert(
+        tags::SNAPSHOT_CLUSTER.to_owned(),
+        observed.cluster.to_string(),
+    );
+    tags.extend(of_volume.remove_entry(tags::NAME));
+    let custom_tags = if settings.backup.copy_labels {
+        custom_tags_beside(required, of_volume)
+    } else {
+        Tags::new()
+    };
+    NewSnapshot {
+        volume: volume.clone(),
+        description,
+        tags,
+        custom_tags,
+    }
 }
 
 /// Nobody can forge a probe. Only EC2 writes a snapshot's owner, volume and time, and a

@@ -53,8 +53,8 @@ pub(super) struct Checked {
     /// What is in the way. Attached volumes are not, because the recovery stops their nodes.
     pub refusals: Vec<Refusal>,
     pub warnings: Vec<Warning>,
-    /// The retirement of one old volume, to ask EC2 whether a policy would deny it.
-    pub retirement: Option<TagChange>,
+    /// The retirements of the old volumes, to ask EC2 whether a policy would deny one.
+    pub retirements: Vec<TagChange>,
 }
 
 /// A member that gets a new volume.
@@ -163,9 +163,10 @@ impl Restoration<'_> {
             size: overrides.size,
             refusals,
             warnings,
-            retirement: plans
+            retirements: plans
                 .still_to_retire()
-                .find_map(|old| self.retirement_to_ask(old, now)),
+                .filter_map(|old| self.retirement_to_ask(old, now))
+                .collect(),
         };
         Ok((checked, plans.emptied))
     }
@@ -354,7 +355,7 @@ impl Restoration<'_> {
         all
     }
 
-    /// See [`Checked::retirement`]. An undo writes the removed tags again, so these are among the
+    /// See [`Checked::retirements`]. An undo writes the removed tags again, so these are among the
     /// written ones.
     fn retirement_to_ask(&self, old: &VolumeId, now: Timestamp) -> Option<TagChange> {
         let volume = self.volumes.iter().find(|volume| volume.id == *old)?;

@@ -10,8 +10,10 @@
 //! - `plan` decides everything, with the pieces of [`crate::model::restoration`].
 //! - `apply` turns the plan into changes of tags, and `undo` plans the way back.
 //! - `response` reports.
+//! - `check` plans a rollback only to see what would block it.
 
 mod apply;
+pub mod check;
 mod observed;
 mod plan;
 mod request;

@@ -15,6 +15,8 @@ const FIRST: &[&str] = &[
     "recover",
     "verify",
     "plan",
+    "problems",
+    "missed",
     "refusals",
     "stopped",
     "execution",
@@ -23,7 +25,13 @@ const FIRST: &[&str] = &[
     "warnings",
 ];
 /// The lists whose entries a person reads, and what such an entry begins with.
-const READ_LISTS: &[&str] = &["refusals", "warnings", "etcd_clusters", "recovery_points"];
+const READ_LISTS: &[&str] = &[
+    "problems",
+    "refusals",
+    "warnings",
+    "etcd_clusters",
+    "recovery_points",
+];
 const FIRST_OF_ENTRY: &[&str] = &[
     "type",
     "message",

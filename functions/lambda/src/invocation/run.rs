@@ -28,6 +28,15 @@ pub(crate) trait Function: Operation {
     /// Handles one invocation.
     async fn handle(&self, event: Value, call: Invocation<'_>) -> Result<Value, OperationError>;
 
+    /// The response if the function's settings are invalid. `None` makes the invocation fail.
+    fn without_settings(
+        _event: Value,
+        _invalid: &OperationError,
+        _call: Invocation<'_>,
+    ) -> Option<Value> {
+        None
+    }
+
     /// The whole sentence of an error.
     fn sentence(&self, stopped: &OperationError) -> Text {
         let message = &stopped.message;
@@ -59,7 +68,25 @@ pub(crate) struct Invocation<'a> {
     context: &'a Context,
 }
 
-impl Invocation<'_> {
+impl<'a> Invocation<'a> {
+    fn new(context: &'a Context, ignored: Option<&'a Warning>) -> Self {
+        let run = Run {
+            id: &context.request_id,
+            deadline: Deadline::new(context.deadline()),
+            sink: &FunctionLog,
+        };
+        Self {
+            run,
+            ignored,
+            context,
+        }
+    }
+
+    /// The alias or version that was invoked: the eighth part of the ARN.
+    pub(crate) fn qualifier(&self) -> Option<&str> {
+        self.context.invoked_function_arn.split(':').nth(7)
+    }
+
     /// The viewer, if a dashboard has sent the event. What the dashboard has added is taken out of
     /// the event.
     pub(crate) fn viewer(&self, event: &mut Value) -> Option<Viewer> {
@@ -95,12 +122,12 @@ pub(crate) async fn serve<F: Function>(
         let started = Instant::now();
         let response = match function {
             Ok((function, ignored)) => respond(function, ignored.as_ref(), event, docs).await,
-            Err(invalid) => Err(reported(
-                &invalid.message,
-                invalid,
-                docs,
-                wanted(&event.context),
-            )),
+            Err(invalid) => {
+                let call = Invocation::new(&event.context, None);
+                F::without_settings(event.payload, invalid, call).ok_or_else(|| {
+                    reported(&invalid.message, invalid, docs, wanted(&event.context))
+                })
+            }
         };
         log_end(&response, started.elapsed());
         response.map(InReadingOrder)
@@ -124,16 +151,7 @@ async fn respond(
     docs: &Docs,
 ) -> Result<Value, Diagnostic> {
     let context = &event.context;
-    let run = Run {
-        id: &context.request_id,
-        deadline: Deadline::new(context.deadline()),
-        sink: &FunctionLog,
-    };
-    let invocation = Invocation {
-        run,
-        ignored,
-        context,
-    };
+    let invocation = Invocation::new(context, ignored);
     match Box::pin(function.handle(event.payload, invocation)).await {
         // Only a view is a bare string.
         Ok(Value::String(view)) => Ok(docs.in_view(&view).into()),

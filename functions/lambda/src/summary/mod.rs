@@ -6,6 +6,7 @@ mod events;
 pub(super) mod export;
 pub(super) mod mail;
 pub(super) mod objects;
+pub(super) mod readiness;
 pub(super) mod recover;
 pub(super) mod restore;
 pub(super) mod status;

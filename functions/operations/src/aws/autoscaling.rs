@@ -96,9 +96,9 @@ impl AutoScaling {
         Ok(groups)
     }
 
-    /// The newest of the group's recent activities that failed. Those in progress are listed first,
-    /// and a lifecycle hook keeps a termination in progress for minutes, so the first one says
-    /// nothing.
+    /// The group's newest failed launch, unless a launch has succeeded since. Activities in
+    /// progress are listed first, and a lifecycle hook keeps a termination in progress for minutes,
+    /// so the first one says nothing.
     pub async fn failure(&self, group: &str) -> Result<Option<FailedLaunch>, AwsError> {
         let call = self
             .0
@@ -109,11 +109,7 @@ impl AutoScaling {
             .send()
             .await
             .map_err(|error| AwsError::of("DescribeScalingActivities", &error))?;
-        Ok(listed
-            .activities()
-            .iter()
-            .filter_map(failed_launch)
-            .max_by_key(|failed| failed.at))
+        Ok(unresolved_failure(listed.activities()))
     }
 
     /// The image of a launch configuration. `None` if the configuration is gone.
@@ -202,7 +198,26 @@ fn group(shown: &AutoScalingGroup) -> Option<Group> {
             .map(member)
             .collect::<Option<_>>()?,
         failure: None,
+        activities_unknown: None,
     })
+}
+
+fn unresolved_failure(activities: &[Activity]) -> Option<FailedLaunch> {
+    // Only its description says what an activity does.
+    let launches = activities.iter().filter(|activity| {
+        activity
+            .description()
+            .is_some_and(|text| text.starts_with("Launching"))
+    });
+    let failure = launches
+        .clone()
+        .filter_map(failed_launch)
+        .max_by_key(|failed| failed.at)?;
+    let is_resolved = launches
+        .filter(|launch| launch.status_code() == Some(&ScalingActivityStatusCode::Successful))
+        .filter_map(Activity::start_time)
+        .any(|started| started.secs() > failure.at.as_second());
+    (!is_resolved).then_some(failure)
 }
 
 fn failed_launch(activity: &Activity) -> Option<FailedLaunch> {
@@ -251,4 +266,36 @@ fn launch_source(shown: &AutoScalingGroup) -> Option<LaunchSource> {
         id: template.launch_template_id()?.to_owned(),
         version,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use aws_smithy_types::DateTime;
+
+    use super::*;
+
+    fn activity(description: &str, status: &str, second: i64) -> Activity {
+        Activity::builder()
+            .description(description)
+            .status_code(status.into())
+            .status_message("why")
+            .start_time(DateTime::from_secs(second))
+            .build()
+    }
+
+    /// The descriptions begin as in the AWS CLI's examples for `describe-scaling-activities`.
+    #[test]
+    fn only_a_later_launch_resolves_a_failed_one() {
+        let failed = activity("Launching a new EC2 instance.", "Failed", 20);
+        for (description, second, is_failing) in [
+            ("Launching a new EC2 instance: i-1", 10, true),
+            ("Terminating EC2 instance: i-1", 30, true),
+            ("Launching a new EC2 instance: i-1", 30, false),
+        ] {
+            let activities = [activity(description, "Successful", second), failed.clone()];
+            assert_eq!(unresolved_failure(&activities).is_some(), is_failing);
+        }
+        let termination = activity("Terminating EC2 instance: i-1", "Cancelled", 30);
+        assert_eq!(unresolved_failure(&[termination]), None);
+    }
 }

@@ -129,22 +129,23 @@ impl S3 {
         }
     }
 
-    /// The same for a bucket in any region. S3 names the region even if it refuses to say more.
+    /// The same for a bucket in any region.
     pub async fn for_bucket(config: &aws_config::SdkConfig, bucket: &str) -> Self {
-        let region = match Self::new(config, None, None)
-            .client
-            .head_bucket()
-            .bucket(bucket)
-            .send()
-            .await
-        {
-            Ok(head) => head.bucket_region,
+        let region = Self::new(config, None, None).region_of(bucket).await;
+        Self::new(config, region, None)
+    }
+
+    /// S3 names a bucket's region even if it refuses to say more.
+    pub(crate) async fn region_of(&self, bucket: &str) -> Option<String> {
+        match self.client.head_bucket().bucket(bucket).send().await {
+            Ok(head) => head
+                .bucket_region
+                .or_else(|| self.client.config().region().map(ToString::to_string)),
             Err(error) => error
                 .raw_response()
                 .and_then(|response| response.headers().get("x-amz-bucket-region"))
                 .map(str::to_owned),
-        };
-        Self::new(config, region, None)
+        }
     }
 
     /// All objects whose keys have this prefix.

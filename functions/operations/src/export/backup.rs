@@ -14,8 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::aws::error::{AwsError, causes};
 use crate::blocks::LocalFile;
-use crate::export::Export;
-use crate::export::store::object;
+use crate::export::store::{Stores, object};
 
 /// How many pieces of a download may wait for the thread that unpacks them.
 const WAITING_PIECES: usize = 4;
@@ -28,7 +27,7 @@ enum Unpacked {
     Damaged(String),
 }
 
-impl Export {
+impl Stores {
     /// The contents of a backup; `None` if it does not exist or is incomplete.
     pub(crate) async fn read_back(
         &self,
@@ -37,7 +36,7 @@ impl Export {
         until: Instant,
     ) -> Result<Option<Soundness>, AwsError> {
         let meta_at = object(place, place.meta(name));
-        let Some(meta_file) = self.s3.get(&meta_at, MOST_BYTES as u64).await? else {
+        let Some(meta_file) = self.s3().await.get(&meta_at, MOST_BYTES as u64).await? else {
             return Ok(None);
         };
         let meta = match Meta::read(&meta_file) {
@@ -47,7 +46,12 @@ impl Export {
                 return Ok(Some(Soundness::Unsound(why)));
             }
         };
-        let Some((_, body)) = self.s3.read(&object(place, place.data(name))).await? else {
+        let Some((_, body)) = self
+            .s3()
+            .await
+            .read(&object(place, place.data(name)))
+            .await?
+        else {
             return Ok(None);
         };
         let late = |_| AwsError::late("GetObject", "the backup was not read before the deadline");

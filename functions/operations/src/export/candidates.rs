@@ -117,7 +117,7 @@ impl Export {
             .iter()
             .map(|candidate| backup_name(candidate).to_string())
             .collect();
-        let store = self.list_store(etcd_cluster).await?;
+        let store = self.destination().list_store(etcd_cluster).await?;
         if has_due(&store, &names, slot, self.config.settings.exports) {
             return nothing(text![
                 "the store already has the backup that is due for {slot}"

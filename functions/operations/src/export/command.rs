@@ -4,8 +4,10 @@ use etcd_backup_contract::advice::{Remedy, about};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 use etcd_backup_core::export::{
-    ObservedStore, RestorePlan, RestoreRequest, RestoreResponse, pending_command, plan_restore,
+    ObservedStore, OnlyExported, RestorePlan, RestoreRequest, RestoreResponse, pending_command,
+    plan_restore,
 };
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::store::contents::{Spec, UnreadableStore};
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Name, restore_command};
 use tokio::time::timeout_at;
@@ -48,14 +50,19 @@ impl Export {
                 about(field!(export.backup), why.to_string()),
             )
         })?;
-        let place = self.place(etcd_cluster);
+        let place = self.store.place(etcd_cluster);
         let (store, spec_file, soundness) = tokio::try_join!(
-            Box::pin(self.list_store(etcd_cluster)),
-            Box::pin(self.spec(&place)),
-            Box::pin(self.read_back(&place, &name, deadline.stop_starting)),
+            Box::pin(self.store.list_store(etcd_cluster)),
+            Box::pin(self.store.spec(&place)),
+            Box::pin(self.store.read_back(&place, &name, deadline.stop_starting)),
         )?;
         let spec = spec_file.as_deref().map(ClusterSpec::read).transpose();
+        let only_exported = match soundness {
+            Some(_) => None,
+            None => Box::pin(self.find_export(etcd_cluster, backup)).await?,
+        };
         let observed = ObservedStore {
+            only_exported,
             store: &store,
             spec: match &spec {
                 Ok(Some(spec)) => Ok(spec_file.as_deref().map(|bytes| Spec {
@@ -75,6 +82,23 @@ impl Export {
         })
     }
 
+    /// Looks for a backup in the separate export store, if there is one.
+    async fn find_export(
+        &self,
+        etcd_cluster: &EtcdClusterId,
+        name: &str,
+    ) -> Result<Option<OnlyExported>, AwsError> {
+        let Some(exports) = &self.separate else {
+            return Ok(None);
+        };
+        let store = exports.list_store(etcd_cluster).await?;
+        let is_there = store
+            .newest_first()
+            .iter()
+            .any(|backup| backup.name == name);
+        Ok(self.only_exported(etcd_cluster).filter(|_| is_there))
+    }
+
     /// Writes the command that a plan showed. A plan is applied once: etcd-manager deletes a
     /// command that it has executed, and would execute a second one at its next start.
     pub(crate) async fn apply_restore(
@@ -92,19 +116,23 @@ impl Export {
             let why = "the etcd cluster's spec could not be read";
             return Err(ExportError::Failed(why.to_owned()));
         };
-        let place = self.place(&request.etcd_cluster);
+        let place = self.store.place(&request.etcd_cluster);
         let now = time::now();
         let command = restore_command(&spec, &name, now);
 
         // The mark comes before the command, so that only one apply of this plan gets any further.
         let mark = object(&place, place.applied(shown));
-        let marked = Box::pin(self.put_before_deadline(&mark, command.clone(), deadline)).await?;
+        let marked = Box::pin(
+            self.store
+                .put_before_deadline(&mark, command.clone(), deadline),
+        )
+        .await?;
         if marked == Put::Exists {
             return Err(already_applied().into());
         }
 
         // Reading the backup took a while. Somebody may have written another command meanwhile.
-        let store = Box::pin(self.list_store(&request.etcd_cluster))
+        let store = Box::pin(self.store.list_store(&request.etcd_cluster))
             .await
             .map_err(|failure| ExportError::NotCommanded(failure.to_string()))?;
         if let Some(refusal) = pending_command(&store) {
@@ -126,7 +154,7 @@ impl Export {
         command: Vec<u8>,
         deadline: Deadline,
     ) -> Result<Put, ExportError> {
-        let putting = Box::pin(self.s3.put_once(to, command));
+        let putting = Box::pin(self.store.s3().await.put_once(to, command));
         let failure = match timeout_at(deadline.stop_waiting, putting).await {
             Ok(Ok(put)) => return Ok(put),
             Ok(Err(failure)) => failure,

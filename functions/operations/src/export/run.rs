@@ -1,5 +1,8 @@
 //! Observe, plan, execute, report.
 
+use std::collections::BTreeMap;
+use std::iter::once;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::export::{Event, ListResult, Response};
 use etcd_backup_contract::nothing::NothingResult;
@@ -9,16 +12,17 @@ use etcd_backup_core::export::{self, ExportRequest, Request};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::uncounted::Existing;
 use etcd_backup_core::model::reading::{ListedSnapshots, WhichSnapshot};
+use futures::future::join_all;
 use tokio::join;
 use tokio::time::timeout_at;
 
 use super::error::ExportError;
+use super::store::Stores;
 use super::{Export, watch};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::ExportConfig;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
-use crate::aws::s3::S3;
 use crate::aws::time;
 use crate::sink::Progress;
 use crate::{Operation, OperationError, Run};
@@ -31,12 +35,22 @@ impl Operation for Export {
 
     fn new(config: ExportConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
-        let s3 = S3::new(sdk, config.region.clone(), config.kms_key.clone());
+        let store = Stores::new(
+            sdk,
+            config.store.clone(),
+            config.region.clone(),
+            config.kms_key.clone(),
+        );
+        let separate = config
+            .export_store
+            .clone()
+            .map(|template| Stores::new(sdk, template, None, config.export_kms_key.clone()));
         Self {
             config,
             ec2,
             ebs: Ebs::new(sdk),
-            s3,
+            store,
+            separate,
         }
     }
 
@@ -105,15 +119,19 @@ impl Export {
 
     /// Lists backups and recovery points, and warns about snapshots that do not count.
     async fn list(&self, observed: &ListedSnapshots, scope: &Scope, limit: usize) -> ListResult {
-        let (found, snapshots) = join!(
-            Box::pin(self.search_stores(scope)),
-            Box::pin(self.ec2.etcd_snapshots())
-        );
+        let searches = once(&self.store)
+            .chain(&self.separate)
+            .map(|stores| Box::pin(stores.search_stores(scope)));
+        let (found, snapshots) = join!(join_all(searches), Box::pin(self.ec2.etcd_snapshots()));
         let mut etcd_clusters = observed.etcd_clusters(scope);
-        etcd_clusters.extend(found.iter().flatten().cloned());
-        let stores = self.stores(etcd_clusters).await;
-        let mut listed = export::list(observed, &stores, scope, limit, time::now());
-        if let Err(failure) = found {
+        etcd_clusters.extend(found.iter().flatten().flatten().cloned());
+        let stores = self.store.list_all(etcd_clusters.clone()).await;
+        let exports = match &self.separate {
+            Some(exports) => exports.list_all(etcd_clusters).await,
+            None => BTreeMap::new(),
+        };
+        let mut listed = export::list(observed, &stores, &exports, scope, limit, time::now());
+        for failure in found.into_iter().filter_map(Result::err) {
             let message = text![
                 "the list omits the stores of etcd clusters that have no recovery point, because \
                  the bucket could not be searched: {failure}. To see such a store, specify ",

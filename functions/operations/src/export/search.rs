@@ -8,9 +8,9 @@ use etcd_backup_etcd::etcd_manager::StoreNames;
 use futures::future::try_join_all;
 
 use crate::aws::error::AwsError;
-use crate::export::Export;
+use crate::export::store::Stores;
 
-impl Export {
+impl Stores {
     /// The etcd clusters within the scope that have a folder in the bucket.
     pub(crate) async fn search_stores(
         &self,
@@ -27,11 +27,15 @@ impl Export {
 
     /// Adds each name that the bucket has in the place of the first unknown one.
     async fn next_name(&self, known: StoreNames) -> Result<Vec<StoreNames>, AwsError> {
-        let template = &self.config.store;
+        let template = &self.template;
         let Some(search) = template.search(&known) else {
             return Ok(vec![known]);
         };
-        let folders = self.s3.folders(template.bucket(), &search.prefix).await?;
+        let folders = self
+            .s3()
+            .await
+            .folders(template.bucket(), &search.prefix)
+            .await?;
         Ok(folders
             .iter()
             .filter_map(|folder| search.names_in(folder))

@@ -43,7 +43,11 @@ impl Export {
         let doing = format!("Copying the database of {snapshot} into the store");
         sink.progress(Progress::Doing(&doing));
         let started = Instant::now();
-        let place = self.place(&candidate.member_ref.etcd_cluster);
+        let etcd_cluster = &candidate.member_ref.etcd_cluster;
+        let store = self.store.place(etcd_cluster);
+        let destination = self.destination();
+        let s3 = destination.s3().await;
+        let place = destination.place(etcd_cluster);
         let name = backup_name(candidate);
         let meta_at = object(&place, place.meta(&name));
         let data_at = object(&place, place.data(&name));
@@ -54,12 +58,12 @@ impl Export {
             deadline: deadline.stop_starting,
         };
         let (existing_meta, spec_file, examined) = tokio::join!(
-            Box::pin(self.s3.head(&meta_at)),
-            Box::pin(self.spec(&place)),
+            Box::pin(s3.head(&meta_at)),
+            Box::pin(self.store.spec(&store)),
             Box::pin(examined_database(&self.ebs, snapshot, limits)),
         );
         // A meta file without data is no backup, so the export is made again.
-        if existing_meta?.is_some() && self.s3.head(&data_at).await?.is_some() {
+        if existing_meta?.is_some() && s3.head(&data_at).await?.is_some() {
             return Err(already_exported(candidate, &place, &name).into());
         }
         let ExaminedDatabase { findings, db } = examined?;
@@ -74,7 +78,7 @@ impl Export {
         let spec = spec_file?.as_deref().map(ClusterSpec::read).transpose();
         let etcd_version = version_label(candidate, &findings, &spec)?;
 
-        let copied = Box::pin(copy(&self.s3, &data_at, snapshot.clone(), db, deadline)).await?;
+        let copied = Box::pin(copy(s3, &data_at, snapshot.clone(), db, deadline)).await?;
         check_revision(&copied, &findings)?;
         if let Err(why) = &spec {
             warnings.push(unreadable_spec(candidate, why));
@@ -86,7 +90,8 @@ impl Export {
             timestamp: candidate.started.as_second(),
             spec: spec.ok().flatten(),
         };
-        let put = Box::pin(self.put_before_deadline(&meta_at, meta.bytes(), deadline)).await?;
+        let put =
+            Box::pin(destination.put_before_deadline(&meta_at, meta.bytes(), deadline)).await?;
         if put == Put::Exists {
             return Err(already_exported(candidate, &place, &name).into());
         }
@@ -104,7 +109,8 @@ impl Export {
         let exported = Exported {
             backup: name.to_string(),
             url: data_at.to_string(),
-            store: place.to_string(),
+            store: store.to_string(),
+            only_exported: self.only_exported(etcd_cluster),
             etcd_version,
             db_bytes: copied.db_bytes,
             bytes: copied.bytes,

@@ -76,9 +76,13 @@ async fn stores_to_watch(
         all_points.remove(&deleted);
     }
     let mut stores = BTreeMap::new();
-    for (etcd_cluster, store) in exporter.stores(observed.etcd_clusters(&scope)).await {
+    for (etcd_cluster, store) in exporter
+        .store
+        .list_all(observed.etcd_clusters(&scope))
+        .await
+    {
         if let Some(points) = all_points.remove(&etcd_cluster) {
-            let place = place_of(&exporter.place(&etcd_cluster));
+            let place = place_of(&exporter.store.place(&etcd_cluster));
             stores.insert(
                 etcd_cluster,
                 StoreToWatch {
@@ -119,8 +123,8 @@ async fn check_contents(
         let Ok(name) = Name::parse(&backup) else {
             continue;
         };
-        let place = exporter.place(&etcd_cluster);
-        let reading = Box::pin(exporter.read_back(&place, &name, until));
+        let place = exporter.store.place(&etcd_cluster);
+        let reading = Box::pin(exporter.store.read_back(&place, &name, until));
         let Ok(read) = timeout_at(until, reading).await else {
             out_of_time.push(etcd_cluster.to_string());
             continue;

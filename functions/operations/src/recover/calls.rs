@@ -7,7 +7,7 @@ use etcd_backup_contract::advice::{Shell, Tool};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
-use etcd_backup_core::model::ec2::tags;
+use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::model::recovery::stored::RecordTags;
 use etcd_backup_core::model::restore_marks::retirement::TagChange;
 use etcd_backup_core::recover::{AwsCall, NewSnapshot};
@@ -42,6 +42,14 @@ impl Recovery<'_> {
         &self,
         calls: impl IntoIterator<Item = &'c AwsCall>,
     ) -> Result<(), AwsError> {
+        fail_with_the_worst(self.failed_dry_runs(calls).await)
+    }
+
+    /// The same with every failure.
+    pub(super) async fn failed_dry_runs<'c>(
+        &self,
+        calls: impl IntoIterator<Item = &'c AwsCall>,
+    ) -> Vec<AwsError> {
         let answers = join_all(calls.into_iter().map(|call| Box::pin(self.ask_one(call)))).await;
         // Only a policy's answer counts, or that there was no response. A volume that has failed,
         // say, is no reason against its replacement.
@@ -50,7 +58,11 @@ impl Recovery<'_> {
             Meaning::Busy => false,
             _ => failure.is_passing(),
         };
-        fail_with_the_worst(answers.into_iter().filter_map(Result::err).filter(counts))
+        answers
+            .into_iter()
+            .filter_map(Result::err)
+            .filter(counts)
+            .collect()
     }
 
     async fn ask_one(&self, call: &AwsCall) -> Result<(), AwsError> {
@@ -76,11 +88,13 @@ impl Recovery<'_> {
                 write,
                 take,
             }) => ec2.would_change_tags(volume, write, take, &permit).await,
-            AwsCall::Snapshot(NewSnapshot {
-                volume,
-                description,
-                tags,
-            }) => ec2.would_take_snapshot(volume, description, tags).await,
+            AwsCall::Snapshot(new) => {
+                with_allowed_tags(new, async |tags| {
+                    ec2.would_take_snapshot(&new.volume, &new.description, tags)
+                        .await
+                })
+                .await
+            }
             AwsCall::Delete(snapshot) => ec2.would_delete_snapshot(snapshot).await,
             AwsCall::Resize { group, .. } => self.auto_scaling.would_resize(group).await,
             AwsCall::Terminate(instance) => ec2.would_terminate(instance).await,
@@ -180,12 +194,11 @@ impl Recovery<'_> {
                 let volume = ec2.create_volume_anyhow(new, &permit).await?;
                 return Ok(Made::Volume(volume));
             }
-            AwsCall::Snapshot(NewSnapshot {
-                volume,
-                description,
-                tags,
-            }) => {
-                let taken = ec2.take_snapshot(volume, description, tags).await?;
+            AwsCall::Snapshot(new) => {
+                let taken = with_allowed_tags(new, async |tags| {
+                    ec2.take_snapshot(&new.volume, &new.description, tags).await
+                })
+                .await?;
                 return Ok(Made::Snapshot(taken.snapshot));
             }
             AwsCall::Record(RecordTags { snapshot, tags }) => {
@@ -243,6 +256,19 @@ impl Recovery<'_> {
             }
             _ => {}
         }
+    }
+}
+
+/// Makes a call with all tags of the snapshot, and again without custom tags if a policy denies it.
+async fn with_allowed_tags<T>(
+    new: &NewSnapshot,
+    call: impl AsyncFn(&Tags) -> Result<T, AwsError>,
+) -> Result<T, AwsError> {
+    match Box::pin(call(&new.all_tags())).await {
+        Err(failure) if failure.meaning == Meaning::Denied && !new.custom_tags.is_empty() => {
+            Box::pin(call(&new.tags)).await
+        }
+        result => result,
     }
 }
 

@@ -45,7 +45,7 @@ impl Recovery<'_> {
 
     /// Lists etcd-manager's backups, if they matter to this request.
     pub(super) async fn observe_backups(&mut self, request: &Request) {
-        if request.wants_the_newest_data() || has_an_empty_one(&self.observed.stores) {
+        if !request.undo || has_an_empty_one(&self.observed.stores) {
             self.list_backups().await;
         }
     }
@@ -112,12 +112,18 @@ impl Recovery<'_> {
             .map(async |(group, source)| {
                 Ok((group.name.clone(), self.launch(source.as_ref()).await?))
             });
-        let (untagged, launches, stores) = tokio::try_join!(
+        let groups = observed
+            .groups
+            .iter()
+            .map(|group| self.with_failed_launch(group.clone()));
+        let (untagged, launches, stores, groups) = tokio::try_join!(
             Box::pin(self.ec2.volumes_by_id(&unlisted)),
             try_join_all(launches),
             Box::pin(self.read_stores()),
+            async { Ok(join_all(groups).await) },
         )?;
         self.observed.volumes.extend(untagged);
+        self.observed.groups = groups;
         self.observed.launches = launches.into_iter().collect();
         self.observed.stores = stores;
         Ok(())
@@ -195,12 +201,10 @@ impl Recovery<'_> {
             .filter(|member| member.lifecycle == Lifecycle::Staying)
             .count();
         if staying < group.size.desired as usize && group.is_control_plane(&self.observed.cluster) {
-            // It only explains a wait, so it may be missing.
-            group.failure = self
-                .auto_scaling
-                .failure(&group.name)
-                .await
-                .unwrap_or_default();
+            match self.auto_scaling.failure(&group.name).await {
+                Ok(failure) => group.failure = failure,
+                Err(error) => group.activities_unknown = Some(error.to_string()),
+            }
         }
         group
     }

@@ -214,23 +214,28 @@ impl Recovery<'_> {
                 Remedy::again()
             ]));
         }
-        let mut message = failure.message;
-        if failure.meaning == Meaning::Denied {
-            message.push(text![
-                ". A recovery needs the stack's managed policy, and guardrails must trust your \
-                 role or the `recover` function's role (",
-                links::PERMISSIONS_OF_RECOVER,
-                ")"
-            ]);
-        }
-        message.push(text![". ", way_with_fewer_permissions(proposal)]);
-        self.refused(way, Refusal::new(RefusalKind::NotPermitted, message))
+        let instead = way_with_fewer_permissions(proposal);
+        self.refused(way, refusal_of(failure).and(Some(instead)))
     }
 
     /// The result of a recovery that does not begin, for this reason.
     pub fn refused(&self, way: Way, refusal: Refusal) -> NotBegun {
         recover::refused(&self.observed.cluster, way, vec![refusal]).into()
     }
+}
+
+/// The refusal for a call that AWS will not allow.
+pub(super) fn refusal_of(failure: AwsError) -> Refusal {
+    let mut message = failure.message;
+    if failure.meaning == Meaning::Denied {
+        message.push(text![
+            ". A recovery needs the stack's managed policy, and guardrails must trust your role \
+             or the `recover` function's role (",
+            links::PERMISSIONS_OF_RECOVER,
+            ")"
+        ]);
+    }
+    Refusal::new(RefusalKind::NotPermitted, message)
 }
 
 /// Auto Scaling has no dry runs. It can only be asked by a real update that changes nothing, and

@@ -52,6 +52,14 @@ pub(crate) async fn for_restore(
     }
 }
 
+/// Observes what a readiness check needs.
+pub(crate) async fn for_check(
+    ec2: &Ec2,
+    etcd_cluster: &EtcdClusterId,
+) -> Result<Observed, OperationError> {
+    Box::pin(for_point(ec2, etcd_cluster, DefaultEncryption::Optional)).await
+}
+
 /// Observes an etcd cluster with all its snapshots.
 async fn for_point(
     ec2: &Ec2,

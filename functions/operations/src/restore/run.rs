@@ -37,7 +37,7 @@ use crate::{Done, Operation, OperationError, Run};
 pub struct Restore {
     /// Its settings.
     pub config: RestoreConfig,
-    ec2: Ec2,
+    pub(super) ec2: Ec2,
     events: Events,
 }
 

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use etcd_backup_contract::advice::Part;
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::export::{
     BackupData, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome, Response,
@@ -194,7 +195,7 @@ fn exported(result: &ExportResult, in_full: bool) -> Screen {
     screen.warn(&result.warnings);
     let first_command = next_steps
         .iter()
-        .position(|step| step.what.parts().next().is_some());
+        .position(|step| step.what.parts().any(|part| !matches!(part, Part::Run(_))));
     if !in_full && let Some(last) = first_command {
         // The plan of its restore has the later steps too.
         for step in &next_steps[..=last] {
@@ -314,6 +315,9 @@ fn row(entry: &Listed, now: Timestamp) -> [String; 3] {
             backup.at.map(|at| age(at, now)).unwrap_or_default(),
             match backup.data {
                 Some(data) => format!("backup of the {data} data, {}", HumanBytes(backup.bytes)),
+                None if backup.in_export_store => {
+                    format!("in the export store, {}", HumanBytes(backup.bytes))
+                }
                 None => format!("backup, {}", HumanBytes(backup.bytes)),
             },
         ],

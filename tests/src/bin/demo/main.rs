@@ -62,6 +62,7 @@ async fn demo() {
         .await;
 
     back_up(&account, &hours).await;
+    check_readiness(&account, &cluster).await;
     recover(&account, &cluster).await;
     restore(&account, &cluster).await;
 
@@ -85,6 +86,13 @@ async fn back_up(account: &Account, hours: &[String]) {
         backup.send_as(&what, events::scheduled(hour)).await;
     }
     account.real_clock().await;
+}
+
+async fn check_readiness(account: &Account, cluster: &ControlPlane<'_>) {
+    let recover = ShownFunction::start("recover", cluster.recover_function(), account).await;
+    println!("\n# Every day, a dry run checks that a restore would work.");
+    let checked = recover.send(json!({"check": true})).await;
+    assert!(checked["outcome"] == "ready", "the cluster is not ready");
 }
 
 async fn recover(account: &Account, cluster: &ControlPlane<'_>) {

@@ -103,6 +103,7 @@ fn views_of_recover() -> Vec<String> {
         unconfirmed_recovery(&viewer, &event).expect("another name"),
     ];
     let group = recover::GroupReport {
+        launched: None,
         group: HOSTILE.to_owned(),
         runs_etcd: true,
         found: 0,

@@ -66,6 +66,7 @@ fn both_kinds_are_listed_newest_first() {
     let result = list(
         &observed,
         &stores(backups),
+        &BTreeMap::new(),
         &scope,
         10,
         at("2026-11-23T03:00:00Z"),
@@ -83,6 +84,7 @@ fn both_kinds_are_listed_newest_first() {
     let one = list(
         &observed,
         &stores(Vec::new()),
+        &BTreeMap::new(),
         &scope,
         1,
         at("2026-11-23T03:00:00Z"),
@@ -93,7 +95,14 @@ fn both_kinds_are_listed_newest_first() {
         Err(UnreadableStore::because("AccessDenied")),
     )]
     .into();
-    let result = list(&observed, &failed, &scope, 1, at("2026-11-23T03:00:00Z"));
+    let result = list(
+        &observed,
+        &failed,
+        &BTreeMap::new(),
+        &scope,
+        1,
+        at("2026-11-23T03:00:00Z"),
+    );
     assert!(
         warns(
             &result.warnings,
@@ -158,6 +167,7 @@ fn refusals(plan: &RestorePlan) -> Vec<&'static str> {
 fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
     let with = |store: &Store, spec: Result<Option<Spec<'static>>, UnreadableStore>, found| {
         let observed = ObservedStore {
+            only_exported: None,
             store,
             spec,
             backup: found,
@@ -242,6 +252,7 @@ fn an_apply_is_of_what_its_plan_showed() {
             plan_restore(
                 request,
                 ObservedStore {
+                    only_exported: None,
                     store: &of_manager(),
                     spec,
                     backup: Some(sound("3.5.31", fingerprint)),
@@ -292,6 +303,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
         plan_restore(
             request,
             ObservedStore {
+                only_exported: None,
                 store: &of_manager(),
                 spec: Ok(Some(spec("3.6.12"))),
                 backup: Some(sound("3.6.12", "f")),
@@ -358,6 +370,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
 fn an_export_says_first_which_etcd_manager_can_restore_it_where_not_each_can() {
     let first_step = |etcd_version: &str| {
         let exported = Exported {
+            only_exported: None,
             backup: "b".to_owned(),
             url: "s3://x/b/etcd.backup.gz".to_owned(),
             store: "s3://x".to_owned(),

@@ -20,7 +20,7 @@ const MARKS: [&str; 6] = [
 ];
 
 /// `verify` and an operator write these later, so there must be room.
-const LATER: [&str; 2] = [tags::KEEP, tags::VERIFIED];
+pub(crate) const LATER: [&str; 2] = [tags::KEEP, tags::VERIFIED];
 
 /// A snapshot's tags, and the custom tags of the volume that did not fit.
 #[derive(Debug, PartialEq, Eq)]

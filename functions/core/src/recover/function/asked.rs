@@ -15,7 +15,7 @@ use crate::model::point::at::read_time;
 use crate::recover::proposal::request::{Request, initialization_rate};
 
 /// What an event asks for.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Asked {
     /// `None` means the only cluster.
     pub cluster: Option<Cluster>,
@@ -61,6 +61,8 @@ impl Asked {
             undo: event.undo == Some(true),
             lacks_store: !has_store && !skips_store_check,
             dry_run: event.dry_run == Some(true),
+            allow_launch_failures: event.allow_launch_failures == Some(true),
+            is_check: false,
             id: None,
         };
         check_undo(&request)?;
@@ -89,6 +91,7 @@ impl Asked {
             again: request.again,
             undo: request.undo,
             skip_store_check: self.skips_store_check,
+            allow_launch_failures: request.allow_launch_failures,
         }
     }
 }

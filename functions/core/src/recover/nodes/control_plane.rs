@@ -139,6 +139,11 @@ impl<'a> ControlPlane<'a> {
                     runs_etcd: group.runs_etcd(),
                     found: found.desired,
                     starts: starts.desired,
+                    launched: self
+                        .alive_nodes()
+                        .filter(|node| node.is_in(group))
+                        .map(|node| node.launched)
+                        .max(),
                 });
             }
         }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Shell, Text, Tool, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::words::age_text;
 use etcd_backup_contract::{printable, text};
+use jiff::Timestamp;
 
 use super::control_plane::{ControlPlane, resize};
 use crate::model::ec2::ids::Zone;
@@ -121,7 +123,8 @@ impl ControlPlane<'_> {
         match self.observed.launches.get(name)? {
             Launch::Possible(_) => None,
             Launch::TemplateGone => Some(text![
-                "{name} cannot launch an instance: its launch template is gone"
+                "{name} cannot launch an instance: its launch template is gone. Recreate it with \
+                 kops, but only while every etcd member has its volume"
             ]),
             Launch::ImageGone(image) => {
                 let image = printable::value(image);
@@ -131,6 +134,33 @@ impl ControlPlane<'_> {
                 ])
             }
         }
+    }
+
+    /// Describes each group that lacks a node because its launches fail, or may fail.
+    pub(crate) fn failing_launches(self, now: Timestamp) -> Vec<Text> {
+        let newest_launch = self.alive_nodes().map(|node| node.launched).max();
+        let mut messages = Vec::new();
+        for group in self.groups() {
+            let name = &group.name;
+            let mut message = if let Some(failure) = &group.failure {
+                let why = printable::sentence(failure.why.trim_end_matches('.'));
+                text!["{name} is failing to launch a node: {why}. "]
+            } else if let Some(why) = &group.activities_unknown {
+                text!["{name} lacks a node, and its launches could not be checked: {why}. "]
+            } else {
+                continue;
+            };
+            if let Some(launched) = newest_launch {
+                message.push(text![
+                    "The newest control-plane node was launched ",
+                    age_text(launched, now),
+                    ". "
+                ]);
+            }
+            message.push("A recovery replaces all control-plane nodes, so fix this cause first");
+            messages.push(message);
+        }
+        messages
     }
 
     /// What else changes when the nodes are replaced.

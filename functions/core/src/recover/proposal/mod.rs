@@ -14,12 +14,14 @@ mod undo;
 // For a new recovery: what it restores, and from which points.
 mod anchor;
 mod candidates;
+pub(super) mod check;
 mod choice;
 mod continuing;
 mod damaged;
 mod newer_backup;
 mod other_data;
 mod planning;
+mod risks;
 mod target;
 mod targets;
 mod untagged;

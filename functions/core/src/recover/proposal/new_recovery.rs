@@ -56,7 +56,7 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
         }
         etcd.insert(name, planned.restored);
         warnings.extend(planned.warnings);
-        asked.extend(planned.retirement.map(AwsCall::Retag));
+        asked.extend(planned.retirements.into_iter().map(AwsCall::Retag));
     }
     for Target { points, members } in &left_lost {
         if members.quorum() == Quorum::Damaged {

@@ -36,8 +36,8 @@ use crate::recover::timeline::Timeline;
 pub(super) struct Planned {
     pub restored: RestoredEtcdCluster,
     pub warnings: Vec<Warning>,
-    /// The retirement of one old volume, to ask EC2 about.
-    pub retirement: Option<TagChange>,
+    /// The retirements of the old volumes, to ask EC2 about.
+    pub retirements: Vec<TagChange>,
     /// The volumes of survivors that need a probe. Unless this is empty, the plan is only assumed.
     pub unjudged: Vec<VolumeId>,
 }
@@ -126,7 +126,7 @@ fn continue_from_survivors(
     Ok(Planned {
         restored,
         warnings,
-        retirement: checked.retirement,
+        retirements: checked.retirements,
         unjudged,
     })
 }
@@ -175,7 +175,8 @@ fn go_back(
     if !request.replace {
         refuse_if_of_a_deleted_cluster(target, point)?;
     }
-    if request.at.is_none() {
+    // A check asks whether this very point could be restored, as if it were named.
+    if request.at.is_none() && !request.is_check {
         refuse_if_data_were_replaced(points, point)?;
         refuse_if_data_were_discarded(proposer, points, point)?;
     }
@@ -218,7 +219,7 @@ fn go_back(
     Ok(Planned {
         restored,
         warnings,
-        retirement: checked.retirement,
+        retirements: checked.retirements,
         unjudged: Vec::new(),
     })
 }

@@ -84,6 +84,9 @@ fn recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
         refuse_if_it_needs_its_undo(proposer, last)?;
         return new_recovery(proposer);
     }
+    if proposer.request.is_check && !last.has(Milestone::Ended) {
+        return Err(another_is_under_way(proposer.observed, last).into());
+    }
     if asks_for_another(proposer, last) {
         return new_recovery(proposer);
     }

@@ -10,8 +10,9 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
 
 use super::by_hand::by_hand;
-use super::proposed::{NoProposal, Proposal, Proposed, read_if_any, refuse_if_any};
+use super::proposed::{NoProposal, Proposal, Proposed, read_if_any};
 use super::proposer::Proposer;
+use super::risks::Risks;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Zone;
 use crate::model::recovery::record::{Milestone, Record, RestoredEtcdCluster};
@@ -90,19 +91,26 @@ pub(super) fn check_readiness(
     }
 
     let effect = effect_on_nodes(volumes);
+    let mut refusals = Vec::new();
     match effect {
         NodeEffect::None => {}
         // Nothing about the nodes can make this worse, but etcd-manager reads the stores on each
         // new one.
-        NodeEffect::SizesGivenBack => refuse_if_any(store_refusals(proposer, &record)?)?,
+        NodeEffect::SizesGivenBack => refusals = store_refusals(proposer, &record)?,
         NodeEffect::Replaced => {
-            let refusals = store_refusals(proposer, &record)?;
-            refuse_if_any(with_node_refusals(refusals, control_plane))?;
+            refusals = store_refusals(proposer, &record)?;
+            let risks = Risks::find(proposer, control_plane);
+            refusals.extend(risks.refusals);
+            warnings.extend(risks.warnings);
+            refusals = with_node_refusals(proposer, refusals, control_plane);
             warnings.extend(control_plane.warnings());
             warnings.extend(observed.status_checks.warning());
             asked.extend(control_plane.calls_to_ask());
-            asked.extend(probe_to_ask(volumes));
+            asked.extend(probes_to_ask(volumes));
         }
+    }
+    if !refusals.is_empty() && !proposer.request.is_check {
+        return Err(NoProposal::Refused(refusals));
     }
     if effect != NodeEffect::None {
         warnings.extend(
@@ -128,6 +136,7 @@ pub(super) fn check_readiness(
     ));
 
     let mut response = planned::response(observed, &record, effect, warnings);
+    response.refusals = refusals;
     if let Some(unjudged) = &unjudged {
         let volumes = join(unjudged.volumes.values().flatten());
         let unchecked = format!("whether etcd can be rebuilt from {volumes}");
@@ -156,17 +165,19 @@ fn effect_on_nodes(volumes: Volumes<'_>) -> NodeEffect {
     }
 }
 
-/// A probe of any of the recovery's volumes, to ask EC2 whether it would allow probes.
-fn probe_to_ask(volumes: Volumes<'_>) -> Option<AwsCall> {
+/// A probe of each of the recovery's volumes, to ask EC2 whether it would allow them.
+fn probes_to_ask(volumes: Volumes<'_>) -> Vec<AwsCall> {
     let Volumes {
         observed,
         record,
         settings,
         ..
     } = volumes;
-    let volume = record.volumes().find_map(|id| observed.volume(id))?;
+    let all = record.volumes().chain(record.kept_volumes());
     let probes = Probes::new(observed, record, ProbeKind::AfterStart);
-    Some(AwsCall::Snapshot(probes.new_probe(&volume.id, settings)))
+    all.filter_map(|id| observed.volume(id))
+        .map(|volume| AwsCall::Snapshot(probes.new_probe(&volume.id, settings)))
+        .collect()
 }
 
 /// What is in the way in the stores.
@@ -180,6 +191,7 @@ fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusa
         read_if_any(protokube::snapshots_to_read(observed, record))?;
         if protokube::runs_etcd(observed, record) {
             return Ok(layout_is_not_known_yet(observed, record)
+                .filter(|_| !proposer.request.is_check)
                 .into_iter()
                 .collect());
         }
@@ -215,7 +227,11 @@ fn layout_is_not_known_yet(observed: &Observed, record: &Record) -> Option<Refus
 }
 
 /// Adds to these refusals why the nodes cannot be replaced.
-fn with_node_refusals(mut refusals: Vec<Refusal>, control_plane: ControlPlane<'_>) -> Vec<Refusal> {
+fn with_node_refusals(
+    proposer: &Proposer<'_>,
+    mut refusals: Vec<Refusal>,
+    control_plane: ControlPlane<'_>,
+) -> Vec<Refusal> {
     let ControlPlane { observed, record } = control_plane;
     let not_replaceable = |why| Refusal::new(RefusalKind::NodesNotReplaceable, why);
     refusals.extend(control_plane.why_it_cannot_stop().map(not_replaceable));
@@ -225,7 +241,10 @@ fn with_node_refusals(mut refusals: Vec<Refusal>, control_plane: ControlPlane<'_
     // If the groups are unfit, and nothing has happened yet, `plan` and `apply` can still restore
     // the volumes. The last refusal ends the screen, so it says how.
     let is_untouched = record.way() == Way::Forward && !record.has_come_to_the_nodes();
-    if is_untouched && let Some(last) = cannot_start.last_mut() {
+    if is_untouched
+        && !proposer.request.is_check
+        && let Some(last) = cannot_start.last_mut()
+    {
         last.push(text![". ", by_hand(record)]);
         // With its marker in the store, etcd-manager starts no etcd on blank volumes.
         let are_blank_volumes_harmless = refusals.is_empty()

@@ -34,11 +34,29 @@ pub struct Request {
     pub lacks_store: bool,
     /// Whether no probe will be taken, and nothing will begin.
     pub dry_run: bool,
+    /// Whether working nodes are stopped although a group is failing to launch new ones.
+    pub allow_launch_failures: bool,
+    /// Whether this is a readiness check. Its proposal lists obstacles instead of being refused.
+    pub is_check: bool,
     /// The id of a new recovery, if an earlier plan has fixed it.
     pub id: Option<RestoreId>,
 }
 
 impl Request {
+    /// The readiness check of one etcd cluster: a dry run of a rollback.
+    #[must_use]
+    pub fn check(etcd_cluster: EtcdCluster, has_store: bool) -> Self {
+        Self {
+            etcd_clusters: [etcd_cluster].into(),
+            replace: true,
+            again: true,
+            dry_run: true,
+            lacks_store: !has_store,
+            is_check: true,
+            ..Self::default()
+        }
+    }
+
     /// The direction that it asks for.
     #[must_use]
     pub fn way(&self) -> Way {

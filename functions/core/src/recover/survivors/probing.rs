@@ -261,11 +261,13 @@ pub(crate) fn new_probe(
     volume: &VolumeId,
     settings: &Settings,
 ) -> NewSnapshot {
-    NewSnapshot {
-        volume: volume.clone(),
-        description: DESCRIPTION.to_owned(),
-        tags: probes::tags(&observed.cluster, TAG_VALUE, settings),
-    }
+    probes::new(
+        observed,
+        volume,
+        DESCRIPTION.to_owned(),
+        TAG_VALUE,
+        settings,
+    )
 }
 
 /// The probe that stands for a volume now: a completed one before a pending one, and then the

@@ -54,6 +54,7 @@ fn a_group_needs_the_name_the_role_and_the_cluster_that_kops_gives_it() {
             has_warm_pool: false,
             members: Vec::new(),
             failure: None,
+            activities_unknown: None,
         };
         assert_eq!(
             group.short_name(&Cluster::parse(ours).unwrap()),

@@ -174,6 +174,7 @@ impl World {
             has_warm_pool: false,
             members: Vec::new(),
             failure: None,
+            activities_unknown: None,
         });
     }
 

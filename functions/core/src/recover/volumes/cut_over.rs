@@ -14,17 +14,17 @@ use crate::model::restore_marks::retirement::discovery;
 use crate::recover::action::{Action, AwsCall, Due};
 
 impl Volumes<'_> {
-    /// Calls like those of the cut-over, to ask EC2 whether it would allow them. Policies treat the
-    /// members alike, so one new volume and one old one are enough.
+    /// Calls like those of the cut-over, to ask EC2 whether it would allow them. Policies depend on
+    /// each volume's tags.
     pub(crate) fn cut_over_calls_to_ask(self) -> Due<Vec<AwsCall>> {
         let planned_volumes = self.planned_volumes().map_err(Action::stop)?;
         let mut calls = Vec::new();
-        if let Some(new) = self.new_volumes().first()
-            && let Some(planned_volume) = planned_volumes.get(new.member.snapshot)
-        {
-            calls.push(AwsCall::Retag(planned_volume.tagging(new.volume)));
+        for new in self.new_volumes() {
+            if let Some(planned_volume) = planned_volumes.get(new.member.snapshot) {
+                calls.push(AwsCall::Retag(planned_volume.tagging(new.volume)));
+            }
         }
-        if let Some(old) = self.old_volumes().first() {
+        for old in &self.old_volumes() {
             calls.push(AwsCall::Retag(self.retirement(&replaced(old))?));
         }
         Ok(calls)

@@ -59,6 +59,7 @@ impl Volumes<'_> {
             tags.insert(record.survivor_key(), new.member_ref.member.to_string());
             snapshots.push(NewSnapshot {
                 description: new.description.to_string(),
+                custom_tags: new.custom_tags(),
                 volume: new.volume,
                 tags,
             });

@@ -5,6 +5,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
@@ -19,6 +20,9 @@ use crate::model::restoration::point::RecoveryPoints;
 
 /// How many of the skipped points are reported with their reasons.
 const MOST_SKIPPED_SHOWN: usize = 3;
+
+/// Even with `Verify=daily`, a working `verify` has read a point by then.
+const FIRST_VERDICT_WITHIN: SignedDuration = SignedDuration::from_hours(48);
 
 /// What `latest` must be, besides complete and without a flaw.
 #[derive(Debug, Clone, Copy)]
@@ -71,6 +75,31 @@ pub(super) fn latest<'p>(
         RefusalKind::NoSuchRecoveryPoint,
         message.and(advice),
     ))
+}
+
+/// The point that `latest` stands for, or will stand for once `verify` has had time to read it.
+pub(crate) fn newest_restorable<'p>(
+    points: &'p RecoveryPoints<'_>,
+    now: Timestamp,
+) -> Result<&'p RecoveryPoint, Refusal> {
+    let requirements = Requirements {
+        verified: false,
+        known_order: true,
+    };
+    let replace = true;
+    let is_verify_overdue = points
+        .newest_first
+        .last()
+        .is_some_and(|oldest| now.duration_since(oldest.slot.time()) > FIRST_VERDICT_WITHIN);
+    match latest(points, requirements, replace) {
+        Ok(latest) => Ok(latest.point),
+        Err(refusal) if is_verify_overdue => Err(refusal),
+        Err(refusal) => points
+            .newest_first
+            .iter()
+            .find(|point| only_lacks_reading(point))
+            .ok_or(refusal),
+    }
 }
 
 /// The way to a skipped point against which nothing is known.

@@ -2,7 +2,7 @@
 
 mod foreign;
 mod identify;
-mod latest;
+pub(super) mod latest;
 mod named;
 mod point;
 pub(crate) mod select;

@@ -238,3 +238,26 @@ fn a_key_that_ec2_chose_is_named_after_the_restore() {
     let known = planned(&of_slot(), old_volumes(), snapshots_with(Some("arn:own")));
     assert_eq!(unforeseen(&known), [], "the plan named the key");
 }
+
+#[test]
+fn a_default_key_that_the_nodes_may_not_be_allowed_to_use_is_named() {
+    for (key, is_named) in [("arn:customer-managed", true), ("alias/aws/ebs", false)] {
+        let observed = Observed {
+            encryption: Some(DefaultEncryption {
+                is_on: true,
+                key: Some(key.to_owned()),
+            }),
+            ..observed(
+                old_volumes().into_iter().map(with_key(None)).collect(),
+                snapshots_with(None),
+            )
+        };
+        let plan = plan(&observed, &of_slot(), &settings(), now()).expect("a plan");
+        for words in [key, "kms:CreateGrant"] {
+            assert_eq!(
+                warns(&plan.warnings, WarningType::NewVolumeDiffers, words),
+                is_named
+            );
+        }
+    }
+}

@@ -22,10 +22,14 @@ pub struct ExportConfig {
     pub settings: Settings,
     /// `STORE`.
     pub store: Template,
-    /// `STORE_REGION`; `None` is the function's own region.
+    /// `STORE_REGION`; used if S3 does not name the bucket's region.
     pub region: Option<String>,
     /// `STORE_KMS_KEY`; `None` leaves the encryption to the bucket.
     pub kms_key: Option<String>,
+    /// `EXPORT_STORE`, unless it is empty or the same as `STORE`.
+    pub export_store: Option<Template>,
+    /// `EXPORT_STORE_KMS_KEY`.
+    pub export_kms_key: Option<String>,
 }
 
 impl Configuration for ExportConfig {
@@ -34,6 +38,8 @@ impl Configuration for ExportConfig {
         variable::EXPORT,
         variable::STORE_REGION,
         variable::STORE_KMS_KEY,
+        variable::EXPORT_STORE,
+        variable::EXPORT_STORE_KMS_KEY,
     ];
 
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
@@ -46,11 +52,21 @@ impl Configuration for ExportConfig {
             "a region name, such as eu-central-1",
             |c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-',
         );
-        let kms_key = read.optional(
-            variable::STORE_KMS_KEY,
-            "the ARN or the id of a KMS key",
-            |c| c.is_ascii_alphanumeric() || "-_:/".contains(c),
-        );
+        let [kms_key, export_kms_key] = [variable::STORE_KMS_KEY, variable::EXPORT_STORE_KMS_KEY]
+            .map(|key| {
+                read.optional(key, "the ARN or the id of a KMS key", |c| {
+                    c.is_ascii_alphanumeric() || "-_:/".contains(c)
+                })
+            });
+        let export_store = match read.text(variable::EXPORT_STORE).trim() {
+            "" => None,
+            location => read.check(variable::EXPORT_STORE.name, Template::parse(location)),
+        };
+        let export_store = export_store.filter(|separate| Some(separate) != store.as_ref());
+        if export_kms_key.is_some() && export_store.is_none() {
+            let why = "requires a separate EXPORT_STORE. For STORE, use STORE_KMS_KEY";
+            read.check::<()>(variable::EXPORT_STORE_KMS_KEY.name, Err(why));
+        }
         match (read.shared(), store, exports) {
             (Some(shared), Some(store), Some(exports)) if !read.has_errors() => {
                 let settings = Settings {
@@ -63,6 +79,8 @@ impl Configuration for ExportConfig {
                     store,
                     region,
                     kms_key,
+                    export_store,
+                    export_kms_key,
                 })
             }
             _ => Err(read.into_error()),

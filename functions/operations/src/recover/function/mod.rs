@@ -2,6 +2,7 @@
 //! `Recovery` of its own, so no block of a snapshot outlives it.
 
 mod apply;
+mod check;
 mod clients;
 mod follow;
 mod packing;

@@ -85,6 +85,10 @@ pub(crate) struct Recover {
     /// makes etcd-manager destroy the restored data
     #[arg(long, conflicts_with = "STORE", hide_short_help = true)]
     skip_store_check: bool,
+    /// Stops a control plane that has quorum even though one of its Auto Scaling groups is failing
+    /// to launch a node. New nodes may then not start
+    #[arg(long, hide_short_help = true)]
+    allow_launch_failures: bool,
     /// Shows what the command would do and whether it would be refused, and changes nothing
     #[arg(long)]
     dry_run: bool,
@@ -169,6 +173,8 @@ impl Recover {
             undo: self.undo,
             dry_run: !self.consent().can_be_had(),
             id: None,
+            is_check: false,
+            allow_launch_failures: self.allow_launch_failures,
             lacks_store: setup.stores.is_none() && !self.skip_store_check,
         };
 
@@ -201,6 +207,7 @@ impl Recover {
             again: self.again,
             undo: self.undo,
             skip_store_check: self.skip_store_check,
+            allow_launch_failures: self.allow_launch_failures,
         };
         if !self.etcd_cluster.is_empty() {
             let names: Vec<&str> = self.etcd_cluster.iter().map(EtcdCluster::as_str).collect();

@@ -20,6 +20,7 @@ mod large_survivor;
 mod many;
 mod measured;
 mod objects;
+mod readiness;
 mod recover;
 mod survivor;
 mod synthetic;
@@ -52,6 +53,7 @@ async fn main() -> ExitCode {
         ["recover", binary, ref before @ ..] if before.len() <= 1 => {
             Box::pin(recover::bench(binary, before.first().copied())).await
         }
+        ["readiness", binary] => Box::pin(readiness::bench(binary)).await,
         ["survivor", binary] => Box::pin(survivor::bench(binary)).await,
         ["large-survivor", binary] => {
             Box::pin(large_survivor::bench(binary, large_survivor::MEGABYTES)).await
@@ -67,10 +69,10 @@ async fn main() -> ExitCode {
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
         _ => Err(
-            "usage: bench backup|console|objects|survivor|undelete|verify|export PROGRAM, bench \
-             fleet PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench many|recover PROGRAM \
-             [OTHER], bench large-survivor PROGRAM [MB], or bench export PROGRAM DISK, with a \
-             larger disk"
+            "usage: bench backup|console|objects|readiness|survivor|undelete|verify|export \
+             PROGRAM, bench fleet PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench \
+             many|recover PROGRAM [OTHER], bench large-survivor PROGRAM [MB], or bench export \
+             PROGRAM DISK, with a larger disk"
                 .to_owned(),
         ),
     };

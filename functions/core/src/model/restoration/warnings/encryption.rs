@@ -2,12 +2,14 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, join, valued};
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{field, text};
+use etcd_backup_contract::{field, printable, text};
 
 use crate::model::restoration::encryption::comparable;
 use crate::model::restoration::member_plan::MemberPlan;
 use crate::model::restoration::overrides::Overrides;
 use crate::model::restoration::source::Sources;
+
+const AWS_MANAGED_KEY: &str = "alias/aws/ebs";
 
 /// One warning for each way in which the encryption of these members changes.
 pub(crate) fn changed_encryption(
@@ -15,6 +17,7 @@ pub(crate) fn changed_encryption(
     sources: &Sources<'_>,
     overrides: &Overrides,
 ) -> Vec<Warning> {
+    let etcd_cluster = &sources.etcd_cluster;
     let mut messages = Vec::new();
     if let Some(names) = names_where(members, becomes_encrypted) {
         let why = if overrides.kms_key.is_some() {
@@ -31,11 +34,20 @@ pub(crate) fn changed_encryption(
              spec (`kops edit cluster`)",
         ]);
     }
+    if let Some(key) = members.iter().find_map(first_customer_key) {
+        let key = printable::sentence(key);
+        messages.push(text![
+            "the new volumes of {etcd_cluster} will be encrypted with {key}. If that key is \
+             customer managed, add it to the stack's KmsKeyArns parameter, and allow the \
+             control-plane nodes' IAM role to use it, including `kms:CreateGrant`. Before kops \
+             1.29 that role may have no KMS permissions, so the nodes could not attach the volumes"
+        ]);
+    }
     if let Some(names) = names_where(members, becomes_unencrypted) {
         messages.push(text![
             "the new volumes of {names} are not encrypted, but the etcd cluster's volumes are. \
              `kops update cluster` would fail with `Field cannot be changed: Encrypted`. ",
-            Remedy::PlanAgain(valued(field!(restore.kms_key), "alias/aws/ebs")),
+            Remedy::PlanAgain(valued(field!(restore.kms_key), AWS_MANAGED_KEY)),
             ", or with your own key",
         ]);
     }
@@ -56,11 +68,7 @@ pub(crate) fn changed_encryption(
     }
     messages
         .into_iter()
-        .map(|message| {
-            sources
-                .etcd_cluster
-                .warning(WarningType::NewVolumeDiffers, message)
-        })
+        .map(|message| etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
         .collect()
 }
 
@@ -77,6 +85,13 @@ fn becomes_encrypted(member: &MemberPlan) -> bool {
         .as_ref()
         .is_some_and(|old| !old.is_encrypted);
     was_unencrypted && member.new.settings.encrypted
+}
+
+/// The key of a volume that was unencrypted, unless every role in the account can use that key
+/// (kubernetes/kubernetes#62171).
+fn first_customer_key(member: &MemberPlan) -> Option<&str> {
+    let key = member.new.settings.kms_key.as_deref()?;
+    (becomes_encrypted(member) && !key.ends_with(AWS_MANAGED_KEY)).then_some(key)
 }
 
 fn becomes_unencrypted(member: &MemberPlan) -> bool {

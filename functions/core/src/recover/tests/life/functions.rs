@@ -162,6 +162,7 @@ impl Life {
         for planned in &plan.etcd_clusters {
             for (_, new) in planned.new_snapshots() {
                 self.world.make(&AwsCall::Snapshot(NewSnapshot {
+                    custom_tags: new.custom_tags(),
                     volume: new.volume.clone(),
                     description: new.description.to_string(),
                     tags: new.tags.clone(),

@@ -1,0 +1,217 @@
+//! The readiness check of `restore` and `recover`: a dry run of a rollback for every etcd cluster.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::advice::Text;
+use crate::error::RefusalKind;
+use crate::warning::{Warning, WarningType};
+use crate::words::count;
+
+event! {
+    /// Asks `restore` or `recover` whether a restore would work. Nothing is changed.
+    pub struct Event {
+        /// Must be `true`.
+        check: bool,
+        /// Checks only this kops cluster.
+        cluster: String = Described("all"),
+    }
+}
+
+names! {
+    /// The result of a check.
+    pub enum Outcome {
+        /// No problem was found.
+        Ready = "ready",
+        /// A problem was found, or the check ran out of time.
+        NotReady = "not_ready",
+    }
+}
+
+/// The response to a check.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Response {
+    /// Whether a restore would work, as far as a dry run can tell.
+    pub outcome: Outcome,
+    /// The details.
+    #[serde(flatten)]
+    pub report: Report,
+}
+
+/// What a check has found, in one cluster or in all.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Report {
+    /// What would block a restore.
+    pub problems: Vec<Problem>,
+    /// The clusters whose check did not finish in time.
+    pub missed: Vec<String>,
+    /// The etcd clusters for which a rollback was planned.
+    pub checked: Vec<Checked>,
+    /// The etcd clusters that need no check at present.
+    pub skipped: Vec<Skipped>,
+    /// What this check cannot prove.
+    pub unchecked: Vec<Unchecked>,
+    /// What would not block a restore, but is worth fixing first.
+    pub warnings: Vec<Warning>,
+}
+
+/// Something that would block a restore.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Problem {
+    /// The type, as listed in docs/reference/errors.md or warnings.md.
+    #[serde(rename = "type")]
+    pub kind: ProblemKind,
+    /// The kops cluster, unless the whole check failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    /// What is wrong, and how to fix it.
+    #[serde(flatten)]
+    pub message: Text,
+}
+
+/// How a real plan would report a problem.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(untagged)]
+pub enum ProblemKind {
+    /// As a refusal.
+    Refusal(RefusalKind),
+    /// As a warning.
+    Warning(WarningType),
+}
+
+/// An etcd cluster for which a rollback was planned.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Checked {
+    /// The kops cluster.
+    pub cluster: String,
+    /// The etcd cluster.
+    pub etcd_cluster: String,
+    /// Its newest restorable point.
+    pub recovery_point: Timestamp,
+}
+
+/// An etcd cluster that was not checked.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Skipped {
+    /// The kops cluster.
+    pub cluster: String,
+    /// The etcd cluster.
+    pub etcd_cluster: String,
+    /// Why.
+    pub reason: SkipReason,
+}
+
+names! {
+    /// Why an etcd cluster was not checked.
+    pub enum SkipReason {
+        /// It was deleted.
+        Deleted = "deleted",
+        /// A restore or recovery of its cluster is in progress.
+        BeingRestored = "being-restored",
+        /// It is too new to have a recovery point.
+        TooNew = "too-new",
+    }
+}
+
+/// Something that the check cannot prove.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Unchecked {
+    /// The explanation, written for people.
+    pub message: String,
+    /// The IAM actions that were not tried.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub actions: Vec<String>,
+}
+
+impl Unchecked {
+    /// An entry with the IAM actions that were not tried, if any.
+    pub fn new(message: impl Into<String>, actions: &[&str]) -> Self {
+        Self {
+            message: message.into(),
+            actions: actions.iter().map(ToString::to_string).collect(),
+        }
+    }
+}
+
+impl Report {
+    /// The report of a check that could not run, for one cluster or at all.
+    #[must_use]
+    pub fn failed(cluster: Option<String>, message: Text) -> Self {
+        let kind = ProblemKind::Warning(WarningType::AnswerIncomplete);
+        Self {
+            problems: vec![Problem {
+                kind,
+                cluster,
+                message,
+            }],
+            ..Self::default()
+        }
+    }
+
+    /// Adds another report. etcd clusters share their nodes, so they often report the same thing.
+    pub fn merge(&mut self, other: Self) {
+        add_new(&mut self.problems, other.problems);
+        add_new(&mut self.unchecked, other.unchecked);
+        add_new(&mut self.warnings, other.warnings);
+        self.missed.extend(other.missed);
+        self.checked.extend(other.checked);
+        self.skipped.extend(other.skipped);
+    }
+}
+
+fn add_new<T: PartialEq>(list: &mut Vec<T>, entries: Vec<T>) {
+    for entry in entries {
+        if !list.contains(&entry) {
+            list.push(entry);
+        }
+    }
+}
+
+impl From<Report> for Response {
+    fn from(report: Report) -> Self {
+        let outcome = if report.problems.is_empty() && report.missed.is_empty() {
+            Outcome::Ready
+        } else {
+            Outcome::NotReady
+        };
+        Self { outcome, report }
+    }
+}
+
+impl Response {
+    /// The result in one sentence.
+    #[must_use]
+    pub fn headline(&self) -> String {
+        let Report {
+            problems,
+            missed,
+            checked,
+            ..
+        } = &self.report;
+        if !problems.is_empty() {
+            format!(
+                "Not ready: the check found {}.",
+                count(problems.len(), "problem")
+            )
+        } else if !missed.is_empty() {
+            format!(
+                "Not ready: the check ran out of time for {}.",
+                count(missed.len(), "cluster")
+            )
+        } else if checked.is_empty() {
+            "No etcd cluster could be checked: none was found, or all were skipped.".to_owned()
+        } else {
+            format!(
+                "Ready: a dry run found nothing that blocks a restore of {}.",
+                count(checked.len(), "etcd cluster")
+            )
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Turns the proposal of a readiness check into its report.
+
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::readiness::{Report, Unchecked};
+use etcd_backup_contract::words::utc;
+
+use super::proposed::Proposal;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::readiness;
+use crate::recover::action::AwsCall;
+
+/// The report for the etcd cluster that the proposal rolls back. `denials` are from AWS's dry runs.
+#[must_use]
+pub fn report(id: &EtcdClusterId, proposal: Proposal, denials: Vec<Refusal>) -> Report {
+    let unchecked = unchecked(id, &proposal);
+    let Proposal {
+        record,
+        mut response,
+        ..
+    } = proposal;
+    response.refusals.extend(denials);
+    let point = record.intent.etcd[&id.name].point;
+    Report {
+        unchecked,
+        ..readiness::planned(id, point, response.refusals, response.warnings)
+    }
+}
+
+fn unchecked(id: &EtcdClusterId, proposal: &Proposal) -> Vec<Unchecked> {
+    let cluster = &id.cluster;
+    let mut unchecked = vec![
+        Unchecked::new(
+            "whether the state machine can be started, and can invoke the function",
+            &["states:StartExecution", "lambda:InvokeFunction"],
+        ),
+        Unchecked::new("deleting temporary snapshots", &["ec2:DeleteSnapshot"]),
+    ];
+    if let Some(launched) = proposal.response.newest_launch() {
+        let launched = utc(launched);
+        let message =
+            format!("whether nodes of {cluster} still boot: the newest was launched on {launched}");
+        unchecked.push(Unchecked::new(message, &[]));
+    } else {
+        let message = format!("terminating the nodes of {cluster}, because none is running");
+        unchecked.push(Unchecked::new(message, &["ec2:TerminateInstances"]));
+    }
+    if !proposal
+        .asked
+        .iter()
+        .any(|call| matches!(call, AwsCall::Retag(_)))
+    {
+        let message =
+            format!("retagging and snapshotting the volumes of {id}, because it has none");
+        unchecked.push(Unchecked::new(
+            message,
+            &["ec2:CreateSnapshot", "ec2:CreateTags", "ec2:DeleteTags"],
+        ));
+    }
+    unchecked
+}

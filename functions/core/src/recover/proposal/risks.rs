@@ -1,0 +1,132 @@
+//! Signs that replacing the nodes would end badly. They block a recovery that would stop a working
+//! control plane. Once etcd has lost quorum there is little to lose, so they are only warnings.
+
+use etcd_backup_contract::advice::{Remedy, Text, switch};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::export::Maker;
+use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::recover::Way;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
+
+use super::proposer::Proposer;
+use crate::model::members::Quorum;
+use crate::model::recovery::record::{Milestone, Record};
+use crate::recover::nodes::ControlPlane;
+use crate::recover::observed::Observed;
+use crate::recover::points::MAIN;
+use crate::recover::stores::protokube;
+
+#[derive(Default)]
+pub(super) struct Risks {
+    pub refusals: Vec<Refusal>,
+    pub warnings: Vec<Warning>,
+}
+
+impl Risks {
+    pub(super) fn find(proposer: &Proposer<'_>, control_plane: ControlPlane<'_>) -> Self {
+        let ControlPlane { observed, record } = control_plane;
+        let request = proposer.request;
+        let is_unfinished = observed
+            .record(&record.id)
+            .is_some_and(|stored| !stored.has(Milestone::Ended));
+        let may_refuse = request.is_check || (!is_unfinished && has_quorum(observed));
+        let refusal = |kind, mut message: Text, overridden_by: FieldName| {
+            if !request.is_check {
+                message.push(text![
+                    ". To stop the working nodes anyway, ",
+                    Remedy::Again(switch(overridden_by))
+                ]);
+            }
+            Refusal::new(kind, message)
+        };
+
+        let mut risks = Self::default();
+        for message in control_plane.failing_launches(proposer.now) {
+            if may_refuse && !request.allow_launch_failures {
+                risks.refusals.push(refusal(
+                    RefusalKind::NodesNotReplaceable,
+                    message,
+                    field!(recover.allow_launch_failures),
+                ));
+            } else {
+                risks
+                    .warnings
+                    .push(Warning::new(WarningType::LaunchesFailing, message));
+            }
+        }
+        for SuspectStore {
+            message,
+            has_exports,
+        } in suspect_stores(observed, record)
+        {
+            if may_refuse && has_exports {
+                risks.refusals.push(refusal(
+                    RefusalKind::StoreNotEtcdManagers,
+                    message,
+                    field!(recover.skip_store_check),
+                ));
+            } else {
+                risks
+                    .warnings
+                    .push(Warning::new(WarningType::StoreMayBeWrong, message));
+            }
+        }
+        risks
+    }
+}
+
+/// Whether the Kubernetes API may still be serving.
+fn has_quorum(observed: &Observed) -> bool {
+    observed
+        .live_etcd_clusters()
+        .iter()
+        .any(|name| name.as_str() == MAIN && observed.judge(name).quorum() == Quorum::Works)
+}
+
+/// A store without any backup from etcd-manager, which writes one every 15 minutes.
+struct SuspectStore {
+    message: Text,
+    has_exports: bool,
+}
+
+fn suspect_stores(observed: &Observed, record: &Record) -> Vec<SuspectStore> {
+    let mut suspects = Vec::new();
+    if record.way() == Way::Back || protokube::runs_etcd(observed, record) {
+        return suspects;
+    }
+    for name in observed.starting_etcd_clusters(record) {
+        let (Some(Ok(files)), Some(listed)) =
+            (observed.stores.get(&name), observed.backups.get(&name))
+        else {
+            continue;
+        };
+        let place = &files.place;
+        let store = match listed {
+            Ok(store) => store,
+            Err(why) => {
+                suspects.push(SuspectStore {
+                    message: text![
+                        "could not check that {place} has backups from etcd-manager: {why}"
+                    ],
+                    has_exports: false,
+                });
+                continue;
+            }
+        };
+        let has_backup_from = |maker| store.backups.iter().any(|backup| backup.maker == maker);
+        if has_backup_from(Maker::EtcdManager) {
+            continue;
+        }
+        suspects.push(SuspectStore {
+            message: text![
+                "{place} has no backups from etcd-manager, so it may not be the store that \
+                 etcd-manager reads. A wrong file in the real store would destroy the restored \
+                 data. Set Store to etcd-manager's own store, and use ExportStore for a separate \
+                 export bucket"
+            ],
+            has_exports: has_backup_from(Maker::EtcdVolumeBackup),
+        });
+    }
+    suspects
+}

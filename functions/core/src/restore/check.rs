@@ -1,0 +1,100 @@
+//! The readiness check of `restore`: an ordinary rollback plan that is never applied.
+
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::readiness::{Problem, ProblemKind, Report, Unchecked};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
+
+use super::observed::Observed;
+use super::plan::planner::plan;
+use super::plan::restore_plan::RestorePlan;
+use super::request::accepted::Request;
+use super::selection::latest::newest_restorable;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::set::Set;
+use crate::model::readiness;
+use crate::model::restoration::point::RecoveryPoints;
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::settings::RestoreSettings;
+
+/// A rollback to the newest restorable point.
+#[derive(Debug)]
+pub struct Rollback {
+    /// Its plan.
+    pub plan: RestorePlan,
+    slot: Slot,
+    is_unverified: bool,
+}
+
+impl Rollback {
+    /// Plans it. The time of `id` is now.
+    pub fn plan(
+        observed: &Observed,
+        etcd_cluster: &EtcdClusterId,
+        settings: &RestoreSettings,
+        id: RestoreId,
+    ) -> Result<Self, Refusal> {
+        let now = id.planned();
+        let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
+        let point = newest_restorable(&points, now)?;
+        let event = Event {
+            recovery_point: Some(point.slot.to_string()),
+            replace: Some(true),
+            // A real restore would verify the point first, but the check must not write verdicts.
+            allow_unordered: matches!(point.set(), Set::Unknown { .. }).then_some(true),
+            ..etcd_cluster.event(Mode::Plan)
+        };
+        let request = Request::accept(event, &settings.clusters, id).map_err(Refusal::invalid)?;
+        let Request::Plan(request) = request else {
+            unreachable!("the mode is `plan`");
+        };
+        Ok(Self {
+            plan: plan(observed, &request, settings, now)?,
+            slot: point.slot,
+            is_unverified: point.is_unread(),
+        })
+    }
+
+    /// The report, given the warnings from EC2's dry runs.
+    #[must_use]
+    pub fn report(self, dry_runs: Vec<Warning>) -> Report {
+        let Self {
+            mut plan,
+            slot,
+            is_unverified,
+        } = self;
+        let id = &plan.etcd_cluster;
+        // The operator stops the nodes before applying a plan.
+        plan.refusals
+            .retain(|refusal| refusal.kind != RefusalKind::VolumeAttached);
+        let mut report = readiness::planned(id, slot.time(), plan.refusals, plan.warnings);
+        for warning in dry_runs {
+            if warning.kind == WarningType::LabelsRefused {
+                report.warnings.push(warning);
+            } else {
+                report.problems.push(Problem {
+                    kind: ProblemKind::Warning(warning.kind),
+                    cluster: warning.cluster,
+                    message: warning.message,
+                });
+            }
+        }
+        report.unchecked.push(Unchecked::new(
+            "AMIs, Auto Scaling groups and etcd-manager's store, which only `recover` checks",
+            &[],
+        ));
+        if is_unverified {
+            let message = format!("the data of {id}, because {slot} has not been verified");
+            report.unchecked.push(Unchecked::new(message, &[]));
+        }
+        if plan.retire.is_empty() {
+            let message = format!("retagging the volumes of {id}, because it has none");
+            report.unchecked.push(Unchecked::new(
+                message,
+                &["ec2:CreateTags", "ec2:DeleteTags"],
+            ));
+        }
+        report
+    }
+}

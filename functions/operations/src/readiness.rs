@@ -1,0 +1,103 @@
+//! Runs a function's readiness check for each cluster. A cluster that fails or hangs hides no other.
+
+use std::time::Duration;
+
+use etcd_backup_contract::readiness::{Report, Response};
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId};
+use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::inventory::listing::Listing;
+use etcd_backup_core::model::readiness::{Selection, select};
+use futures::{StreamExt, stream};
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use crate::Run;
+use crate::aws::config::RestoreConfig;
+use crate::aws::ec2::Ec2;
+use crate::aws::error::AwsError;
+
+/// The pause between the starts of two clusters. Each needs about six dry runs of `CreateVolume`
+/// and of `CreateSnapshot`, and EC2 allows an account five of each per second.
+const PAUSE: Duration = Duration::from_secs(2);
+const CLUSTERS_AT_ONCE: usize = 4;
+/// The limit while other clusters wait for their turn.
+const TIME_FOR_A_CLUSTER: Duration = Duration::from_mins(3);
+
+/// An operation that can run its own preflight checks without changing anything.
+pub trait Preflight {
+    /// Its settings.
+    fn restore_config(&self) -> &RestoreConfig;
+
+    /// The client that lists the clusters.
+    fn ec2(&self) -> Ec2;
+
+    /// Checks these etcd clusters of one cluster.
+    fn check_cluster(
+        &self,
+        cluster: &Cluster,
+        etcd_clusters: &[EtcdClusterId],
+        run: Run<'_>,
+    ) -> impl Future<Output = Report>;
+}
+
+/// Checks every etcd cluster in the scope. A failure is reported as a problem.
+pub async fn check(operation: &impl Preflight, scope: &Scope, run: Run<'_>) -> Response {
+    let ec2 = operation.ec2();
+    let end = run.deadline.stop_starting;
+    let listed = timeout_at(end, Box::pin(list(&ec2))).await;
+    let Selection {
+        to_check,
+        mut report,
+    } = match listed.unwrap_or_else(|_| Err(AwsError::no_response("EC2"))) {
+        Ok(listing) => select(
+            &listing,
+            scope,
+            operation.restore_config().period,
+            ec2.now(),
+        ),
+        Err(failure) => return Report::failed(None, failure.message).into(),
+    };
+
+    let paced = stream::iter(to_check.iter().enumerate()).then(async |(nth, cluster)| {
+        if nth > 0 {
+            sleep_until(end.min(Instant::now() + PAUSE)).await;
+        }
+        cluster
+    });
+    let mut reports: Vec<(&Cluster, Option<Report>)> = paced
+        .map(async |(cluster, etcd_clusters)| {
+            if Instant::now() >= end {
+                return (cluster, None);
+            }
+            let until = if to_check.len() > CLUSTERS_AT_ONCE {
+                end.min(Instant::now() + TIME_FOR_A_CLUSTER)
+            } else {
+                end
+            };
+            let checking = Box::pin(operation.check_cluster(cluster, etcd_clusters, run));
+            (cluster, timeout_at(until, checking).await.ok())
+        })
+        .buffer_unordered(CLUSTERS_AT_ONCE)
+        .collect()
+        .await;
+    reports.sort_by_key(|(cluster, _)| *cluster);
+    for (cluster, finished) in reports {
+        match finished {
+            Some(of_cluster) => report.merge(of_cluster),
+            None => report.missed.push(cluster.to_string()),
+        }
+    }
+    report.into()
+}
+
+async fn list(ec2: &Ec2) -> Result<Listing, AwsError> {
+    let volumes = async { ec2.etcd_volumes(&ec2.permit().await).await };
+    let ((snapshots, mut unreadable), (volumes, unreadable_volumes)) =
+        tokio::try_join!(Box::pin(ec2.etcd_snapshots()), volumes)?;
+    unreadable.extend(unreadable_volumes);
+    Ok(Listing {
+        volumes,
+        snapshots,
+        unreadable,
+        ..Listing::default()
+    })
+}

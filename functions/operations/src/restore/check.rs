@@ -1,0 +1,57 @@
+//! The readiness check of `restore`: a plan and its dry runs, for each etcd cluster.
+
+use etcd_backup_contract::readiness::Report;
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId};
+use etcd_backup_core::model::readiness;
+use etcd_backup_core::model::restore_marks::id::RestoreId;
+use etcd_backup_core::restore::check::Rollback;
+
+use super::run::Restore;
+use super::{execute, observe};
+use crate::Run;
+use crate::aws::config::RestoreConfig;
+use crate::aws::ec2::Ec2;
+use crate::aws::time;
+use crate::readiness::Preflight;
+
+impl Preflight for Restore {
+    fn restore_config(&self) -> &RestoreConfig {
+        &self.config
+    }
+
+    fn ec2(&self) -> Ec2 {
+        self.ec2.clone()
+    }
+
+    async fn check_cluster(
+        &self,
+        _: &Cluster,
+        etcd_clusters: &[EtcdClusterId],
+        run: Run<'_>,
+    ) -> Report {
+        let mut report = Report::default();
+        for etcd_cluster in etcd_clusters {
+            report.merge(self.check_etcd_cluster(etcd_cluster, run).await);
+        }
+        report
+    }
+}
+
+impl Restore {
+    async fn check_etcd_cluster(&self, etcd_cluster: &EtcdClusterId, run: Run<'_>) -> Report {
+        let observed = match observe::for_check(&self.ec2, etcd_cluster).await {
+            Ok(observed) => observed,
+            Err(error) => {
+                return Report::failed(Some(etcd_cluster.cluster.to_string()), error.message);
+            }
+        };
+        let id = RestoreId::new(time::now(), fastrand::u32(..));
+        let rollback = match Rollback::plan(&observed, etcd_cluster, &self.config.settings, id) {
+            Ok(rollback) => rollback,
+            Err(refusal) => return readiness::refused(etcd_cluster, vec![refusal]),
+        };
+        let dry_runs =
+            execute::denied(&rollback.plan, &observed.volumes, &self.ec2, run.deadline).await;
+        rollback.report(dry_runs)
+    }
+}
