@@ -149,6 +149,9 @@ CALLS: dict[str, Callable[[dict[str, Group], Params], Any]] = {
 
 def put_members(owner: Account, asked: dict[str, Any]) -> None:
     """Lets the account have groups. `etcd` is the path of a real one, or nothing for simulated members."""
+    if owner.groups and not asked.get("etcd"):
+        # A further simulated cluster joins those that the account has.
+        return
     members = Etcds(asked["etcd"], asked["flags"]) if asked.get("etcd") else Members()
     owner.groups = Groups(owner, ec2_backends[owner.id][asked["region"]], members)
 

@@ -20,6 +20,15 @@ class LocalS3(Uploads):
             key._etag = no_md5()
         return status, headers | {"ETag": key.etag}, body
 
+    def copy_object(self) -> Any:
+        """A copy has one part, so S3 computes its checksum anew (user guide, "Checking object integrity")."""
+        response = super().copy_object()
+        key = self._current()
+        if key.checksum_value:
+            key.checksum_value = checksums.computed(key.checksum_algorithm, key.value)
+            key.checksum_type = "FULL_OBJECT"
+        return response
+
     def _current(self) -> FakeKey | None:
         return self.backend.get_object(self.bucket_name, self.parse_key_name(), version_id=self._query("versionId"))
 

@@ -33,7 +33,11 @@ async fn an_export_can_be_restored_after_the_suggested_copy() {
     assert_eq!(of_backups(&store).await, [""; 0]);
     assert_eq!(listed().await, [true]);
 
-    let restore = main(json!({"mode": "restore", "backup": exported["backup"]}));
+    let restore = main(json!({
+        "mode": "restore",
+        "backup": exported["backup"],
+        "allow_unknown_etcd_manager": true,
+    }));
     let refused = send(restore.clone()).await;
     let message = refused["refusals"][0]["message"].as_str().unwrap();
     let (_, copy) = message.split_once("aws ").unwrap();

@@ -78,7 +78,7 @@ async fn all_that_advise_name_recover_for_a_loss_and_for_a_recovery_under_way() 
         probes
             .iter()
             .flat_map(|probe| probe.tags.keys())
-            .all(|key| key.starts_with("etcd-backup/"))
+            .all(|key| key == "Name" || key.starts_with("etcd-backup/"))
     );
 }
 

@@ -37,6 +37,7 @@ async fn runs() -> [RunningFunction; 5] {
     restore.invoke(plan["apply"].clone()).await.unwrap_err();
     let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
     restore.invoke(applied["undo"].clone()).await.unwrap();
+    restore.invoke(json!({"check": true})).await.unwrap();
     let verify = start("verify").await;
     verify
         .invoke(json!({"cluster": CLUSTER, "etcd_cluster": "main"}))

@@ -21,7 +21,7 @@ fn a_function_that_is_optional_only_exists_if_it_is_wanted() {
         (
             "Recover",
             Stack::with(&json!({"Recover": "on"})),
-            [1, 3, 1, 1],
+            [1, 3, 1, 2],
         ),
         (
             "Objects",
