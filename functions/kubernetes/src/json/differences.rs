@@ -90,13 +90,18 @@ pub(super) fn names_of_items(list: Option<&Value>) -> Vec<&str> {
 }
 
 /// Whether the items that both lists have follow each other in another order.
-pub(super) fn is_reordered(one: Option<&Value>, other: Option<&Value>) -> bool {
+pub(crate) fn is_reordered(one: Option<&Value>, other: Option<&Value>) -> bool {
     let places: BTreeMap<&str, usize> = names_of_items(other).into_iter().zip(0..).collect();
     let names = names_of_items(one).into_iter();
     !names.filter_map(|name| places.get(name)).is_sorted()
 }
 
 impl Difference<'_> {
+    /// Whether both values consist of fields that are compared one by one.
+    pub(crate) fn has_inner_fields(&self) -> bool {
+        parts(self.old).is_some() && parts(self.new).is_some()
+    }
+
     /// Whether it is this field, or lies in it.
     pub(crate) fn is_in(&self, keys: &[&str]) -> bool {
         let keys: Vec<Segment<'_>> = keys.iter().copied().map(Segment::Key).collect();

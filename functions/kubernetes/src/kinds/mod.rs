@@ -3,5 +3,6 @@
 pub(crate) mod helm;
 pub(crate) mod identity;
 pub(crate) mod origin;
+pub(crate) mod pauses;
 pub(crate) mod references;
 pub(crate) mod table;

@@ -102,6 +102,15 @@ const NETWORK_RECORDS: [(&str, &[&str]); 5] = [
     ),
 ];
 
+/// Those of the network records that last only as long as their Pods.
+const POD_NETWORK_RECORDS: [&str; 5] = [
+    "CiliumEndpoint",
+    "CiliumEndpointSlice",
+    "CiliumIdentity",
+    "IPAMHandle",
+    "OverlappingRangeIPReservation",
+];
+
 /// Within a tier, a file has the kinds in this order. Kubernetes' other kinds are plain, and have
 /// no rules.
 const TABLE: &[(&str, WriteTier, &[Rule])] = &[
@@ -266,32 +275,9 @@ impl Kind {
         }
     }
 
-    /// The fields by which somebody stops Flux or Argo CD from applying what is in git.
-    pub(crate) fn switches_of_suspension(&self) -> &'static [&'static [&'static str]] {
-        match (self.group(), self.kind.as_str()) {
-            ("argoproj.io", "Application") => &[
-                &[
-                    "metadata",
-                    "annotations",
-                    "argocd.argoproj.io/skip-reconcile",
-                ],
-                &["spec", "syncPolicy", "automated"],
-                &["spec", "syncPolicy", "automated", "enabled"],
-            ],
-            ("argoproj.io", "ApplicationSet") => &[
-                &["spec", "template", "spec", "syncPolicy", "automated"],
-                &[
-                    "spec",
-                    "template",
-                    "spec",
-                    "syncPolicy",
-                    "automated",
-                    "enabled",
-                ],
-            ],
-            (group, _) if group.ends_with(".toolkit.fluxcd.io") => &[&["spec", "suspend"]],
-            _ => &[],
-        }
+    /// Whether a network plugin creates and deletes these records together with Pods.
+    pub(crate) fn is_pod_network_record(&self) -> bool {
+        POD_NETWORK_RECORDS.contains(&self.kind.as_str()) && self.is(NetworkRecord)
     }
 
     /// Whether the table has this rule for the kind.

@@ -5,13 +5,14 @@ use serde_json::{Value, json};
 use crate::decoding::id::Id;
 use crate::json::{Difference, Segment, differences, items};
 use crate::kinds::identity::Kind;
+use crate::kinds::pauses::{PAUSE_KEYS, pause_fields};
 
 /// The field that stands for an owner that the object did not have.
 pub(crate) const OWNERS: &str = "metadata.ownerReferences";
 /// The field that an autoscaler writes.
 pub(crate) const REPLICAS: &str = "spec.replicas";
 /// `kubectl apply` keeps a copy of the whole manifest here.
-pub(super) const LAST_APPLIED: [&str; 3] = [
+pub(crate) const LAST_APPLIED: [&str; 3] = [
     "metadata",
     "annotations",
     "kubectl.kubernetes.io/last-applied-configuration",
@@ -72,7 +73,7 @@ pub(crate) struct ChangedField {
 pub(crate) enum Meaning {
     Scaling,
     ScalingToZero,
-    /// It stops Flux or Argo CD, or lets it go on.
+    /// It pauses or resumes Argo CD, Flux or KEDA.
     Suspension,
     Other,
 }
@@ -140,7 +141,17 @@ fn meaning_of(field: &Difference<'_>, kind: &Kind, old: &Value, new: &Value) -> 
         }
         return Meaning::Scaling;
     }
-    for switch in kind.switches_of_suspension() {
+    if let [
+        Segment::Key("metadata"),
+        Segment::Key("annotations" | "labels"),
+        Segment::Key(key),
+    ] = field.path[..]
+        && PAUSE_KEYS.contains(&key)
+    {
+        return Meaning::Suspension;
+    }
+    for switch in pause_fields(kind) {
+        let switch: Vec<&str> = switch.split('.').collect();
         // A map is a switch by being there. Its contents are settings like any other.
         let is_map = |object: &Value| {
             switch
@@ -148,7 +159,7 @@ fn meaning_of(field: &Difference<'_>, kind: &Kind, old: &Value, new: &Value) -> 
                 .fold(object, |part, key| &part[key])
                 .is_object()
         };
-        if field.is_in(switch) && !(is_map(old) && is_map(new)) {
+        if field.is_in(&switch) && !(is_map(old) && is_map(new)) {
             return Meaning::Suspension;
         }
     }

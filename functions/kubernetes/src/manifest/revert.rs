@@ -113,7 +113,7 @@ fn revert_in_last_applied(
     }
 }
 
-fn differ_only_in_last_applied(one: &Value, other: &Value) -> bool {
+pub(crate) fn differ_only_in_last_applied(one: &Value, other: &Value) -> bool {
     differences(one, other)
         .iter()
         .all(|field| field.is_in(&LAST_APPLIED))

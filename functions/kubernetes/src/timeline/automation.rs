@@ -28,6 +28,21 @@ pub struct Automation {
 }
 
 impl Automation {
+    /// The keys of the workload's autoscalers since this revision, each with whether it exists at the
+    /// end of the history.
+    pub(crate) fn autoscalers_since(
+        &self,
+        revision: i64,
+        workload: &Identity,
+    ) -> Vec<(&[u8], bool)> {
+        self.targets
+            .of(workload)
+            .iter()
+            .filter(|autoscaler| autoscaler.existed_since(revision))
+            .map(|autoscaler| (&*autoscaler.key, autoscaler.existed_since(self.end)))
+            .collect()
+    }
+
     pub(crate) fn is_routine(&self, change: &LaterChange, field: &ChangedField) -> bool {
         (self.has_steady_manager(change, field) && !field.is_removed)
             || self

@@ -18,7 +18,7 @@ const FOLDERS: [&[u8]; 2] = [b"/horizontalpodautoscalers", b"/keda.sh/scaledobje
 const SCALED_OBJECT: &str = "ScaledObject";
 
 /// Which replicas of a workload are its autoscaler's business.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Autoscaling {
     Never,
     /// 0 switches an HPA off ("Implicit maintenance-mode deactivation" in its documentation).
@@ -38,29 +38,59 @@ impl Autoscaling {
     }
 }
 
-/// For each workload, the last revision in which an autoscaler has targeted it.
+/// An autoscaler that the history has seen.
+#[derive(Debug, Clone)]
+pub(super) struct Autoscaler {
+    /// Its key in etcd.
+    pub(super) key: Box<[u8]>,
+    autoscaling: Autoscaling,
+    /// The last revision in which it targeted its workload.
+    last: i64,
+}
+
+/// The autoscalers of each workload.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Targets(HashMap<(Id, Autoscaling), i64>);
+pub(super) struct Targets(HashMap<Id, Vec<Autoscaler>>);
+
+impl Autoscaler {
+    pub(super) fn existed_since(&self, revision: i64) -> bool {
+        self.last >= revision
+    }
+}
 
 impl Targets {
-    /// An autoscaler that came after this revision counts too, because it has the say now.
-    pub(super) fn since(&self, revision: i64, workload: &Identity) -> Autoscaling {
+    pub(super) fn of(&self, workload: &Identity) -> &[Autoscaler] {
         let target = id_of(
             workload.namespace.as_deref(),
             &workload.kind.kind,
             &workload.name,
         );
-        for autoscaling in [Autoscaling::Always, Autoscaling::AboveZero] {
-            if self.0.get(&(target, autoscaling)) >= Some(&revision) {
-                return autoscaling;
-            }
-        }
-        Autoscaling::Never
+        self.0.get(&target).map_or(&[], Vec::as_slice)
+    }
+
+    /// An autoscaler that came after this revision counts too, because it has the say now.
+    pub(super) fn since(&self, revision: i64, workload: &Identity) -> Autoscaling {
+        self.of(workload)
+            .iter()
+            .filter(|autoscaler| autoscaler.existed_since(revision))
+            .map(|autoscaler| autoscaler.autoscaling)
+            .max()
+            .unwrap_or(Autoscaling::Never)
     }
 
     pub(super) fn add_earlier(&mut self, earlier: Self) {
-        for (target, last) in earlier.0 {
-            self.0.entry(target).or_insert(last);
+        for (target, autoscalers) in earlier.0 {
+            for autoscaler in autoscalers {
+                self.add(target, autoscaler);
+            }
+        }
+    }
+
+    fn add(&mut self, target: Id, new: Autoscaler) {
+        let known = self.0.entry(target).or_default();
+        match known.iter_mut().find(|known| known.key == new.key) {
+            Some(known) => known.last = known.last.max(new.last),
+            None => known.push(new),
         }
     }
 }
@@ -73,7 +103,7 @@ fn id_of(namespace: Option<&str>, kind: &str, name: &str) -> Id {
 #[derive(Default)]
 pub(super) struct Autoscalers {
     existing: HashMap<Id, Place>,
-    /// Each with the revision of its deletion, oldest first.
+    /// Each with the last revision before its deletion, oldest first.
     deleted: Vec<(Place, i64)>,
 }
 
@@ -88,13 +118,13 @@ impl Autoscalers {
         if version.value.is_some() {
             self.existing.insert(key, version.place);
         } else if let Some(place) = self.existing.remove(&key) {
-            self.deleted.push((place, version.revision));
+            self.deleted.push((place, version.revision - 1));
         }
     }
 
     /// `end` is the last revision of the pass.
     pub(super) fn finish(self, rereader: &Rereader<'_>, end: i64) -> Result<Targets, DataError> {
-        let mut targets = HashMap::new();
+        let mut targets = Targets::default();
         let existing = self.existing.into_values().map(|place| (place, end));
         for (place, last) in self.deleted.into_iter().chain(existing) {
             let Some(autoscaler) = rereader.object(place)? else {
@@ -112,8 +142,15 @@ impl Autoscalers {
             } else {
                 Autoscaling::AboveZero
             };
-            targets.insert((target, autoscaling), last);
+            targets.add(
+                target,
+                Autoscaler {
+                    key: autoscaler.key.into(),
+                    autoscaling,
+                    last,
+                },
+            );
         }
-        Ok(Targets(targets))
+        Ok(targets)
     }
 }

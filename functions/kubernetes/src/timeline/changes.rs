@@ -17,7 +17,7 @@ use crate::decoding::metadata::RELEASE_NAMESPACE;
 use crate::index::ChangePlaces;
 use crate::kinds::identity::Identity;
 use crate::manifest::clean::written;
-use crate::manifest::edit::{ChangedField, Edit, Meaning, Side, id_of_manager};
+use crate::manifest::edit::{ChangedField, Edit, Meaning, REPLICAS, Side, id_of_manager};
 use crate::selection::wanted::Wanted;
 
 /// The most ordinary fields that are kept of one change. A new schema of a CRD has thousands.
@@ -215,6 +215,13 @@ impl Write {
 }
 
 impl ObjectChange {
+    /// Whether it sets the replicas, and is known not to come from a controller.
+    pub(super) fn is_scaled_by_client(&self) -> bool {
+        self.fields.iter().any(|field| {
+            field.name == REPLICAS && field.manager.is_some() && !field.is_by_controller
+        })
+    }
+
     /// Whether this field manager is known to have made it.
     pub(crate) fn is_by(&self, manager: &str) -> bool {
         self.manager.as_deref().map(id_of_manager) == Some(id_of_manager(manager))

@@ -38,6 +38,8 @@ pub(super) struct JudgedChange<'t> {
     pub(super) verdict: Relevance,
     /// Whether a period leaves it alone, unless somebody names the object.
     pub(super) is_spared: bool,
+    /// Whether a steady writer is the only reason for that.
+    pub(super) is_only_steady: bool,
     /// It says which of its fields are routine.
     pub(super) autoscaling: Autoscaling,
 }
@@ -59,7 +61,7 @@ impl Timeline {
         };
         let churn = self.churn();
         let removals = self.judge_removals(&churn, &nearness);
-        let steady = Steady::among(&self.changes, &self.clock);
+        let steady = Steady::among(&self.changes, &self.clock, &self.targets);
         let changes = self.judge_changes(&churn, &removals, &steady);
         Judgement {
             automation: Automation {
@@ -216,13 +218,19 @@ impl Timeline {
                     .filter(|field| !autoscaling.is_routine(field))
             };
             let is_readable = !change.fields.is_empty();
-            let is_of_cluster = change.is_routine || (is_readable && notable().next().is_none());
+            // Nothing is left that would correct these replicas.
+            let has_lost_its_autoscaler = change.is_scaled_by_client()
+                && self.targets.since(self.end, &change.object) == Autoscaling::Never;
+            let is_of_cluster = change.is_routine
+                || (is_readable && notable().next().is_none() && !has_lost_its_autoscaler);
             let is_usual =
                 steady.usual_changes.contains(&nth) || change.object.kind.is(Rule::NetworkRecord);
-            let is_spared = is_usual
-                || steady.changes.contains(&nth)
+            let is_pause = notable().next().is_some()
+                && notable().all(|field| field.meaning == Meaning::Suspension);
+            let is_always_spared = is_pause
                 || change.object.kind.is(Rule::Spared)
-                || (is_readable && notable().all(|field| field.meaning == Meaning::Suspension));
+                || change.object.kind.is(Rule::NetworkRecord);
+            let is_spared = is_always_spared || is_usual || steady.changes.contains(&nth);
             let verdict = if is_of_churn(kept) {
                 Relevance::Churn
             } else if is_of_cluster || is_usual {
@@ -234,6 +242,7 @@ impl Timeline {
                 kept,
                 verdict,
                 is_spared: is_spared && !is_of_cluster && change.what == What::Changed,
+                is_only_steady: is_spared && !is_always_spared,
                 autoscaling,
             }
         });

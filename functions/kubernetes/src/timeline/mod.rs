@@ -232,9 +232,12 @@ impl Timeline {
             let mut change = judged.kept.change.clone();
             change.time = self.clock.time_of(change.revision);
             change.is_routine = judged.verdict != Relevance::Notable;
-            change
-                .fields
-                .retain(|field| !judged.autoscaling.is_routine(field));
+            let is_only_scaled = !change.is_routine && change.fields.len() == 1;
+            if !is_only_scaled {
+                change
+                    .fields
+                    .retain(|field| !judged.autoscaling.is_routine(field));
+            }
             change
         };
         self.judge().changes.iter().rev().map(complete).collect()

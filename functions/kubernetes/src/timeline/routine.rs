@@ -66,6 +66,7 @@ fn is_of_cluster(object: &Object) -> bool {
     };
     let kind = &identity.kind;
     is_always_of_cluster(&identity)
+        || kind.is_pod_network_record()
         || (object.metadata.is_some()
             && kind.is(Rule::PartlyOfCluster)
             && is_automatic(kind, &object.contents(), None))

@@ -4,18 +4,28 @@ use std::collections::{HashMap, HashSet};
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::autoscalers::{Autoscaling, Targets};
 use super::changes::{KeptChange, ObjectChange, What};
 use super::clock::Clock;
 use crate::decoding::id::Id;
-use crate::manifest::edit::id_of_manager;
+use crate::manifest::edit::{REPLICAS, id_of_manager};
 
 /// A program writes steadily if it does so at least so often in a row, without a
 /// longer pause, and for longer than one rollout takes.
 const STEADY_WRITES: usize = 6;
 const LONGEST_PAUSE: SignedDuration = SignedDuration::from_mins(5);
 const SHORTEST_STEADY: SignedDuration = SignedDuration::from_mins(2);
-/// How the field managers of people's own tools begin. Their changes are never steady.
-const TOOLS: [&str; 3] = ["etcd-backup", "helm", "kubectl"];
+/// How the field managers of people's own tools and of syncs from Git begin. Their changes are never
+/// steady, because any of them can apply a bad commit.
+const TOOLS: [&str; 7] = [
+    "argocd-application-controller",
+    "argocd-controller",
+    "etcd-backup",
+    "fleetagent",
+    "helm",
+    "kubectl",
+    "kustomize-controller",
+];
 /// So much history before a change shows whether it is one of so many in a row.
 pub(super) const ENOUGH_HISTORY: SignedDuration = SignedDuration::from_mins(25);
 
@@ -33,10 +43,11 @@ pub(super) struct Steady {
 type Series = HashMap<Id, Vec<(usize, Timestamp)>>;
 
 impl Steady {
-    pub(super) fn among(all: &[KeptChange], clock: &Clock) -> Self {
+    pub(super) fn among(all: &[KeptChange], clock: &Clock, targets: &Targets) -> Self {
         let (mut by_program, mut by_fields) = (Series::new(), Series::new());
         for (nth, KeptChange { change, key, .. }) in all.iter().enumerate() {
             if let Some(program) = program_of(change)
+                && !only_scales(change, targets)
                 && let Some(time) = clock.time_of(change.revision)
             {
                 let fields: Vec<&String> = change.fields.iter().map(|field| &field.name).collect();
@@ -76,6 +87,12 @@ pub(super) fn program_of(change: &ObjectChange) -> Option<Id> {
         .iter()
         .all(|field| field.manager == Some(former))
         .then_some(former)
+}
+
+/// A program that keeps resetting an autoscaler's replicas does not thereby become steady.
+fn only_scales(change: &ObjectChange, targets: &Targets) -> bool {
+    matches!(&change.fields[..], [only] if only.name == REPLICAS)
+        && targets.since(change.revision, &change.object) != Autoscaling::Never
 }
 
 fn in_steady_runs(series: &Series, all: &[KeptChange]) -> HashSet<usize> {

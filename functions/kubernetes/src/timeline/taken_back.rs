@@ -1,6 +1,6 @@
 //! Gives each object of a period the moment before its own deletion or change.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use etcd_backup_contract::objects::Moment;
@@ -34,6 +34,10 @@ pub struct TakenBack {
     /// By their keys. Deleted objects that are not wanted are among them, because a wanted one may
     /// need them.
     pub(crate) objects: HashMap<Id, AffectedObject>,
+    /// The revision of the baseline of each object that was written in the period, and still exists.
+    baselines: HashMap<Id, i64>,
+    /// The first revision of the period.
+    pub(crate) first: i64,
     /// The last revision of the period that the history has. All other objects are read at it.
     end: i64,
     /// When that was.
@@ -68,6 +72,10 @@ pub(crate) enum How {
         is_going_on: bool,
         /// Whether changes are taken back too, and it had one before its deletion.
         was_changed: bool,
+        /// The revision in which the deletion began that took it along, or else its own.
+        cause: i64,
+        /// The same for the first deletion of its incident.
+        incident: i64,
     },
     Changed,
     /// Its deletion had begun before the period, and had not ended. A claim can be `Terminating`
@@ -88,23 +96,55 @@ impl Timeline {
         let judgement = self.judge();
         let end = period.last.map_or(self.end, |last| last.min(self.end));
         let changed_by = self.wanted.changed_by.as_deref().map(id_of_manager);
-        let mut objects = HashMap::new();
-        if changed_by.is_none() {
-            objects = self.deleted(&judgement, period.first, end);
-            add_expected(&mut objects, &judgement, end);
-        }
         let mut changes = HashMap::new();
         if damage != Damage::Deletions {
             changes = self.taken_changes(&judgement, period);
         }
+        let returns_as_it_last_was = |key: &Id| {
+            damage == Damage::DeletionsAndChanges
+                && changes.get(key).is_some_and(|changes| changes.is_new)
+        };
+        let mut objects = HashMap::new();
+        if changed_by.is_none() {
+            objects = self.deleted(&judgement, period.first, end, returns_as_it_last_was);
+            add_expected(&mut objects, &judgement, end);
+        }
+        let gone = gone_at(end, &judgement);
+        let taken_along: HashSet<Id> = judgement
+            .removals
+            .iter()
+            .filter(|judged| {
+                judged.cause.began != judged.removal.began
+                    && judged.removal.began >= Some(period.first)
+            })
+            .map(|judged| judged.removal.key)
+            .collect();
+        // A new object that was created once more has its last version at the end of the period,
+        // unless the earlier one was lost with its namespace or owner.
+        objects.retain(|key, _| {
+            gone.contains(key)
+                || !returns_as_it_last_was(key)
+                || self.wanted.name.is_some()
+                || taken_along.contains(key)
+        });
+        let baselines = changes
+            .iter()
+            .filter(|(key, _)| !gone.contains(*key))
+            .filter_map(|(key, changes)| Some((*key, changes.baseline?)))
+            .collect();
         let mut automation = judgement.automation;
         // A name has taken a steady writer's changes, so its later ones must go with them.
         automation.steady_writers.retain(|(key, _)| {
             self.wanted.name.is_none() || changes.get(key).is_none_or(|changes| !changes.has_spared)
         });
+        automation
+            .steady_writers
+            .retain(|(_, manager)| Some(*manager) != changed_by);
         self.add_changed(&mut objects, &changes, damage);
         TakenBack {
             objects,
+            baselines,
+            first: period.first,
             end,
             end_time: self.clock.time_of(end),
             reaches_now: period.last.is_none(),
@@ -129,7 +169,13 @@ impl Timeline {
         judgement: &Judgement<'_>,
         first: i64,
         end: i64,
+        returns_as_it_last_was: impl Fn(&Id) -> bool,
     ) -> HashMap<Id, AffectedObject> {
+        let incidents: BTreeSet<i64> = self
+            .accidents_in(judgement, Damage::Deletions, &(first..=end))
+            .iter()
+            .map(|incident| *incident.revisions.start())
+            .collect();
         let mut objects = HashMap::<Id, AffectedObject>::new();
         for judged in &judgement.removals {
             let removal = judged.removal;
@@ -142,12 +188,20 @@ impl Timeline {
                 .min()
                 && (is_named || !judged.cause.is_routine)
             {
-                // Of two deletions, the first counts.
+                // Of two deletions, the first is closer to the start of the period.
                 let known = objects.get(&removal.key);
-                if known.is_none_or(|known| known.how == How::Lingering) {
+                if known.is_none_or(|known| known.how == How::Lingering)
+                    || returns_as_it_last_was(&removal.key)
+                {
                     let how = How::Deleted {
                         is_going_on: last_seen == end,
                         was_changed: false,
+                        cause: began,
+                        incident: incidents
+                            .range(..=began)
+                            .next_back()
+                            .copied()
+                            .unwrap_or(first),
                     };
                     objects.insert(removal.key, self.affected(began - 1, how));
                 }
@@ -188,23 +242,46 @@ impl Timeline {
         damage: Damage,
     ) {
         for (key, changes) in changes {
-            let Some(first) = changes.taken.first() else {
+            let before_taken = changes.taken.first().map(|first| first.revision - 1);
+            let Some(before) = changes.baseline.into_iter().chain(before_taken).min() else {
                 continue;
             };
-            let before = first.revision - 1;
-            let affected = objects
-                .entry(*key)
-                .or_insert_with(|| self.affected(before, How::Changed));
-            if let How::Deleted { was_changed, .. } = &mut affected.how
+            if before_taken.is_some() {
+                objects
+                    .entry(*key)
+                    .or_insert_with(|| self.affected(before, How::Changed));
+            }
+            if let Some(affected) = objects.get_mut(key)
+                && let How::Deleted { was_changed, .. } = &mut affected.how
                 && before < affected.moment.revision
+                && !changes.is_new
             {
-                *was_changed = true;
+                *was_changed = before_taken.is_some_and(|taken| taken < affected.moment.revision)
+                    || changes.has_spared;
                 if damage == Damage::DeletionsAndChanges {
                     affected.moment = self.clock.moment(before);
                 }
             }
         }
     }
+}
+
+/// The keys of the wanted objects that were deleted, and do not exist again at this revision.
+fn gone_at(revision: i64, judgement: &Judgement<'_>) -> HashSet<Id> {
+    let mut gone = HashSet::new();
+    let all = judgement.changes.iter().map(|judged| judged.kept);
+    for kept in all.take_while(|kept| kept.change.revision <= revision) {
+        match kept.change.what {
+            What::Deleted | What::DeletionBegun => {
+                gone.insert(kept.key);
+            }
+            What::Created => {
+                gone.remove(&kept.key);
+            }
+            What::Existed | What::Changed => {}
+        }
+    }
+    gone
 }
 
 /// An object may have what the period has left of it, and what has become of that up to its next
@@ -252,8 +329,12 @@ impl TakenBack {
     /// Reads each wanted object at its own moment. Together, the histories must reach all of the
     /// period, and the revision before it.
     pub fn index(&self, histories: Vec<Arc<History>>, wanted: &Wanted) -> Result<Index, NoIndex> {
-        let own = self.objects.iter();
-        let own = own.map(|(key, affected)| (*key, affected.moment.revision));
+        let mut own = self.baselines.clone();
+        own.extend(
+            self.objects
+                .iter()
+                .map(|(key, affected)| (*key, affected.moment.revision)),
+        );
         Index::at_moments(Moments::new(histories, self.end, own)?, wanted)
     }
 }

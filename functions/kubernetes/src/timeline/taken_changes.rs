@@ -28,12 +28,19 @@ pub(crate) struct TakenChange {
 pub(crate) struct TakenChanges {
     /// Oldest first.
     pub(crate) taken: Vec<TakenChange>,
+    /// With `--changed-by`: all changes by that manager, oldest first.
+    pub(crate) by_manager: Vec<ChangePlaces>,
     /// The last change of the period, whether it is taken or not.
     pub(crate) last: Option<ChangePlaces>,
     /// Whether it has a change that is taken only if somebody names the object.
     pub(crate) has_spared: bool,
     /// Whether the period has created the object. Its first version may be empty, or half made.
     pub(crate) is_new: bool,
+    /// Whether somebody other than an autoscaler has set its replicas.
+    pub(crate) is_scaled: bool,
+    /// The last revision at which it had its contents from the start of the period. The cluster's
+    /// own bookkeeping, such as binding a claim, does not count as a change of these.
+    pub(crate) baseline: Option<i64>,
 }
 
 impl TakenChanges {
@@ -46,10 +53,13 @@ impl TakenChanges {
         let is_new = writes
             .first()
             .is_some_and(|first| first.kept.change.what == What::Created);
+        let baseline = baseline(&writes).filter(|_| !is_new && wanted.changed_by.is_none());
         writes.retain(|judged| judged.kept.change.what == What::Changed);
         let last = writes.last().and_then(|judged| judged.kept.places);
+        let mut by_manager = Vec::new();
         if let Some(manager) = &wanted.changed_by {
             writes.retain(|judged| judged.kept.change.is_by(manager));
+            by_manager.extend(writes.iter().filter_map(|judged| judged.kept.places));
         }
 
         let is_named = wanted.name.is_some();
@@ -70,12 +80,18 @@ impl TakenChanges {
             || (wanted.changed_by.is_some() && writes.iter().all(|judged| is_ours(judged)));
 
         let mut changes = Self {
+            by_manager,
             last,
             is_new,
+            baseline,
+            is_scaled: writes
+                .iter()
+                .any(|judged| judged.kept.change.is_scaled_by_client()),
             ..Self::default()
         };
         for judged in writes {
-            let is_spared = judged.is_spared || (is_new && matters(judged));
+            let is_asked_for = judged.is_only_steady && wanted.changed_by.is_some();
+            let is_spared = (judged.is_spared && !is_asked_for) || (is_new && matters(judged));
             changes.has_spared |= is_spared;
             // Nodes are followed only if somebody asks for them, who must then hear that they
             // differ.
@@ -91,6 +107,13 @@ impl TakenChanges {
         }
         changes
     }
+}
+
+/// See [`TakenChanges::baseline`]. `None` if nobody has changed the contents.
+fn baseline(writes: &[&JudgedChange<'_>]) -> Option<i64> {
+    let mut changes = writes.iter().map(|judged| &judged.kept.change);
+    let first = changes.find(|change| !change.is_routine)?;
+    (!first.object.kind.is(Rule::NeverReplaced)).then_some(first.revision - 1)
 }
 
 impl TakenChange {

@@ -76,6 +76,8 @@ pub(crate) enum SkipReason {
          --name"
     )]
     Spared,
+    #[error("it was both created and deleted in the time range, so it stays deleted")]
+    CreatedInRange(Option<Moment>),
 }
 
 impl SkipReason {
@@ -84,6 +86,7 @@ impl SkipReason {
         match self {
             Self::Leaving => Some(Caution::LeftOutLeaving),
             Self::Spared => Some(Caution::Spared),
+            Self::CreatedInRange(Some(_)) => Some(Caution::CreatedInRange),
             Self::DeletedLater => Some(Caution::DeletedLater),
             Self::SnapshotGone => Some(Caution::SnapshotGone),
             _ => None,
@@ -214,8 +217,21 @@ pub(crate) enum Caution {
     )]
     UpgradeStays,
     #[error(
-        "reverting a time range skips new objects, CRDs, GitOps suspensions and changes that may \
-         be automated. These objects keep their changes unless you select them with --name"
+        "Helm keeps the values of the reverted upgrade, but some restored values were set outside \
+         Helm. Put them into the chart's values, because Helm's next upgrade or rollback can \
+         overwrite them. Affected releases"
+    )]
+    NotHelmsValues,
+    #[error(
+        "these fields still differ from the start of the time range, because they are pauses or \
+         look automated. To revert them, select the object with --name"
+    )]
+    FieldsLeft,
+    #[error("these objects were both created and deleted in the time range, so they stay deleted")]
+    CreatedInRange,
+    #[error(
+        "reverting a time range skips new objects, CRDs, pauses and changes that may be \
+         automated. These objects keep their changes unless you select them with --name"
     )]
     Spared,
     #[error("these objects were deleted after the time range, so they stay deleted")]
@@ -317,6 +333,13 @@ impl Cautions {
             .entry(caution)
             .or_default()
             .insert(object.to_string());
+    }
+
+    pub(crate) fn remove(&mut self, caution: &Caution, object: &str) {
+        if let Some(objects) = self.0.get_mut(caution) {
+            objects.remove(object);
+        }
+        self.0.retain(|_, objects| !objects.is_empty());
     }
 
     /// The most harmful comes first.

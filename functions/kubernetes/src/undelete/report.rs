@@ -7,7 +7,7 @@ use etcd_backup_contract::objects::{Moment, Named};
 use etcd_backup_contract::printable;
 use serde::Serialize;
 
-use super::outcome::{Cautions, ObjectOutcome, Obstacle, Outcome};
+use super::outcome::{Caution, Cautions, ObjectOutcome, Obstacle, Outcome, SkipReason};
 
 /// The most objects that a warning names.
 const MOST_NAMED: usize = 50;
@@ -33,6 +33,9 @@ pub struct Report {
     /// The writes by which this run has replaced objects.
     #[serde(skip)]
     pub overwritten: Vec<Overwritten>,
+    /// Whether a change of the time range was left in place.
+    #[serde(skip)]
+    pub leaves_changes: bool,
 }
 
 /// The write that has replaced an object.
@@ -81,6 +84,12 @@ impl Report {
                 Outcome::Created => report.created.push(object),
                 Outcome::Replaced => report.replaced.push(object),
                 Outcome::Existing => report.existing.push(object),
+                Outcome::LeftOut(why @ SkipReason::CreatedInRange(moment)) => {
+                    report.left_out.push(Explained {
+                        moment,
+                        ..Explained::new(object, why)
+                    });
+                }
                 Outcome::LeftOut(why) => report.left_out.push(Explained::new(object, why)),
                 Outcome::Failed(why) => report.failed.push(Explained {
                     moment: why.own_moment(),
@@ -93,6 +102,7 @@ impl Report {
             }
         }
         for (caution, objects) in cautions.iter() {
+            report.leaves_changes |= matches!(caution, Caution::FieldsLeft | Caution::Spared);
             let names: Vec<String> = objects.iter().map(made_printable).collect();
             let names = printable::first_of(&names, MOST_NAMED, ", ");
             report

@@ -93,3 +93,31 @@ async fn a_scheduled_pod_gets_its_image_back_and_keeps_its_node() {
     assert_eq!(now["spec"]["nodeName"], "scheduled");
     assert_eq!(now["metadata"]["uid"], pod["metadata"]["uid"]);
 }
+
+/// istio/istio#24245.
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn a_service_gets_its_old_node_ports_back_with_its_type_if_they_are_free() {
+    let team = Team::new("reset").await;
+    let ports = json!([{"name": "free", "port": 80}, {"name": "taken", "port": 81}]);
+    let spec = json!({"spec": {"type": "NodePort", "ports": ports}});
+    let old = team.create(object("Service", "gate", spec)).await["spec"]["ports"].take();
+    team.save().await;
+    team.patch(
+        "services/gate",
+        json!({"spec": {"type": "ClusterIP", "ports": ports}}),
+    )
+    .await;
+    let taking =
+        json!({"type": "NodePort", "ports": [{"port": 25, "nodePort": old[1]["nodePort"]}]});
+    team.create(object("Service", "rival", json!({"spec": taking})))
+        .await;
+
+    let result = team.undeletes("--kind svc --overwrite").await;
+    assert_warns(&result, "different node ports", "Service reset/gate");
+    assert_eq!(team.get("services/gate").await["spec"]["ports"][0], old[0]);
+    assert_eq!(
+        team.undeletes("--kind svc --overwrite").await["replaced"],
+        json!([])
+    );
+}

@@ -233,9 +233,24 @@ impl Catalog {
         Ok(cache.get_or_init(|| served_resources(&definition)))
     }
 
+    /// The object with this key in etcd, if it is loaded.
+    pub(crate) fn with_key(&self, key: &[u8]) -> Option<ObjectId> {
+        self.by_key.get(key).copied()
+    }
+
+    /// Whether it is one of the namespaces that the person has named.
+    pub(crate) fn is_named_namespace(&self, id: ObjectId) -> bool {
+        self[id].is("namespaces")
+            && self
+                .index
+                .wanted
+                .namespaces
+                .contains(&self[id].identity.name)
+    }
+
     fn find(&self, folder: &str, name: &str) -> Option<ObjectId> {
         let key = format!("{}{folder}/{name}", self.index.prefix);
-        self.by_key.get(key.as_bytes()).copied()
+        self.with_key(key.as_bytes())
     }
 
     pub(crate) fn namespace(&self, name: &str) -> Option<ObjectId> {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::status;
 use crate::decoding::metadata::UNFINISHED_ANNOTATION;
-use crate::json::{items, remove, retain, set};
+use crate::json::{items, objects_mut, remove, retain, set};
 use crate::kinds::identity::Kind;
 use crate::manifest::addresses::Allocated;
 use crate::manifest::clean::{Keep, manifest};
@@ -86,7 +86,41 @@ pub(super) fn for_replace(
     retain(&mut body, "/metadata/ownerReferences", |owner| {
         names_owner(&fields, owner)
     });
-    Ok((body != *live).then_some(body))
+    if body == *live {
+        return Ok(None);
+    }
+    if served.built_in() == "Service" {
+        ask_for_old_ports(&mut body, stored);
+    }
+    Ok(Some(body))
+}
+
+/// A Service that gets its type back would get random node ports, but something outside the cluster
+/// may point to the old ones (istio/istio#24245).
+fn ask_for_old_ports(body: &mut Value, stored: &Value) {
+    let (old, spec) = (&stored["spec"], &mut body["spec"]);
+    let settings = ["type", "allocateLoadBalancerNodePorts"];
+    if settings.iter().any(|field| spec[field] != old[field]) {
+        return;
+    }
+    if spec["externalTrafficPolicy"] == "Local"
+        && spec["healthCheckNodePort"].is_null()
+        && let Some(port) = old.get("healthCheckNodePort")
+    {
+        set(spec, "healthCheckNodePort", port.clone());
+    }
+    for port in objects_mut(spec.get_mut("ports")) {
+        let is_same = |old: &&Value| {
+            ["name", "port", "protocol"]
+                .iter()
+                .all(|field| old.get(field) == port.get(*field))
+        };
+        if let Some(old) = items(&old["ports"]).iter().find(is_same)
+            && let Some(number) = old.get("nodePort")
+        {
+            port.entry("nodePort").or_insert_with(|| number.clone());
+        }
+    }
 }
 
 /// Adds to a part of the body what the same part of the live object has beyond what people have

@@ -189,6 +189,14 @@ impl Reconciler {
     }
 
     fn on_refusal(&mut self, step: WriteStep, refused: ErrorResponse) {
+        if step == WriteStep::Replace
+            && self.is_service()
+            && let Some(replacement) = &mut self.replacement
+            && body::give_up_taken_addresses(replacement, &self.stored, &refused)
+        {
+            self.step = Some(WriteStep::Replace);
+            return;
+        }
         let may_repeat = self.calls < MOST_CALLS_WITH_CONFLICTS;
         match (step, refused.code) {
             // The next step reads the object, and that shows whether the refusal matters.

@@ -1,5 +1,6 @@
 //! Decides about one object: from the snapshot's version of it, and from what the cluster has.
 
+use etcd_backup_contract::printable;
 use serde_json::Value;
 
 use super::cautions::caution_for_new;
@@ -311,7 +312,12 @@ impl<'a> Decider<'a> {
                 .obstacle_of_never_replaced(&mut self.lookup)?
                 .map(Decision::fail));
         }
-        let decided = pair.decide(&mut self.lookup)?;
+        let (decided, fields_left) = pair.decide(&mut self.lookup)?;
+        if !fields_left.is_empty() && self.catalog[self.id].helm_record().is_none() {
+            let fields = printable::list(&fields_left);
+            self.cautions
+                .add(Caution::FieldsLeft, format!("{} ({fields})", self.identity));
+        }
         if let Decided::NoWrite(Outcome::Existing) = decided {
             return Ok(None);
         }
@@ -335,6 +341,9 @@ impl<'a> Decider<'a> {
             self.cautions.add(Caution::Unseen, &self.identity);
         }
         releases.note_upgrade(&mut self.lookup, self.id, overwrite.has_unseen)?;
+        if self.catalog[self.id].release.is_some() && pair.restores_a_manual_value(&overwrite) {
+            releases.note_manual_value(self.catalog, self.id);
+        }
         let mut decision = self.write(Action::Replace)?;
         if let Decision::Write(write) = &mut decision {
             pair.complete(write, overwrite, self.catalog);

@@ -1,7 +1,7 @@
 //! Whether Helm has done anything with a release since the snapshot. If it has, its records are its
 //! own history again, and an old one among them would make Helm act on the wrong revision.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_etcd::files::DataError;
 
@@ -34,6 +34,8 @@ pub(super) struct Releases {
     /// By its namespace and its name, each release of which an upgrade is taken back. It has the
     /// revision before the first such upgrade, if its records are loaded.
     upgraded: BTreeMap<(String, String), Option<u64>>,
+    /// The releases in which a value is restored that Helm had not set.
+    edited_manually: BTreeSet<(String, String)>,
 }
 
 impl Releases {
@@ -114,10 +116,29 @@ impl Releases {
         Ok(())
     }
 
+    /// Notes that this object gets back a value that was not Helm's.
+    pub(super) fn note_manual_value(&mut self, catalog: &Catalog, id: ObjectId) {
+        if let Some(Release {
+            name,
+            namespace: Some(namespace),
+        }) = &catalog[id].release
+        {
+            self.edited_manually
+                .insert((namespace.clone(), name.clone()));
+        }
+    }
+
     /// Helm's record still has the values of such an upgrade, and `--reuse-values` would repeat
     /// them.
     pub(super) fn warn_of_upgrades(&self, cautions: &mut Cautions) {
-        for ((namespace, name), before) in &self.upgraded {
+        for (release @ (namespace, name), before) in &self.upgraded {
+            // A rollback would overwrite that value again.
+            if self.edited_manually.contains(release) {
+                let release = format!("{namespace}/{name}");
+                cautions.remove(&Caution::NewerRelease, &release);
+                cautions.add(Caution::NotHelmsValues, release);
+                continue;
+            }
             match before {
                 Some(revision) => {
                     cautions.add(Caution::UpgradeStays, rollback(namespace, name, *revision));

@@ -1,6 +1,9 @@
 //! Makes the plan: which objects are written, and why the others are not.
 
 mod at_risk;
+mod autoscaling;
+mod baseline;
+mod by_fields;
 mod cautions;
 mod decide;
 mod helm;
@@ -12,3 +15,4 @@ pub(super) mod planner;
 pub(super) mod since;
 mod skip;
 mod storage;
+mod strays;

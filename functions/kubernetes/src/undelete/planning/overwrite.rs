@@ -7,16 +7,14 @@ use etcd_backup_contract::printable;
 use serde_json::Value;
 
 use super::lookup::{Lookup, Undecided};
-use super::{period, since};
-use crate::json::{differences, items};
+use super::{by_fields, period, since};
+use crate::json::{Versions, items, merge};
 use crate::kinds::identity::Kind;
 use crate::kinds::references::references;
 use crate::kinds::table::Rule;
-use crate::manifest::edit::{REPLICAS, changed_fields, is_at_zero};
-use crate::manifest::revert::{Changes, Conflict};
-use crate::timeline::{LaterChange, Likeness, TakenBack, TakenChanges};
+use crate::manifest::edit::{Meaning, changed_fields, id_of_manager};
 use crate::undelete::catalog::{Catalog, ObjectId};
-use crate::undelete::outcome::{Obstacle, Outcome, SkipReason};
+use crate::undelete::outcome::{Obstacle, Outcome};
 use crate::undelete::replacement::{Extent, Replacement, Version, names_of_changed, names_owner};
 use crate::undelete::write::{Dependents, PlannedWrite};
 
@@ -45,12 +43,18 @@ pub(super) enum Decided {
     NoWrite(Outcome),
 }
 
+/// The fields that a time range has changed, and that are not reverted.
+pub(super) type FieldsLeft = Vec<String>;
+
 impl Pair {
     pub(super) fn is_made_anew(&self) -> bool {
         self.stored.whole["metadata"]["uid"] != self.live.whole["metadata"]["uid"]
     }
 
-    pub(super) fn decide(&self, lookup: &mut Lookup<'_>) -> Result<Decided, Undecided> {
+    pub(super) fn decide(
+        &self,
+        lookup: &mut Lookup<'_>,
+    ) -> Result<(Decided, FieldsLeft), Undecided> {
         let catalog = lookup.catalog;
         let Some(period) = &catalog.taken_back else {
             return Ok(self.whole(catalog));
@@ -63,7 +67,7 @@ impl Pair {
                 return Ok(self.whole(catalog));
             }
         }
-        self.by_fields(catalog, period)
+        by_fields::decide(self, lookup, period)
     }
 
     /// A Node, a claim or a volume is never written, but nobody may believe that it is as it was.
@@ -79,7 +83,7 @@ impl Pair {
         if !is_asked_for || (self.is_made_anew() && !is_node) {
             return Ok(None);
         }
-        let Overwrite { from, to, .. } = match self.decide(lookup)? {
+        let Overwrite { from, to, .. } = match self.decide(lookup)?.0 {
             Decided::Write(overwrite) => overwrite,
             Decided::NoWrite(Outcome::Failed(Obstacle::ChangedAgain { fields, .. })) => {
                 return Ok(Some(Obstacle::NeverReplaced(fields)));
@@ -137,132 +141,60 @@ impl Pair {
         write.replacement = Some(Replacement::new(&from, &to, extent));
     }
 
-    fn whole(&self, catalog: &Catalog) -> Decided {
+    /// Whether the write restores a value that neither Helm nor the field's last writer had set.
+    /// Programs that embed Helm use their own names as field managers.
+    pub(super) fn restores_a_manual_value(&self, Overwrite { from, to, .. }: &Overwrite) -> bool {
+        let written = BTreeSet::from_iter(names_of_changed(from, to));
+        let overwritten = self.live.edit_since(&self.stored, &self.served);
+        let of_helm =
+            [Some("helm"), overwritten.manager.as_deref()].map(|name| name.map(id_of_manager));
+        let restored = self.stored.edit_since(&self.live, &self.served).fields;
+        restored.iter().any(|field| {
+            written.contains(&field.name)
+                && !field.is_removed
+                && field.manager.is_some()
+                && !of_helm.contains(&field.manager)
+        })
+    }
+
+    /// With a time range, the stored version is the object's baseline.
+    fn whole(&self, catalog: &Catalog) -> (Decided, FieldsLeft) {
+        let keeps_pauses = catalog.taken_back.is_some() && !catalog.is_requested_by_name(self.id);
         let edit = self.live.edit_since(&self.stored, &self.served);
-        if edit.fields.is_empty() {
-            return Decided::NoWrite(Outcome::Existing);
+        let (pauses, fields): (Vec<_>, Vec<_>) = edit
+            .fields
+            .into_iter()
+            .partition(|field| keeps_pauses && field.meaning == Meaning::Suspension);
+        let pauses: FieldsLeft = pauses.into_iter().map(|field| field.name).collect();
+        if fields.is_empty() {
+            return (Decided::NoWrite(Outcome::Existing), pauses);
         }
-        let (from, to) = (self.live.fields(), self.stored.fields());
+        let (from, mut to) = (self.live.fields(), self.stored.fields());
         if period::was_changed_again(catalog, self.id, &self.served, &self.live.whole) {
-            return Decided::NoWrite(self.changed_again(catalog, &names_of_changed(&from, &to)));
+            let failed = self.changed_again(catalog, &names_of_changed(&from, &to));
+            return (Decided::NoWrite(failed), Vec::new());
         }
-        Decided::Write(Overwrite {
+        if !pauses.is_empty() {
+            let versions = Versions {
+                before: &to,
+                after: &from,
+                now: &from,
+            };
+            to = merge(versions, &pauses.iter().cloned().collect()).value;
+        }
+        let overwrite = Overwrite {
             from,
             to,
-            extent: Extent::Whole(edit.fields),
+            extent: Extent::Whole(fields),
             has_unseen: false,
-        })
+        };
+        (Decided::Write(overwrite), pauses)
     }
 
-    fn by_fields(&self, catalog: &Catalog, period: &TakenBack) -> Result<Decided, Undecided> {
-        let none = TakenChanges::default();
-        let of_period = catalog.changes(self.id).unwrap_or(&none);
-        let version = |object| Version::new(&catalog[self.id].identity.kind, &self.served, object);
-        let unread = |why| Ok(Decided::NoWrite(Outcome::Failed(Obstacle::Unread(why))));
-        let from = self.live.fields();
-
-        let mut changes = Changes::default();
-        for taken in &of_period.taken {
-            let [before, after] = match catalog.around(taken.places)? {
-                Ok(objects) => objects.map(version),
-                Err(why) => return unread(why),
-            };
-            let mut spared = taken.spared.clone();
-            if taken.is_autoscaled && !is_at_zero(&from) {
-                spared.insert(REPLICAS.to_owned());
-            }
-            changes.add(before.fields(), after.fields(), &spared);
-        }
-        let mut reverted = changes.revert(&from);
-        let mut has_unseen = false;
-        let mut has_spared = of_period.has_spared && !catalog.is_requested_by_name(self.id);
-
-        if period.reaches_now && !self.is_made_anew() {
-            // Only an object whose changes are taken is read at another moment than the end.
-            let last = match of_period.last.filter(|_| !of_period.taken.is_empty()) {
-                None => self.stored.clone(),
-                Some(places) => match catalog.around(places)? {
-                    Ok([_, after]) => version(after),
-                    Err(why) => return unread(why),
-                },
-            };
-            let later =
-                catalog.later_change(self.id, self.live.edit_since(&last, &self.served).fields);
-            let spared = self.spared_of_later(&later, catalog, period, of_period)?;
-            has_spared |= later.fields.iter().any(|field| {
-                spared.contains(&field.name) && !period.automation.is_routine(&later, field)
-            }) && period.changed_by.is_none();
-            if spared.len() < later.fields.len() {
-                changes.add(last.fields(), from.clone(), &spared);
-                let with_unseen = changes.revert(&from);
-                has_unseen = with_unseen != reverted;
-                reverted = with_unseen;
-            }
-        }
-
-        Ok(match reverted {
-            Err(Conflict(fields)) => Decided::NoWrite(self.changed_again(catalog, &fields)),
-            Ok(to) if is_worth_a_write(&from, &to) => {
-                let written = BTreeSet::from_iter(names_of_changed(&from, &to));
-                let mut kept = names_of_changed(&self.stored.fields(), &to);
-                kept.retain(|field| !written.contains(field));
-                Decided::Write(Overwrite {
-                    from,
-                    to,
-                    extent: Extent::Fields { kept },
-                    has_unseen,
-                })
-            }
-            Ok(_) if has_spared => Decided::NoWrite(Outcome::LeftOut(SkipReason::Spared)),
-            Ok(_) => Decided::NoWrite(Outcome::Existing),
-        })
-    }
-
-    /// The fields that stay, of those that were changed after the end of the history.
-    fn spared_of_later(
-        &self,
-        later: &LaterChange,
-        catalog: &Catalog,
-        period: &TakenBack,
-        of_period: &TakenChanges,
-    ) -> Result<BTreeSet<String>, Undecided> {
-        let likeness = Likeness::of(&later.object, &catalog.metadata(self.id)?);
-        let is_churn = likeness
-            .zip(period.end_time)
-            .is_some_and(|(likeness, end)| period.churn.has(likeness, end));
-        // Storage drivers keep notes in claims and volumes, under names of their own.
-        let is_of_storage =
-            self.served.is(Rule::NeverReplaced) && !catalog.is_requested_by_name_or_kind(self.id);
-        let mut spared = BTreeSet::new();
-        for field in &later.fields {
-            let is_of_others = period.changed_by.is_some()
-                && (field.is_removed || field.manager != period.changed_by);
-            let is_spared = if catalog.is_requested_by_name(self.id) {
-                period.automation.is_routine(later, field)
-            } else {
-                of_period.is_new
-                    || is_churn
-                    || is_of_storage
-                    || period.automation.spares(later, field)
-            };
-            if is_of_others || is_spared {
-                spared.insert(field.name.clone());
-            }
-        }
-        Ok(spared)
-    }
-
-    fn changed_again(&self, catalog: &Catalog, fields: &[String]) -> Outcome {
+    pub(super) fn changed_again(&self, catalog: &Catalog, fields: &[String]) -> Outcome {
         Outcome::Failed(Obstacle::ChangedAgain {
             fields: printable::list(fields),
             moment: catalog.own_moment(self.id),
         })
     }
-}
-
-/// An owner that the object lacks is no reason by itself, because that owner may be gone for good.
-fn is_worth_a_write(from: &Value, to: &Value) -> bool {
-    differences(from, to)
-        .iter()
-        .any(|field| field.old.is_some() || !field.is_in(&["metadata", "ownerReferences"]))
 }

@@ -48,7 +48,7 @@ pub(super) fn membership(
         return left_out(SkipReason::Excluded);
     }
     if lookup.live(id)?.is_some_and(|live| !live.is_leaving) {
-        if how == Some(How::Changed) || period.reaches_now {
+        if how == Some(How::Changed) || period.reaches_now || is_scaled(catalog, id) {
             return Ok(Membership::Inside);
         }
         if catalog
@@ -100,6 +100,10 @@ fn was_deleted_within(catalog: &Catalog, id: ObjectId, owners_above: usize) -> b
     owners_above > 0 && !owners.is_empty() && owners.iter().all(is_deleted)
 }
 
+fn is_scaled(catalog: &Catalog, id: ObjectId) -> bool {
+    catalog.changes(id).is_some_and(|changes| changes.is_scaled)
+}
+
 /// Whether `--overwrite` covers this object. With a single moment, it covers all.
 pub(super) fn may_replace(catalog: &Catalog, id: ObjectId) -> bool {
     let is_changed = catalog
@@ -109,7 +113,7 @@ pub(super) fn may_replace(catalog: &Catalog, id: ObjectId) -> bool {
         .taken_back
         .as_ref()
         .is_none_or(|period| period.reaches_now);
-    covers_all || is_changed || was_deleted(catalog, id)
+    covers_all || is_changed || is_scaled(catalog, id) || was_deleted(catalog, id)
 }
 
 /// Whether replacing an object that was made anew would lose a change from after the period.

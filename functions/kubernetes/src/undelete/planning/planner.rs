@@ -10,6 +10,7 @@ use super::helm::Releases;
 use super::lookup::{Lookup, Undecided};
 use super::options::Options;
 use super::period::{self, Membership};
+use super::strays::Restored;
 use super::{at_risk, since, skip};
 use crate::index::{Index, NoIndex};
 use crate::kinds::table::Rule;
@@ -35,6 +36,9 @@ pub struct Planner {
     /// the queue yet.
     reinstalled: Vec<ObjectId>,
     releases: Releases,
+    restored: Restored,
+    /// The strays that stay deleted so far. Each further write can change that.
+    strays: BTreeSet<ObjectId>,
     /// The objects that the cluster is still deleting, each with whether its volumes are known.
     doomed: BTreeMap<ObjectId, bool>,
     /// Their volumes, as long as the cluster has not said whether they are at risk.
@@ -81,6 +85,8 @@ impl Planner {
             needed: BTreeSet::new(),
             reinstalled: Vec::new(),
             releases: Releases::default(),
+            restored: Restored::default(),
+            strays: BTreeSet::new(),
             doomed: BTreeMap::new(),
             unchecked_volumes: BTreeSet::new(),
             must_match_cluster: !options.other_cluster,
@@ -121,6 +127,14 @@ impl Planner {
             }
             // This may read the whole database, so it is done once for all of them.
             self.load_related(&written)?;
+            if !written.is_empty() {
+                for id in mem::take(&mut self.strays) {
+                    self.queue.push(Candidate {
+                        id,
+                        reason: self.ever_queued[&id],
+                    });
+                }
+            }
             for candidate in written {
                 self.enqueue_related(candidate)?;
             }
@@ -239,6 +253,21 @@ impl Planner {
             doomed,
             ..
         } = decider;
+        let stays_as_it_is =
+            decision.leaves_out() || matches!(decision, Decision::NoWrite(Outcome::Existing));
+        if !stays_as_it_is && !self.needed.contains(&id) {
+            let mut lookup = Lookup {
+                catalog: &self.plan.catalog,
+                cluster,
+            };
+            if let Some(outcome) = self.restored.outcome_of_stray(&mut lookup, id)? {
+                self.strays.insert(id);
+                self.plan
+                    .unwritten
+                    .insert(id, ObjectOutcome { identity, outcome });
+                return Ok(false);
+            }
+        }
         if self.options.is_search && !decision.leaves_out() {
             self.note_what_happened_since(id, cluster)?;
         }
@@ -253,6 +282,10 @@ impl Planner {
         self.plan.unwritten.remove(&id);
         let outcome = match decision {
             Decision::Write(write) => {
+                if write.action.creates() || write.uid.as_ref() != Some(&self.plan.catalog[id].uid)
+                {
+                    self.restored.add(&self.plan.catalog, id);
+                }
                 self.plan.writes.insert(id, *write);
                 return Ok(true);
             }

@@ -27,7 +27,9 @@ pub(super) fn never_needed(
     identity: &Identity,
     now: Timestamp,
 ) -> Result<Option<SkipReason>, DataError> {
-    if is_always_of_cluster(identity) {
+    if is_always_of_cluster(identity)
+        || (identity.kind.is_pod_network_record() && !catalog.is_requested_by_name(id))
+    {
         return Ok(Some(SkipReason::Automatic));
     }
     if is_pod_of_built_in_controller(&catalog[id]) {

@@ -97,14 +97,12 @@ fn only_an_object_that_takes_nothing_along_is_to_be_deleted_first() {
 }
 
 #[test]
-fn a_service_that_gets_its_type_back_with_another_node_port_says_so() {
+fn a_service_gets_its_old_node_port_back_with_its_type() {
     let service = |spec| [object("Service front", json!({"spec": spec}))];
     let old = service(json!({"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}));
     let mut cluster = overwriting(&service(
         json!({"type": "ClusterIP", "ports": [{"port": 80}]}),
     ));
-    assert_eq!(
-        cluster.undelete(&old, &only("svc")).warnings,
-        ["these Services have different node ports from their old versions: Service a/front"]
-    );
+    assert_eq!(cluster.undelete(&old, &only("svc")).warnings, [""; 0]);
+    assert_eq!(cluster.named("front").unwrap()["spec"], old[0]["spec"]);
 }

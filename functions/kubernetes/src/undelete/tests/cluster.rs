@@ -29,9 +29,9 @@ const SERVED: [(&str, &str); 11] = [
     ("example.com/v1", "Shop"),
     ("autoscaling/v2", "HorizontalPodAutoscaler"),
     ("keda.sh/v1", "ScaledObject"),
-    ("argoproj.io/v1", "Application"),
+    ("argoproj.io/v1", "Application AppProject"),
     ("kustomize.toolkit.fluxcd.io/v1", "Kustomization"),
-    ("crd.projectcalico.org/v1", "IPAMBlock"),
+    ("crd.projectcalico.org/v1", "IPAMBlock IPAMHandle"),
 ];
 const CLUSTER_WIDE: &str =
     "CustomResourceDefinition Namespace Node PersistentVolume ValidatingWebhookConfiguration";

@@ -36,10 +36,10 @@ fn the_replicas_of_an_autoscaled_workload_stay_unless_they_switch_its_hpa_off() 
         (HPA, &[9][..], None, 9),
         (HPA, &[3], Some(9), 9),
         (HPA, &[0], None, 2),
-        (HPA, &[9], Some(0), 9),
+        (HPA, &[9], Some(0), 2),
         (HPA, &[0, 5], None, 5),
         (HPA, &[0], Some(5), 5),
-        (HPA, &[0, 5, 0], None, 5),
+        (HPA, &[0, 5, 0], None, 2),
         ("ScaledObject", &[0], None, 0),
         ("Shop", &[9], None, 2),
         ("Shop", &[2], Some(9), 9),
@@ -88,6 +88,24 @@ fn a_period_counts_what_it_spares_and_a_name_takes_that_back() {
             "spec.syncPolicy.automated.prune",
             json!(false),
             false,
+        ),
+        (
+            "AppProject",
+            "spec.syncWindows",
+            json!([{"kind": "deny"}]),
+            true,
+        ),
+        (
+            "Secret",
+            "metadata.labels",
+            json!({"kustomize.toolkit.fluxcd.io/reconcile": "disabled"}),
+            true,
+        ),
+        (
+            "ScaledObject",
+            "metadata.annotations",
+            json!({"autoscaling.keda.sh/paused-replicas": "0"}),
+            true,
         ),
         ("Shop", "spec.suspend", json!(true), false),
     ] {
@@ -175,6 +193,7 @@ fn what_a_period_has_created_is_not_emptied_and_returns_as_it_last_was() {
     let filled = world.change("filled", "key");
     world.change("deleted", "key");
     world.delete("deleted");
+    world.delete("old");
     world.back_up();
     world.change("later", "key");
     let log = world.log(&in_a());

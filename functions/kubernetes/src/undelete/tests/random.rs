@@ -175,7 +175,11 @@ impl Day {
         }
         let deletion = inside.iter().find(|deed| deed.is_deletion());
         let earliest = inside.iter().find(|deed| deed.is_taken_back(overwrite));
-        let first = if self.is_named && !is_new {
+        let first = if is_new && self.is_named && overwrite {
+            inside
+                .last()
+                .filter(|deed| self.is_lost_with_an_older_object(deed, period))
+        } else if self.is_named && !is_new {
             earliest
         } else {
             deletion.or(earliest)
@@ -195,6 +199,28 @@ impl Day {
         } else {
             now
         }
+    }
+
+    /// Whether the deed is in a burst of deletions from which an older object is restored.
+    fn is_lost_with_an_older_object(&self, deed: &Deed, period: Revisions) -> bool {
+        let mut inside = self.diary.clone();
+        inside.retain(|deed| deed.revision >= period.first && Some(deed.revision) <= period.last);
+        let deletions: Vec<&Deed> = inside.iter().filter(|deed| deed.is_deletion()).collect();
+        let is_restored = |other: &&Deed| {
+            let mut own = inside.iter().filter(|deed| deed.name == other.name);
+            let now = self.world.value(other.name).map(str::to_owned);
+            own.clone()
+                .next()
+                .is_some_and(|first| first.before.is_some())
+                && own
+                    .find(|deed| deed.is_deletion())
+                    .is_some_and(|first| first.revision == other.revision)
+                && self.right_value(other.name, now.clone(), period) != now
+        };
+        let mut bursts = deletions.chunk_by(|deed, next| next.second - deed.second <= 60);
+        bursts.any(|burst| {
+            burst.iter().any(|one| one.revision == deed.revision) && burst.iter().any(is_restored)
+        })
     }
 
     fn take_back(&mut self, period: Revisions) -> Report {

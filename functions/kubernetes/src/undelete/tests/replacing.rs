@@ -85,6 +85,6 @@ fn a_service_keeps_each_node_port_also_if_its_ports_were_reordered() {
     cluster.undelete(&[plain("Namespace a"), old], &only("svc"));
     assert_eq!(
         cluster.named("web").unwrap()["spec"]["ports"],
-        json!([{"name": "http"}, port("https", 30002)])
+        json!([port("http", 30001), port("https", 30002)])
     );
 }

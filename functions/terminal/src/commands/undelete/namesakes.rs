@@ -34,8 +34,8 @@ pub(super) fn warnings(namesakes: &[Namesake]) -> Vec<String> {
         ),
         (
             true,
-            "these objects were deleted more than once, and are restored as they were before \
-             their first deletion. You may want the later version",
+            "these objects were deleted more than once. Those that existed at the start are \
+             restored as they were before their first deletion. You may want the later version",
         ),
     ];
     let mut warnings = Vec::new();

@@ -117,7 +117,18 @@ impl Screens<'_> {
 
     /// The same for a plan that writes nothing, and so has had no summary.
     pub(super) fn without_writes(&self, report: &Report) -> Screen {
-        let mut screen = self.headline_of_result(0, report.failed.len());
+        let mut screen = if report.leaves_changes && report.failed.is_empty() {
+            let context = &self.cluster.context;
+            Screen::new(
+                Tone::Attention,
+                text![
+                    "Nothing was changed, but {context} still differs from ",
+                    self.source()
+                ],
+            )
+        } else {
+            self.headline_of_result(0, report.failed.len())
+        };
         if self.verbose {
             table_of_objects(&mut screen, report);
         } else if report.failed.is_empty() {
@@ -291,6 +302,13 @@ impl Screens<'_> {
                 "earlier"
             };
             offers.push((which, namesakes::named(namesake), namesake.moment));
+        }
+        for stray in &report.left_out {
+            offers.extend(
+                stray
+                    .moment
+                    .map(|moment| ("deleted", stray.object.clone(), moment)),
+            );
         }
         for failed in &report.failed {
             offers.extend(

@@ -1,0 +1,40 @@
+//! The ways to pause Argo CD, Flux and KEDA, according to their documentation.
+
+use super::identity::Kind;
+
+/// Annotations that pause the reconciliation of any object. Flux also accepts its own as labels.
+pub(crate) const PAUSE_KEYS: [&str; 10] = [
+    "argocd.argoproj.io/skip-reconcile",
+    "autoscaling.keda.sh/paused",
+    "autoscaling.keda.sh/paused-replicas",
+    "autoscaling.keda.sh/paused-scale-in",
+    "autoscaling.keda.sh/paused-scale-out",
+    "fluxcd.controlplane.io/reconcile",
+    "helm.toolkit.fluxcd.io/driftDetection",
+    "kustomize.toolkit.fluxcd.io/prune",
+    "kustomize.toolkit.fluxcd.io/reconcile",
+    "kustomize.toolkit.fluxcd.io/ssa",
+];
+
+/// The fields that pause an object of this kind, as paths with dots.
+pub(crate) fn pause_fields(kind: &Kind) -> &'static [&'static str] {
+    match (kind.group(), kind.kind.as_str()) {
+        ("argoproj.io", "Application") => &[
+            "spec.syncPolicy.automated",
+            "spec.syncPolicy.automated.enabled",
+            "spec.syncPolicy.automated.selfHeal",
+        ],
+        ("argoproj.io", "ApplicationSet") => &[
+            "spec.ignoreApplicationDifferences",
+            "spec.syncPolicy.applicationsSync",
+            "spec.template.spec.syncPolicy.automated",
+            "spec.template.spec.syncPolicy.automated.enabled",
+            "spec.template.spec.syncPolicy.automated.selfHeal",
+        ],
+        ("argoproj.io", "AppProject") => &["spec.syncWindows"],
+        (group, _) if group.ends_with(".toolkit.fluxcd.io") => {
+            &["spec.suspend", "spec.driftDetection.mode"]
+        }
+        _ => &[],
+    }
+}

@@ -1,0 +1,50 @@
+//! The invariant of reverting a time range: each field ends with its current value or its baseline
+//! value. Heuristics choose which fields are reverted, but never which value a field gets.
+
+use serde_json::Value;
+
+use crate::json::{Difference, copy_fields, differences, is_reordered, value_at};
+use crate::manifest::edit::LAST_APPLIED;
+use crate::manifest::revert::differ_only_in_last_applied;
+
+/// Corrects a proposed version of an object so that it satisfies the invariant.
+pub(super) fn enforce(current: &Value, proposed: Value, baseline: &Value) -> Value {
+    let mut wrong = violations(current, &proposed, baseline);
+    if wrong.is_empty() {
+        return proposed;
+    }
+    let without_them = copy_fields(current, &proposed, &wrong);
+    // If the baseline lacks a whole setting, removing one of its fields would leave half of it.
+    wrong.retain(|field| {
+        field
+            .path
+            .split_last()
+            .is_some_and(|(_, parent)| value_at(baseline, parent).is_some())
+    });
+    let corrected = copy_fields(baseline, &without_them, &wrong);
+    if violations(current, &corrected, baseline).is_empty()
+        && !differ_only_in_last_applied(current, &corrected)
+    {
+        corrected
+    } else {
+        current.clone()
+    }
+}
+
+/// The fields that would get a value that is not the baseline's.
+fn violations<'v>(
+    current: &'v Value,
+    proposed: &'v Value,
+    baseline: &Value,
+) -> Vec<Difference<'v>> {
+    let mut written = differences(current, proposed);
+    written.retain(|field| {
+        let of_baseline = value_at(baseline, &field.path);
+        if is_reordered(field.old, field.new) && field.has_inner_fields() {
+            // The fields of its items are judged separately.
+            return is_reordered(field.new, of_baseline);
+        }
+        field.new != of_baseline && !field.is_in(&LAST_APPLIED)
+    });
+    written
+}
