@@ -1,6 +1,6 @@
 //! The revision at which each key is read, and the history that has it.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use etcd_backup_etcd::files::DataError;
@@ -110,6 +110,25 @@ impl Moments {
             })?;
         }
         Ok(())
+    }
+
+    /// Those of these keys that exist at their revision.
+    pub(crate) fn existing_among(&self, keys: &HashSet<Id>) -> Result<HashSet<Id>, DataError> {
+        let mut newest = HashMap::new();
+        self.each_version(|_, version| {
+            let key = Id::of(version.key);
+            if keys.contains(&key) {
+                let seen = (
+                    (version.revision, version.sub_revision),
+                    version.value.is_some(),
+                );
+                let known = newest.entry(key).or_insert(seen);
+                *known = seen.max(*known);
+            }
+            Ok(())
+        })?;
+        newest.retain(|_, (_, exists)| *exists);
+        Ok(newest.into_keys().collect())
     }
 
     fn of_key(&self, key: &[u8]) -> Reached {

@@ -147,6 +147,7 @@ fn meaning_of(field: &Difference<'_>, kind: &Kind, old: &Value, new: &Value) -> 
         Segment::Key(key),
     ] = field.path[..]
         && PAUSE_KEYS.contains(&key)
+        && field.new.is_some()
     {
         return Meaning::Suspension;
     }
@@ -164,6 +165,13 @@ fn meaning_of(field: &Difference<'_>, kind: &Kind, old: &Value, new: &Value) -> 
         }
     }
     Meaning::Other
+}
+
+/// Whether a client has changed one of these fields for another reason than to pause the object.
+pub(crate) fn has_more_than_pauses(fields: &[ChangedField]) -> bool {
+    fields
+        .iter()
+        .any(|field| field.meaning != Meaning::Suspension && !field.is_by_controller)
 }
 
 /// Whether a workload has no replicas.

@@ -14,6 +14,7 @@ use super::routine::{Routine, controller_of_generated_secret};
 use super::sighting::Sighting;
 use crate::decoding::id::Id;
 use crate::kinds::identity::Identity;
+use crate::kinds::table::Rule;
 use crate::manifest::clean::{is_retained, volume_of};
 
 /// The deletion of one object.
@@ -31,6 +32,8 @@ pub(super) struct Removal {
     pub(super) scopes: Box<[Id]>,
     pub(super) owners: Box<[OwnerLink]>,
     pub(super) routine: Routine,
+    /// Such as a claim or a volume, which needs its last binding.
+    pub(super) is_never_replaced: bool,
     /// `None` if it is never churn.
     pub(super) likeness: Option<Likeness>,
     /// `None` if the object is not wanted.
@@ -179,6 +182,7 @@ impl Removal {
             scopes: scopes_of(object).into(),
             owners: owners_of(object).into_iter().map(link).collect(),
             routine: Routine::of(object, sighting),
+            is_never_replaced: object.kind_for_rules().is(Rule::NeverReplaced),
             likeness: object.likeness(),
             wanted_object: None,
         }

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 
 use etcd_backup_contract::objects::Moment;
+use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::History;
 use jiff::Timestamp;
 
@@ -36,6 +37,10 @@ pub struct TakenBack {
     pub(crate) objects: HashMap<Id, AffectedObject>,
     /// The revision of the baseline of each object that was written in the period, and still exists.
     baselines: HashMap<Id, i64>,
+    /// The deleted objects that need a baseline but are not wanted, so their changes are unknown.
+    unwatched: HashSet<Id>,
+    /// The last moment before the period.
+    start: Moment,
     /// The first revision of the period.
     pub(crate) first: i64,
     /// The last revision of the period that the history has. All other objects are read at it.
@@ -62,6 +67,8 @@ pub(crate) struct AffectedObject {
     /// The contents that a deleted object may have now, so that replacing it loses no later change.
     /// There is none if the history has not seen it since its deletion.
     pub(crate) expected: Vec<u64>,
+    /// The causes of its further deletions, if it was created and deleted again.
+    pub(crate) later_causes: Vec<i64>,
 }
 
 /// What has happened to an object.
@@ -84,6 +91,13 @@ pub(crate) enum How {
 }
 
 impl AffectedObject {
+    fn incident(&self) -> Option<i64> {
+        match self.how {
+            How::Deleted { incident, .. } => Some(incident),
+            How::Changed | How::Lingering => None,
+        }
+    }
+
     pub(crate) fn was_changed_and_deleted(&self) -> bool {
         matches!(self.how, How::Deleted { was_changed, .. } if was_changed)
     }
@@ -119,19 +133,32 @@ impl Timeline {
             })
             .map(|judged| judged.removal.key)
             .collect();
+        let incidents_of_older: HashSet<i64> = objects
+            .iter()
+            .filter(|(key, _)| changes.get(*key).is_some_and(|changes| !changes.is_new))
+            .filter_map(|(_, affected)| affected.incident())
+            .collect();
         // A new object that was created once more has its last version at the end of the period,
-        // unless the earlier one was lost with its namespace or owner.
-        objects.retain(|key, _| {
+        // unless the earlier one was lost with its namespace, its owner or older objects.
+        objects.retain(|key, affected| {
             gone.contains(key)
                 || !returns_as_it_last_was(key)
                 || self.wanted.name.is_some()
                 || taken_along.contains(key)
+                || affected
+                    .incident()
+                    .is_some_and(|incident| incidents_of_older.contains(&incident))
         });
         let baselines = changes
             .iter()
             .filter(|(key, _)| !gone.contains(*key))
             .filter_map(|(key, changes)| Some((*key, changes.baseline?)))
             .collect();
+        let mut unwatched = HashSet::new();
+        if damage == Damage::DeletionsAndChanges {
+            unwatched = unwatched_among(&objects, &judgement);
+            unwatched.retain(|key| !changes.contains_key(key));
+        }
         let mut automation = judgement.automation;
         // A name has taken a steady writer's changes, so its later ones must go with them.
         automation.steady_writers.retain(|(key, _)| {
@@ -140,10 +167,12 @@ impl Timeline {
         automation
             .steady_writers
             .retain(|(_, manager)| Some(*manager) != changed_by);
-        self.add_changed(&mut objects, &changes, damage);
+        self.add_changed(&mut objects, &changes, damage, end);
         TakenBack {
             objects,
             baselines,
+            unwatched,
+            start: self.clock.moment(period.first - 1),
             first: period.first,
             end,
             end_time: self.clock.time_of(end),
@@ -161,6 +190,7 @@ impl Timeline {
             moment: self.clock.moment(revision),
             how,
             expected: Vec::new(),
+            later_causes: Vec::new(),
         }
     }
 
@@ -204,6 +234,8 @@ impl Timeline {
                             .unwrap_or(first),
                     };
                     objects.insert(removal.key, self.affected(began - 1, how));
+                } else if let Some(known) = objects.get_mut(&removal.key) {
+                    known.later_causes.push(began);
                 }
             } else if removal.began < Some(first) && last_seen >= first - 1 {
                 objects.insert(removal.key, self.affected(last_seen, How::Lingering));
@@ -240,6 +272,7 @@ impl Timeline {
         objects: &mut HashMap<Id, AffectedObject>,
         changes: &HashMap<Id, TakenChanges>,
         damage: Damage,
+        end: i64,
     ) {
         for (key, changes) in changes {
             let before_taken = changes.taken.first().map(|first| first.revision - 1);
@@ -247,9 +280,15 @@ impl Timeline {
                 continue;
             };
             if before_taken.is_some() {
+                // If a new object has been deleted since, it returns as it last was.
+                let read_at = if changes.is_new && damage == Damage::DeletionsAndChanges {
+                    end
+                } else {
+                    before
+                };
                 objects
                     .entry(*key)
-                    .or_insert_with(|| self.affected(before, How::Changed));
+                    .or_insert_with(|| self.affected(read_at, How::Changed));
             }
             if let Some(affected) = objects.get_mut(key)
                 && let How::Deleted { was_changed, .. } = &mut affected.how
@@ -264,6 +303,29 @@ impl Timeline {
             }
         }
     }
+}
+
+/// See [`TakenBack::unwatched`].
+fn unwatched_among(
+    objects: &HashMap<Id, AffectedObject>,
+    judgement: &Judgement<'_>,
+) -> HashSet<Id> {
+    judgement
+        .removals
+        .iter()
+        .map(|judged| judged.removal)
+        .filter(|removal| {
+            removal.wanted_object.is_none()
+                && !removal.is_never_replaced
+                && !removal.is_of_cluster()
+        })
+        .map(|removal| removal.key)
+        .filter(|key| {
+            objects
+                .get(key)
+                .is_some_and(|affected| affected.how != How::Lingering)
+        })
+        .collect()
 }
 
 /// The keys of the wanted objects that were deleted, and do not exist again at this revision.
@@ -326,9 +388,31 @@ impl TakenBack {
                 .any(AffectedObject::was_changed_and_deleted)
     }
 
+    /// Gives each unwatched object its version from before the period, or notes that it is new.
+    fn look_up_unwatched(&mut self, histories: &[Arc<History>]) -> Result<(), DataError> {
+        if self.unwatched.is_empty() {
+            return Ok(());
+        }
+        let older = Moments::new(histories.to_vec(), self.start.revision, [])?
+            .existing_among(&self.unwatched)?;
+        for (key, affected) in &mut self.objects {
+            if older.contains(key) {
+                affected.moment = self.start;
+            } else if self.unwatched.contains(key) {
+                self.changes.entry(*key).or_default().is_new = true;
+            }
+        }
+        Ok(())
+    }
+
     /// Reads each wanted object at its own moment. Together, the histories must reach all of the
     /// period, and the revision before it.
-    pub fn index(&self, histories: Vec<Arc<History>>, wanted: &Wanted) -> Result<Index, NoIndex> {
+    pub fn index(
+        &mut self,
+        histories: Vec<Arc<History>>,
+        wanted: &Wanted,
+    ) -> Result<Index, NoIndex> {
+        self.look_up_unwatched(&histories)?;
         let mut own = self.baselines.clone();
         own.extend(
             self.objects

@@ -8,7 +8,7 @@ use super::judgement::{JudgedChange, Relevance};
 use crate::decoding::metadata::REPLACER;
 use crate::index::ChangePlaces;
 use crate::kinds::table::Rule;
-use crate::manifest::edit::Meaning;
+use crate::manifest::edit::{Meaning, has_more_than_pauses};
 use crate::selection::wanted::Wanted;
 
 /// A change that is taken back.
@@ -38,6 +38,7 @@ pub(crate) struct TakenChanges {
     pub(crate) is_new: bool,
     /// Whether somebody other than an autoscaler has set its replicas.
     pub(crate) is_scaled: bool,
+
     /// The last revision at which it had its contents from the start of the period. The cluster's
     /// own bookkeeping, such as binding a claim, does not count as a change of these.
     pub(crate) baseline: Option<i64>,
@@ -89,6 +90,11 @@ impl TakenChanges {
                 .any(|judged| judged.kept.change.is_scaled_by_client()),
             ..Self::default()
         };
+        // Beside another change, a pause protects the repair. So it stays even if the object is named.
+        let takes_pauses = is_named
+            && !writes
+                .iter()
+                .any(|judged| matters(judged) && has_more_than_pauses(&judged.kept.change.fields));
         for judged in writes {
             let is_asked_for = judged.is_only_steady && wanted.changed_by.is_some();
             let is_spared = (judged.is_spared && !is_asked_for) || (is_new && matters(judged));
@@ -102,7 +108,7 @@ impl TakenChanges {
             } else if is_node || (matters(judged) && (is_named || !is_spared)) {
                 changes
                     .taken
-                    .extend(TakenChange::without_routine(judged, is_named));
+                    .extend(TakenChange::without_routine(judged, takes_pauses));
             }
         }
         changes
@@ -128,11 +134,11 @@ impl TakenChange {
         })
     }
 
-    fn without_routine(judged: &JudgedChange<'_>, is_named: bool) -> Option<Self> {
+    fn without_routine(judged: &JudgedChange<'_>, takes_pauses: bool) -> Option<Self> {
         let mut taken = Self::whole(judged)?;
         for field in &judged.kept.change.fields {
             if judged.autoscaling.is_routine(field)
-                || (field.meaning == Meaning::Suspension && !is_named)
+                || (field.meaning == Meaning::Suspension && !takes_pauses)
             {
                 taken.spared.insert(field.name.clone());
             } else if field.meaning == Meaning::ScalingToZero {

@@ -224,7 +224,7 @@ pub(crate) enum Caution {
     NotHelmsValues,
     #[error(
         "these fields still differ from the start of the time range, because they are pauses or \
-         look automated. To revert them, select the object with --name"
+         look automated. If --name does not revert one of them, set it with kubectl"
     )]
     FieldsLeft,
     #[error("these objects were both created and deleted in the time range, so they stay deleted")]

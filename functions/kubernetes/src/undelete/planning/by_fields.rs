@@ -12,7 +12,7 @@ use crate::decoding::stored::NoObject;
 use crate::index::ChangePlaces;
 use crate::json::{copy_fields, differences};
 use crate::kinds::table::Rule;
-use crate::manifest::edit::{LAST_APPLIED, REPLICAS, is_at_zero};
+use crate::manifest::edit::{LAST_APPLIED, Meaning, REPLICAS, has_more_than_pauses, is_at_zero};
 use crate::manifest::revert::{Changes, Conflict};
 use crate::timeline::{LaterChange, Likeness, TakenBack, TakenChanges};
 use crate::undelete::catalog::Catalog;
@@ -268,12 +268,14 @@ impl Reverter<'_> {
         // Storage drivers keep notes in claims and volumes, under names of their own.
         let is_of_storage =
             pair.served.is(Rule::NeverReplaced) && !catalog.is_requested_by_name_or_kind(pair.id);
+        let keeps_pauses = !of_period.taken.is_empty() || has_more_than_pauses(&later.fields);
         let mut spared = BTreeSet::new();
         for field in &later.fields {
             let is_of_others = period.changed_by.is_some()
                 && (field.is_removed || field.manager != period.changed_by);
             let is_spared = if catalog.is_requested_by_name(pair.id) {
                 period.automation.is_routine(later, field)
+                    || (keeps_pauses && field.meaning == Meaning::Suspension)
             } else {
                 of_period.is_new
                     || is_churn

@@ -12,7 +12,7 @@ use crate::json::{Versions, items, merge};
 use crate::kinds::identity::Kind;
 use crate::kinds::references::references;
 use crate::kinds::table::Rule;
-use crate::manifest::edit::{Meaning, changed_fields, id_of_manager};
+use crate::manifest::edit::{Meaning, changed_fields, has_more_than_pauses, id_of_manager};
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::outcome::{Obstacle, Outcome};
 use crate::undelete::replacement::{Extent, Replacement, Version, names_of_changed, names_owner};
@@ -159,8 +159,9 @@ impl Pair {
 
     /// With a time range, the stored version is the object's baseline.
     fn whole(&self, catalog: &Catalog) -> (Decided, FieldsLeft) {
-        let keeps_pauses = catalog.taken_back.is_some() && !catalog.is_requested_by_name(self.id);
         let edit = self.live.edit_since(&self.stored, &self.served);
+        let keeps_pauses = catalog.taken_back.is_some()
+            && (!catalog.is_requested_by_name(self.id) || has_more_than_pauses(&edit.fields));
         let (pauses, fields): (Vec<_>, Vec<_>) = edit
             .fields
             .into_iter()

@@ -12,9 +12,9 @@ use crate::undelete::outcome::{Outcome, SkipReason};
 /// What a plan restores so far, as far as strays depend on it.
 #[derive(Default)]
 pub(super) struct Restored {
-    /// The incidents from which it restores an older object. `None` stands for all deletions after
-    /// the end of the history.
-    incidents: BTreeSet<Option<i64>>,
+    /// The incidents from which it restores an older object. Nothing shows which deletions after
+    /// the end of the history belong together.
+    incidents: BTreeSet<i64>,
     strays: BTreeSet<ObjectId>,
 }
 
@@ -25,7 +25,7 @@ impl Restored {
             self.strays.insert(id);
         } else {
             self.incidents
-                .insert(deletion(catalog, id).map(|deletion| deletion.incident));
+                .extend(deletion(catalog, id).map(|deletion| deletion.incident));
         }
     }
 
@@ -67,7 +67,7 @@ impl Restored {
     ) -> Result<bool, Undecided> {
         let catalog = lookup.catalog;
         let own = deletion(catalog, id);
-        if self.incidents.contains(&own.map(|own| own.incident)) {
+        if own.is_some_and(|own| self.incidents.contains(&own.incident)) {
             return Ok(true);
         }
         for parent in parents(catalog, id) {
@@ -80,6 +80,9 @@ impl Restored {
             let took_it_along = match own {
                 Some(own) => {
                     deletion(catalog, parent).is_some_and(|of_parent| of_parent.cause == own.cause)
+                        || catalog
+                            .affected(parent)
+                            .is_some_and(|parent| parent.later_causes.contains(&own.cause))
                 }
                 None => lookup
                     .live(parent)?

@@ -177,7 +177,8 @@ impl Day {
         let earliest = inside.iter().find(|deed| deed.is_taken_back(overwrite));
         let first = if is_new && self.is_named && overwrite {
             inside
-                .last()
+                .iter()
+                .rfind(|deed| deed.is_deletion())
                 .filter(|deed| self.is_lost_with_an_older_object(deed, period))
         } else if self.is_named && !is_new {
             earliest

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::cluster::{object, owned, plain};
 use super::fields::{autoscaled, scale};
 use super::world::{World, between, since, with_value};
-use super::{in_a, named, names};
+use super::{in_a, named, names, only};
 use crate::Wanted;
 
 const HPA: &str = "HorizontalPodAutoscaler";
@@ -184,4 +184,107 @@ fn helm_rollback_is_not_suggested_if_it_would_overwrite_a_restored_value() {
             is_suggested
         );
     }
+}
+
+#[test]
+fn a_new_object_returns_with_a_namespace_that_was_deleted_twice() {
+    let mut world = World::overwriting(&[]);
+    let first = world.begin_deletion("a");
+    world.delete("a");
+    world.create(plain("Namespace a"));
+    world.create(with_value("Secret new", "last"));
+    world.wait(90);
+    world.begin_deletion("a");
+    world.delete("new");
+    world.delete("a");
+    world.back_up();
+    world.take_back(since(first), &in_a());
+    assert_eq!(world.value("new"), Some("last"));
+}
+
+#[test]
+fn deletions_after_the_history_are_not_one_incident() {
+    let mut world = World::overwriting(&[plain("ConfigMap older")]);
+    let first = world.create(plain("Secret stray"));
+    world.back_up();
+    world.delete("stray");
+    world.wait(90);
+    world.delete("older");
+    assert_eq!(
+        names(&world.take_back(since(first), &in_a()).created),
+        ["older"]
+    );
+}
+
+#[test]
+fn a_new_secret_that_was_lost_with_older_objects_replaces_a_generated_one() {
+    let mut world = World::overwriting(&[plain("Secret older")]);
+    let first = world.create(with_value("Secret new", "real"));
+    world.wait(90);
+    world.delete("new");
+    world.delete("older");
+    world.create(with_value("Secret new", "generated"));
+    world.back_up();
+    world.take_back(since(first), &in_a());
+    assert_eq!(world.value("new"), Some("real"));
+}
+
+#[test]
+fn a_named_object_keeps_the_pause_that_protects_its_repair() {
+    let pause = json!({"kustomize.toolkit.fluxcd.io/reconcile": "disabled"});
+    for is_in_history in [true, false] {
+        let mut world = World::overwriting(&[with_value("ConfigMap web", "good")]);
+        let first = world.edit("web", "v", "bad", "kustomize-controller");
+        world.back_up();
+        world.set("web", &[("metadata.labels", pause.clone())], "kubectl");
+        if is_in_history {
+            world.back_up();
+        }
+        world.take_back(since(first), &named("web"));
+        assert_eq!(world.value("web"), Some("good"));
+        assert_eq!(world.field("web", "metadata.labels"), pause);
+    }
+}
+
+#[test]
+fn a_removed_protection_is_restored() {
+    let protection = json!({"kustomize.toolkit.fluxcd.io/prune": "disabled"});
+    let mut secret = plain("Secret db");
+    secret["metadata"]["labels"] = protection.clone();
+    let mut world = World::overwriting(&[secret]);
+    let first = world.set("db", &[("metadata.labels", json!({}))], "kubectl");
+    world.back_up();
+    world.take_back(since(first), &in_a());
+    assert_eq!(world.field("db", "metadata.labels"), protection);
+}
+
+#[test]
+fn the_rules_cover_objects_that_only_come_along() {
+    let mut world = World::overwriting(&[with_value("ConfigMap older", "good")]);
+    let first = world.edit("older", "v", "bad", "kubectl");
+    world.create(with_value("ConfigMap stray", "bad"));
+    world.create(with_value("Secret new", "last"));
+    world.delete("stray");
+    world.wait(90);
+    world.begin_deletion("a");
+    for name in ["older", "new", "a"] {
+        world.delete(name);
+    }
+    world.back_up();
+    world.take_back(since(first), &only("Namespace"));
+    assert_eq!(
+        ["older", "new", "stray"].map(|name| world.value(name)),
+        [Some("good"), Some("last"), None]
+    );
+}
+
+#[test]
+fn a_named_new_object_returns_as_it_last_was() {
+    let mut world = World::overwriting(&[]);
+    let first = world.create(with_value("Secret new", "empty"));
+    world.edit("new", "v", "filled", "kubectl");
+    world.back_up();
+    world.delete("new");
+    world.take_back(since(first), &named("new"));
+    assert_eq!(world.value("new"), Some("filled"));
 }

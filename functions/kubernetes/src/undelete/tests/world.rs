@@ -248,7 +248,7 @@ impl World {
     }
 
     pub(super) fn plan(&self, period: Revisions, damage: Damage, wanted: &Wanted) -> Plan {
-        let taken_back = self.timeline(wanted).taken_back(period, damage);
+        let mut taken_back = self.timeline(wanted).taken_back(period, damage);
         let index = taken_back.index(self.periods(), wanted).unwrap();
         self.cluster.plan_of(index, Some(taken_back))
     }

@@ -61,7 +61,7 @@ impl HistoryPart {
         damage: Damage,
         wanted: &Wanted,
     ) -> Result<(Read, TakenBack), ObjectsError> {
-        let taken_back = self.timeline.taken_back(revisions, damage);
+        let mut taken_back = self.timeline.taken_back(revisions, damage);
         let periods = self.periods.iter();
         let histories = periods.map(|period| Arc::clone(&period.history)).collect();
         let wanted = wanted.clone();
