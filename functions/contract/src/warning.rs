@@ -15,223 +15,160 @@ pub const UNREAD_VOLUMES: &str = "The attached volumes are new and have not been
 explained! {
     /// What a warning is about.
     pub enum WarningType {
-    /// The response lacks some information, because AWS did not return that information, because
-    /// the information could not be read, or because the response would have been too long.
+    /// The response omits information that was unavailable or did not fit.
     AnswerIncomplete = "AnswerIncomplete" =>
-        "Try again, or grant the permission that the message names. If the response was too long, \
-         ask for a single etcd cluster",
-    /// The run could not send its event to EventBridge, or could not write its metrics. The run's
-    /// actual work is not affected.
+        "Retry, grant the missing permission, or request a single etcd cluster",
+    /// The EventBridge event or the metrics were not published. The run is otherwise unaffected.
     EventNotSent = "EventNotSent" =>
-        "Check that the event bus exists, and that the function may send events to it",
-    /// No volumes or no recovery points were found where some were expected. The message says so if
-    /// there are snapshots that [do not count](backup.md#which-snapshots-count), or if a cluster
-    /// exists whose name is spelt slightly differently.
+        "Check that the event bus exists and the function may publish to it",
+    /// Expected volumes or [usable recovery points](backup.md#which-snapshots-count) are missing.
     NotFound = "NotFound" =>
-        "Follow the instructions in the message, and check the cluster name and region. If you \
-         deleted the etcd cluster intentionally, [accept the \
+        "Check the cluster name and region. If you deleted the cluster, [accept the \
          deletion](backup.md#a-deleted-cluster)",
-    /// The tags of some volumes do not say clearly which cluster or member each volume belongs to.
-    VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags that the message names",
-    /// A member has a different volume than in earlier recovery points. The new volume may be
-    /// blank, because kops creates a blank volume for a member that has none.
+    /// A volume's tags do not clearly identify its cluster or member.
+    VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags",
+    /// A member has a new volume, possibly a blank one created by kops.
     VolumeReplaced = "VolumeReplaced" =>
-        "Check that the new volume has etcd's data. If it does not, do what the message says: \
-         [replace the member](../repairs.md#one-of-three-members-is-lost), or [recover the \
-         cluster](../recover.md)",
-    /// An etcd cluster has a new cluster id or has lost writes, although this tool restored no
-    /// volumes. The cause can be one of these: etcd-manager has restored one of its own backups;
-    /// such a restore has failed; or all volumes were lost, kops has created blank ones, and
-    /// etcd-manager has started a new etcd on them.
+        "If it lacks etcd's data, [replace the member](../repairs.md#one-of-three-members-is-lost) \
+         or [recover](../recover.md), as the message advises",
+    /// etcd has a new cluster ID or has lost writes, without a volume restore. etcd-manager ran or
+    /// attempted its own restore, or started on blank volumes.
     DataReplaced = "DataReplaced" =>
-        "If you did not intend this, [restore the old \
-         data](../restore.md#etcd-is-empty-or-has-old-data)",
-    /// A snapshot has this tool's tags, but [fails a check of its
-    /// origin](backup.md#which-snapshots-count). It does not count as a backup, and `backup` does
-    /// not delete it.
+        "If unintended, [restore the old data](../restore.md#etcd-is-empty-or-has-old-data)",
+    /// A snapshot with this tool's tags is [untrusted](backup.md#which-snapshots-count). It is
+    /// ignored and never pruned.
     SnapshotDoubtful = "SnapshotDoubtful" =>
-        "Find out [who changed the snapshot](../security.md#if-your-cluster-is-taken-over), or \
-         whether [automation in your account copied kops' tags from the volume to the \
-         snapshot](../security.md#snapshots-with-kops-tags)",
-    /// There are recovery points that version 0.1 took. They do not count as backups until you
-    /// migrate them.
-    MigrationNeeded = "MigrationNeeded" =>
-        "[Send the event that migrates them](../upgrade.md#from-01)",
+        "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether \
+         [automation copied kops' tags to it](../security.md#snapshots-with-kops-tags)",
+    /// Version 0.1 recovery points are ignored until migrated.
+    MigrationNeeded = "MigrationNeeded" => "[Migrate them](../upgrade.md#from-01)",
     /// EC2 could not complete a snapshot.
     SnapshotFailed = "SnapshotFailed" =>
-        "Fix the cause, often a KMS key problem. Later `backup` runs take new snapshots",
-    /// You asked `backup` to pin the recovery point with `keep`, but one of the point's snapshots
-    /// existed before this run, and `backup` did not pin that snapshot.
-    SnapshotNotPinned = "SnapshotNotPinned" =>
-        "Add the `etcd-backup/keep` tag to that snapshot manually",
-    /// More time than `MAX_SKEW` passed between the first and the last snapshot of a recovery
-    /// point. The usual cause is that a run of `backup` could not take one of the snapshots, and a
-    /// retry took that snapshot later.
-    PointSkewed = "PointSkewed" =>
-        "Nothing, unless the next recovery point has this warning too",
-    /// A snapshot or a restored volume did not get all custom tags of the original volume, because
-    /// EC2 allows at most 50 tags on a snapshot or a volume.
+        "Fix the cause, often the KMS key. Later runs take new snapshots",
+    /// `keep` did not pin a snapshot that existed before this run.
+    SnapshotNotPinned = "SnapshotNotPinned" => "Add the `etcd-backup/keep` tag manually",
+    /// A recovery point's snapshots are more than `MAX_SKEW` apart, usually after a retry.
+    PointSkewed = "PointSkewed" => "Nothing, unless it recurs",
+    /// Some custom tags were not copied because of EC2's 50-tag limit.
     LabelsLeftOut = "LabelsLeftOut" =>
-        "Remove unneeded custom tags from the original volume. On a restored volume, add the \
-         missing tags manually, but only once you are sure that you will not undo the restore: an \
-         undo needs room to add its own tags",
-    /// EC2 refused to write or to remove custom tags of a snapshot or a volume. The usual cause is
-    /// a [policy of your AWS organisation](../deploy.md#accounts-that-require-tags).
-    LabelsRefused = "LabelsRefused" =>
-        "Fix the tag or the policy. If you need the missing custom tags, add them manually",
-    /// A parameter of the stack for pruning or for extra tags is wrong. The function has
-    /// [worked without it](backup.md#a-wrong-setting).
-    SettingIgnored = "SettingIgnored" => "Correct the parameter that the message names",
-    /// `backup` is not deleting old recovery points at present. The message says why.
-    PruningPaused = "PruningPaused" =>
-        "Fix the cause given in the message. Until then, old snapshots accumulate and cost money",
+        "Remove unneeded tags from the original volume. Tag a restored volume only after ruling \
+         out an undo, which needs room for its own tags",
+    /// EC2 refused to write or remove custom tags, usually because of an [organization
+    /// policy](../deploy.md#accounts-that-require-tags).
+    LabelsRefused = "LabelsRefused" => "Fix the tag or policy, and add missing tags manually",
+    /// An invalid pruning or tagging parameter was [ignored](backup.md#a-wrong-setting).
+    SettingIgnored = "SettingIgnored" => "Correct the parameter",
+    /// `backup` is not deleting old recovery points, so storage costs grow.
+    PruningPaused = "PruningPaused" => "Fix the reported cause",
     /// EC2 refused to delete a snapshot, for example because an AMI uses it.
     DeletionRefused = "DeletionRefused" =>
-        "Remove whatever uses the snapshot. The next `backup` run retries the deletion. If it is \
-         a temporary snapshot from `recover`, delete it manually",
-    /// A restore or a recovery has begun and is not finished.
-    RestoreUnderWay = "RestoreUnderWay" =>
-        "Finish it or undo it. The message says how",
-    /// A recovery has a side effect on nodes. Either a launch template has changed, so the new
-    /// control-plane nodes will differ from the old ones. Or Karpenter will terminate each node
-    /// that it has launched and that is missing from the restored etcd data.
-    NodesAffected = "NodesAffected" =>
-        "Read the message before you confirm the recovery",
-    /// A control-plane Auto Scaling group is failing to launch a node, so the recovery may end
-    /// without new nodes.
+        "Remove the dependency, and `backup` will retry. Delete temporary snapshots from `recover` \
+         manually",
+    /// A restore or recovery is unfinished.
+    RestoreUnderWay = "RestoreUnderWay" => "Finish or undo it",
+    /// New control-plane nodes will use a changed launch template, or Karpenter will terminate its
+    /// nodes that are missing from the restored data.
+    NodesAffected = "NodesAffected" => "Review before confirming",
+    /// A control-plane Auto Scaling group cannot launch nodes, so the recovery may end without
+    /// them.
     LaunchesFailing = "LaunchesFailing" =>
-        "Fix the cause that the message quotes. The group retries automatically",
-    /// etcd-manager runs etcd, but `Store` has none of its backups, so the wrong store may have
-    /// been checked.
+        "Fix the reported cause. The group retries automatically",
+    /// etcd-manager is in use, but `Store` has none of its backups.
     StoreMayBeWrong = "StoreMayBeWrong" =>
-        "Set `Store` to etcd-manager's own store. Use `ExportStore` for a separate export bucket",
-    /// The spec in etcd-manager's store names a newer version of etcd than the one that wrote the
-    /// recovery point, so etcd-manager will upgrade the restored data.
+        "Point `Store` to etcd-manager's backup store. Use `ExportStore` for a separate export \
+         bucket",
+    /// etcd-manager will upgrade the restored data to the newer etcd version in its spec.
     EtcdWillUpgrade = "EtcdWillUpgrade" =>
-        "Nothing, if you want the newer version. Otherwise [revert the etcd version before you \
-         recover](../recover.md#after-a-failed-upgrade-of-etcd)",
-    /// Your AWS credentials expire soon, and the control-plane nodes stay down if that happens while
-    /// `recover` has stopped them.
-    CredentialsExpire = "CredentialsExpire" =>
-        "Renew the credentials before you confirm the recovery",
-    /// EC2's status checks could not be read, so an impaired volume, node or zone would go unnoticed.
+        "If unwanted, [revert the version first](../recover.md#after-a-failed-upgrade-of-etcd)",
+    /// Your AWS credentials could expire during the recovery, leaving the control plane down.
+    CredentialsExpire = "CredentialsExpire" => "Renew them before confirming",
+    /// EC2 status checks were unreadable, so an impaired volume, node or zone would go unnoticed.
     StatusChecksUnknown = "StatusChecksUnknown" =>
-        "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus` in your IAM policy. If \
-         the warning came from a Lambda function, update the stack",
-    /// A member's volume is attached to no node, and its Auto Scaling group was not found or could
-    /// not be read. So it is not known whether that node is stopped, or is only being replaced.
+        "Update the stack. For the CLI, allow `ec2:DescribeVolumeStatus` and \
+         `ec2:DescribeInstanceStatus`",
+    /// A member's volume is detached, and its Auto Scaling group is missing or unreadable. The node
+    /// may be stopped or being replaced.
     GroupsUnknown = "GroupsUnknown" =>
-        "Check that the control-plane nodes are running. Allow \
-         `autoscaling:DescribeAutoScalingGroups` in your IAM policy. If the warning came from a \
-         Lambda function, update the stack",
-    /// etcd has removed a member, and kops has left its volume. The volume still gets snapshots. A
-    /// restore omits that member, and retires the volume.
+        "Check that the nodes are running. Update the stack or, for the CLI, allow \
+         `autoscaling:DescribeAutoScalingGroups`",
+    /// A removed member's volume is still being backed up. A restore omits the member and retires
+    /// the volume.
     VolumeLeftOver = "VolumeLeftOver" =>
-        "[Delete the volume](../repairs.md#members-were-removed) when you no longer need it",
-    /// A member's raft log did not grow between two recovery points, while the logs of the other
-    /// members did. This means that the member's etcd is not running.
-    MemberStalled = "MemberStalled" =>
-        "Run `etcd-backup status --verbose`, which says how to repair or replace the member",
-    /// etcd has so many voters without a volume that its members cannot elect a leader. The usual
-    /// cause is a membership change that stopped halfway.
+        "[Delete the volume](../repairs.md#members-were-removed) when no longer needed",
+    /// A member is not running: only the others' Raft logs grew between two recovery points.
+    MemberStalled = "MemberStalled" => "Follow the steps in `etcd-backup status --verbose`",
+    /// Too many voters lack a volume to elect a leader, usually after an interrupted membership
+    /// change.
     VotersMissing = "VotersMissing" =>
         "[Finish the change, or restore an earlier point](../repairs.md#voters-are-missing)",
-    /// No member of `main` has written for at least an hour, although the volumes are attached.
-    NoProgress = "NoProgress" => "[Read etcd's log](../repairs.md#etcd-has-stopped-writing)",
-    /// New, attached volumes count as blank only because `verify` has not read them. A working etcd
-    /// may be running on them.
+    /// `main` has not written for at least an hour, although its volumes are attached.
+    NoProgress = "NoProgress" => "[Check etcd's log](../repairs.md#etcd-has-stopped-writing)",
+    /// New, attached volumes are assumed blank only because they are unverified.
     VolumesUnread = "VolumesUnread" =>
         "If the cluster works and has its objects, take a backup instead of recovering",
-    /// The requested time is in the future, so it selects the newest recovery point.
-    TimeInFuture = "TimeInFuture" => "Specify the time in UTC, or with a UTC offset",
-    /// `recover --undo` cannot bring everything back, or has a side effect. For example, once you
-    /// begin a new recovery, you can no longer undo the previous recovery.
-    UndoLimited = "UndoLimited" =>
-        "Read the message before you confirm",
-    /// The recovery, or its undo, had already ended before you ran this command. The command only
-    /// reported the result.
+    /// The requested time is in the future, which selects the latest recovery point.
+    TimeInFuture = "TimeInFuture" => "Use UTC or include an offset",
+    /// `recover --undo` cannot revert everything, or has a side effect. For example, a new recovery
+    /// prevents undoing the previous one.
+    UndoLimited = "UndoLimited" => "Review before confirming",
+    /// The recovery or undo had already ended.
     AlreadyEnded = "AlreadyEnded" => "Nothing",
-    /// A snapshot or a backup in the store was not read, so it is not known whether it is sound.
+    /// A snapshot or a backup in the store was not verified.
     NotExamined = "NotExamined" =>
-        "Fix the cause given in the message. If the run just ran out of time, the next run \
-         continues the work",
-    /// `verify` did not write its new verdict into the snapshot's tag, so the tag has an older
-    /// verdict or none.
+        "Fix the reported cause. If time ran out, the next run continues",
+    /// `verify` did not update the snapshot's verdict tag.
     VerdictNotWritten = "VerdictNotWritten" =>
-        "If a permission was missing, grant it. If the tag still says `corrupt`, verify the \
-         snapshot again with `deep`, because only such a run replaces that verdict",
-    /// `verify` gave a snapshot the [verdict](verify.md#verdicts) `corrupt`, `degraded` or
-    /// `unsupported`.
-    SnapshotNotOk = "SnapshotNotOk" =>
-        "Use another recovery point or member if you can",
-    /// The members of a recovery point [must not be restored
+        "Grant any missing permission. Only a `deep` run replaces a `corrupt` verdict",
+    /// A snapshot's [verdict](verify.md#verdicts) is `corrupt`, `degraded` or `unsupported`.
+    SnapshotNotOk = "SnapshotNotOk" => "Prefer another recovery point or member",
+    /// A recovery point's members [must not be restored
     /// together](verify.md#can-the-members-be-restored-together).
     MembersContradict = "MembersContradict" =>
-        "Choose another recovery point, or send one of the events in the message",
-    /// The tool chose a recovery point that is not the newest one, or a member that may not have
-    /// the newest data. The message says why.
+        "Choose another point, or send an event from the message",
+    /// The selected recovery point or member may not have the latest data.
     NewerPointPassedOver = "NewerPointPassedOver" =>
-        "If you want a newer point, send the event in the message if there is one, or name the \
-         point by its time",
-    /// The request would have been [refused](errors.md), but an `allow_…` field in your event
-    /// overrides the refusal.
-    RefusalOverridden = "RefusalOverridden" =>
-        "Review the risk described in the message before you apply the plan",
-    /// EC2 would refuse one of the calls that are needed to apply this plan. Nothing has been
-    /// changed.
-    ApplyWouldFail = "ApplyWouldFail" => "Fix the cause given in the message, such as an IAM \
-                                          policy or an EC2 quota, then plan again",
-    /// A restored volume differs from the old volume in its size, its encryption, its zone or its
-    /// `Name` tag.
+        "To use a newer point, send the message's event or specify the point's time",
+    /// An `allow_…` field overrode a [refusal](errors.md).
+    RefusalOverridden = "RefusalOverridden" => "Review the risk before applying",
+    /// EC2 would reject a call in this plan.
+    ApplyWouldFail = "ApplyWouldFail" =>
+        "Fix the cause, such as an IAM policy or quota, and plan again",
+    /// A restored volume has a different size, encryption, zone or `Name` tag.
     NewVolumeDiffers = "NewVolumeDiffers" =>
-        "Change the kops cluster spec as the message says, before you next run `kops update \
-         cluster`",
-    /// The recovery point has a different set of members than the cluster has today. The restore
-    /// retires the volumes of all members that are not part of the recovery point.
+        "Update the cluster spec before the next `kops update cluster`",
+    /// The membership has changed. The restore retires the volumes of members that are not in the
+    /// recovery point.
     MembersChanged = "MembersChanged" =>
-        "[Change the kops cluster spec](../restore.md#the-members-have-changed) as the message \
-         says",
-    /// kops, etcd-manager or kops' older program protokube would not use the restored volumes as
-    /// intended.
-    VolumesNotAccepted = "VolumesNotAccepted" =>
-        "See `acceptance` in the response, which says what each program would do",
-    /// Some Kubernetes objects were left out of the response.
-    ObjectsLeftOut = "ObjectsLeftOut" =>
-        "If you need these objects, ask for them as the message says",
-    /// An object or its history could not be read completely, or the object comes back without
-    /// something that belonged to it.
-    ObjectsIncomplete = "ObjectsIncomplete" =>
-        "Read the message, and check the object before you apply it",
-    /// A recovery continues from a member that has survived. But it cannot use the volume of another
-    /// member, or that member's snapshot in the recovery point.
-    MemberPassedOver = "MemberPassedOver" =>
-        "If the member does not get a volume, replace it after the recovery",
-    /// etcd-manager's store has a backup with newer data than those that a recovery brings back.
+        "[Update the cluster spec](../restore.md#the-members-have-changed)",
+    /// kops, etcd-manager or protokube would not use the restored volumes as intended.
+    VolumesNotAccepted = "VolumesNotAccepted" => "See `acceptance` in the response",
+    /// The response omits some Kubernetes objects.
+    ObjectsLeftOut = "ObjectsLeftOut" => "Request them as the message describes",
+    /// An object or its history was only partly read, or the object is only partly restored.
+    ObjectsIncomplete = "ObjectsIncomplete" => "Check the object before applying it",
+    /// A recovery from a survivor cannot use another member's volume or snapshot.
+    MemberPassedOver = "MemberPassedOver" => "If that member gets no volume, replace it afterward",
+    /// etcd-manager has a backup with newer data than the recovery restores.
     NewerBackup = "NewerBackup" =>
-        "First copy the backup with the command in the message. Then let the recovery finish. Its \
-         result includes the commands to restore that backup",
-    /// The restore, the recovery or the undo discards writes that are newer than the restored data.
+        "First copy it with the message's command. Let the recovery finish: its result shows how \
+         to restore the backup",
+    /// The restore, recovery or undo discards newer writes.
     WritesLost = "WritesLost" =>
-        "If you may need those writes later, first take a recovery point with `etcd-backup backup \
-         --keep`. After a loss, `recover` snapshots each surviving member automatically",
-    /// One of the backups that etcd-manager makes itself is missing, incomplete, damaged, or much
-    /// smaller than etcd-manager's earlier backups.
+        "To save them, first run `etcd-backup backup --keep`. After a loss, `recover` snapshots \
+         the survivors automatically",
+    /// One of etcd-manager's own backups is missing, incomplete, damaged or unusually small.
     StoreBackupUnsound = "StoreBackupUnsound" =>
-        "Look for the cause in etcd-manager's log. Until its backups are usable again, rely on \
-         this tool's recovery points",
-    /// A restore command waits in etcd-manager's store, or the store has a spec and lacks
-    /// `control/etcd-cluster-created`. Either makes etcd-manager discard etcd's data.
+        "Check etcd-manager's log. Rely on recovery points meanwhile",
+    /// etcd-manager will discard etcd's data: its store has a pending restore command, or a spec
+    /// without `control/etcd-cluster-created`.
     StoreEndangersData = "StoreEndangersData" =>
-        "Unless somebody is restoring a backup or creating the cluster right now, [correct the \
+        "Unless a restore or cluster creation is in progress, [fix the \
          store](../restore.md#what-destroys-a-healthy-etcd-cluster) before a control-plane node \
          starts",
-    /// `status` could not list etcd-manager's store, so a restore command could wait there
-    /// unnoticed.
-    StoreUnknown = "StoreUnknown" =>
-        "Check `--store`, and allow `s3:ListBucket` for the stores in your IAM policy",
-    /// etcd-manager can restore the backup only if a condition is met, which the message names.
-    EtcdManagerNeeds = "EtcdManagerNeeds" =>
-        "Make sure that the condition is met before you apply the plan",
+    /// `status` could not check the backup store for pending restore commands.
+    StoreUnknown = "StoreUnknown" => "Check `--store`, and allow `s3:ListBucket`",
+    /// etcd-manager can restore the backup only under the condition in the message.
+    EtcdManagerNeeds = "EtcdManagerNeeds" => "Check the condition before applying",
     }
 }
 
