@@ -6,76 +6,63 @@ event! {
     /// A request to `objects`. docs/reference/objects.md says which fields belong together, and
     /// lists their defaults.
     pub struct Event {
-        /// What to do: `get`, `diff`, `find`, `list` or `log`.
+        /// The operation: `get`, `diff`, `find`, `list` or `log`.
         mode: Mode = Value(Mode::List.name()),
-        /// The name of the kops cluster.
+        /// The kops cluster name.
         cluster: String = Described("required, unless you give a `snapshot`"),
-        /// The name of the etcd cluster. kops keeps Kubernetes' Events in `events`, and all other
-        /// objects in `main`.
+        /// The etcd cluster name. kops stores Kubernetes Events in `events`.
         etcd_cluster: String = Value(defaults::ETCD_CLUSTER),
-        /// The time of the recovery point to read, or `latest` for the newest point that can be
-        /// read.
+        /// The recovery point time, or `latest` for the latest readable point.
         recovery_point: String = Value(defaults::LATEST),
-        /// Reads this snapshot instead of a recovery point. `backup` must have taken the snapshot
-        /// in this account.
+        /// A snapshot to read instead of a recovery point. `backup` must have taken it in this
+        /// account.
         snapshot: String,
-        /// Reads the objects as they were at this time, to the second. The time may lie between two
-        /// recovery points, because `objects`
-        /// [replays etcd's write-ahead log](undelete.md#the-history) from the snapshots. Use
-        /// this field instead of `recovery_point`.
+        /// A time in [the history](undelete.md#the-history) to read, to the second. Replaces
+        /// `recovery_point`.
         as_of: String,
-        /// Reads the objects as they were at this revision of etcd. The revision may lie between
-        /// two recovery points, and etcd may have compacted it since, because `objects`
-        /// [replays etcd's write-ahead log](undelete.md#the-history) from the snapshots. Use
-        /// this field instead of `recovery_point`.
+        /// An etcd revision in [the history](undelete.md#the-history) to read, even if compacted.
+        /// Replaces `recovery_point`.
         revision: u64,
-        /// Selects only the objects in this namespace, and the Namespace object itself.
+        /// Selects this namespace and its objects.
         namespace: String = Described("all"),
-        /// Selects the objects in several namespaces, and the Namespace objects themselves. Use
-        /// this field instead of `namespace`.
+        /// Selects several namespaces. Replaces `namespace`.
         namespaces: Vec<String>,
-        /// Selects only objects of these kinds, written as for kubectl: `Deployment`,
-        /// `deployments.apps` or `deploy,svc`. For a custom resource, use one of the names that its
-        /// CRD defines.
+        /// Selects kinds, as in kubectl: `Deployment`, `deployments.apps` or `deploy,svc`.
         kind: String = Described("all"),
-        /// Selects only objects with this name.
+        /// Selects objects with this name.
         name: String = Described("all"),
-        /// Selects only objects whose labels match this selector, written as for `kubectl -l`:
-        /// `app=shop,tier!=cache`.
+        /// A label selector, such as `app=shop,tier!=cache`.
         selector: String = Described("all"),
-        /// Leaves out these kinds or single objects. Write each as `KIND` or `KIND/NAME`, for
-        /// example `secret` or `cm/settings`.
+        /// Kinds or objects to omit, such as `secret` or `cm/settings`.
         exclude: Vec<String>,
-        /// The value of the API server's flag `--etcd-prefix`, such as `/registry`. You need this
-        /// field only if several API servers with different prefixes share the etcd.
+        /// The API server's `--etcd-prefix`. Required only if the database has several prefixes.
         etcd_prefix: String = Described("the only prefix in the database"),
-        /// Also returns Secrets, with their contents.
+        /// Includes Secrets and their contents.
         secrets: bool = Switch(false),
-        /// Returns all objects exactly as etcd stored them. By default, `objects` leaves out the
-        /// objects and fields that Kubernetes creates by itself, so that `kubectl apply` accepts
-        /// the result.
+        /// Returns objects as stored, including the generated objects and fields normally omitted
+        /// for `kubectl apply`.
         as_stored: bool = Switch(false),
         /// For `diff`: the recovery point to compare with.
         to: String,
         /// For `diff`: the snapshot to compare with.
         to_snapshot: String,
-        /// For `diff`: compares with the objects as they were at this time, to the second.
+        /// For `diff`: the time to compare with.
         to_as_of: String,
-        /// For `diff`: compares with the objects as they were at this revision of etcd.
+        /// For `diff`: the revision to compare with.
         to_revision: u64,
-        /// For `log`: shows only what has happened since this time.
+        /// For `log`: the start of the time range.
         since: String = Described("24 hours before `until`"),
-        /// For `log`: shows only what has happened up to this time.
+        /// For `log`: the end of the time range.
         until: String = Described("now"),
-        /// For `log`: shows only the changes of this field manager, such as `kubectl-edit`.
+        /// For `log`: selects one field manager, such as `kubectl-edit`.
         changed_by: String = Described("all"),
-        /// For `find`: searches only the recovery points before this time.
+        /// For `find`: searches recovery points before this time.
         before: String = Described("now"),
     }
 }
 
 names! {
-    /// What to do: `get`, `diff`, `find`, `list` or `log`.
+    /// The operation: `get`, `diff`, `find`, `list` or `log`.
     pub enum Mode {
         /// The objects, ready for `kubectl apply`.
         Get = "get",
