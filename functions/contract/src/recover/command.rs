@@ -17,23 +17,22 @@ pub struct Recover {
     /// The etcd clusters, separated by commas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd_cluster: Option<String>,
-    /// The time to go back to.
+    /// The point in time to roll back to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
     /// How fast EBS loads the blocks of the new volumes, in MiB/s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initialization_rate: Option<u32>,
-    /// Whether an etcd cluster that has its volumes goes back in time.
+    /// Whether to replace existing volumes, to roll etcd back.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
-    /// Whether a new recovery begins although the last one has just ended, or although its etcd
-    /// elects no leader.
+    /// Whether to start a new recovery even if the last one just ended or elected no leader.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub again: bool,
-    /// Whether the last recovery is taken back.
+    /// Whether to undo the last recovery.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub undo: bool,
-    /// Whether etcd-manager's store is left unchecked.
+    /// Whether to skip checking etcd-manager's backup store.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub skip_store_check: bool,
     /// Whether working nodes are stopped although a group is failing to launch new ones.

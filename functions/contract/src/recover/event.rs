@@ -1,46 +1,43 @@
-//! The event of the function `recover`.
+//! The event of the `recover` function.
 
 use super::command::Recover;
 
 event! {
     /// A request to `recover`. Without `id` and `follow`, it only plans.
     pub struct Event {
-        /// The name of the kops cluster.
+        /// The kops cluster name.
         cluster: String = Described("the only cluster"),
         /// The etcd clusters to restore, separated by commas.
         etcd_cluster: String = Described("all that are lost; with `replace`, `main`"),
-        /// Uses the last recovery point at or before this time, such as `2026-12-25 19:00` or
-        /// `2h ago`. A time without an offset is in UTC.
-        at: String = Described("the data of a survivor, or else the newest point"),
+        /// Uses the latest recovery point at or before this time, such as `2026-12-25 19:00` or `2h
+        /// ago`. The default time zone is UTC.
+        at: String = Described("a survivor's data, or else the latest point"),
         /// Replaces existing volumes, to roll etcd back.
         replace: bool = Switch(false),
-        /// Begins a new recovery even though the last one ended less than an hour ago, stopped
-        /// before it had its new volumes, or restored an etcd that does not start.
+        /// Starts a new recovery even if the last one ended less than an hour ago, stopped before
+        /// it had new volumes, or restored an etcd that does not start.
         again: bool = Switch(false),
         /// Plans the undo of the last recovery.
         undo: bool = Switch(false),
-        /// Takes no probe, and returns no `apply`.
+        /// Plans without taking temporary snapshots or returning an `apply` event.
         dry_run: bool = Switch(false),
-        /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300
-        /// MiB/s. AWS charges a fee for it.
+        /// Initializes the new volumes at this rate, from 100 to 300 MiB/s. AWS charges for this.
         initialization_rate: u32 = Described("none"),
-        /// Skips the check of etcd-manager's store. This is dangerous: a wrong file in the store
-        /// makes etcd-manager destroy the restored data.
+        /// Skips checking etcd-manager's backup store. Dangerous: a wrong file there makes
+        /// etcd-manager destroy the restored data.
         skip_store_check: bool = Switch(false),
-        /// Stops a control plane that has quorum even though one of its Auto Scaling groups is
-        /// failing to launch a node. New nodes may then not start.
+        /// Stops a control plane that has quorum even if an Auto Scaling group is failing to launch
+        /// nodes. New nodes might not start.
         allow_launch_failures: bool = Switch(false),
-        /// The ARN of an execution. The response says how far it is, or how it has ended.
+        /// Reports the progress or result of the execution with this ARN.
         follow: String,
-        /// Only in an `apply` or a `then`: the id of the plan, which a new recovery takes over.
+        /// Set in `apply` and `then`: the plan ID, which a new recovery inherits.
         id: String,
-        /// Only in an `apply` or a `then`: a digest of the plan, by which the function notices
-        /// whether anything has changed.
+        /// Set in `apply` and `then`: a digest that detects changes to the plan.
         plan: String,
-        /// Only in an `apply` or a `then`: what the function has found out so far, packed. It has
-        /// no keys or values of etcd.
+        /// Set in `apply` and `then`: encoded findings, without etcd keys or values.
         known: String,
-        /// Only in a `then`: how far the execution has come, packed.
+        /// Set in `then`: the execution's encoded progress.
         step: String,
     }
 }
