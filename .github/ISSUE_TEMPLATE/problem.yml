@@ -1,19 +1,19 @@
-name: Something goes wrong
-description: A backup, restore, verification or export does not do what you expect
+name: Bug report
+description: A backup, restore, verification or export does not work as expected
 body:
   - type: markdown
     attributes:
       value: |
-        **Is etcd down right now?** Do not wait for an answer here: follow docs/status.md.
+        **Is etcd down right now?** Do not wait for a reply. Follow docs/status.md.
 
-        **Could somebody exploit it?** Report it privately, as SECURITY.md says.
+        **Is this a vulnerability?** Report it privately, as described in SECURITY.md.
 
-        Never paste credentials, or anything that was stored in etcd. Answers and logs name clusters, volumes, snapshots and
-        your AWS account: replace what must not be public, the same name always by the same word.
+        Never paste credentials or etcd data. Responses and logs contain cluster names and volume, snapshot and account
+        IDs. Replace anything private with consistent placeholders.
   - type: textarea
     id: what
     attributes:
-      label: What happens, and what did you expect?
+      label: What happened, and what did you expect?
     validations:
       required: true
   - type: textarea
@@ -29,10 +29,10 @@ body:
   - type: textarea
     id: answer
     attributes:
-      label: The event that you sent, and the function's answer or error
+      label: Input event and function response or error
       description: >-
-        All of the JSON, with its `warnings`. Of a scheduled run, the last error on the stack's dashboard. If the stack cannot
-        be deployed, the error of CloudFormation.
+        Paste the full JSON, including `warnings`. For a scheduled run, paste the latest error from the dashboard. For a
+        failed deployment, paste the CloudFormation error.
       render: json
     validations:
       required: true

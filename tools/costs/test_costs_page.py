@@ -33,7 +33,7 @@ SETUPS = {
     "**after a year**": Setup(),
     "after a year, with `keep-monthly=3`": Setup(retention=DEFAULT_RETENTION | {"keep-monthly": 3}),
     "after a year, with `keep-monthly=0`": Setup(retention=DEFAULT_RETENTION | {"keep-monthly": 0}),
-    "after a year, with volumes of 8 GiB": Setup(volume_gib=8),
+    "after a year, with 8 GiB volumes": Setup(volume_gib=8),
 }
 
 
@@ -43,14 +43,14 @@ def table(rows: list[list[str]]) -> str:
 
 
 def table_of_prices() -> str:
-    rows = [["snapshots of one cluster, for a month", *CLUSTERS]]
+    rows = [["monthly cost per cluster", *CLUSTERS]]
     for name, setup in SETUPS.items():
         rows.append([name, *(f"${monthly_price(etcds, setup):.0f}" for etcds in CLUSTERS.values())])
     return table(rows)
 
 
 def table_of_clusters() -> str:
-    rows = [["cluster", "log of `main` in an hour", "its database", "log of `events` in an hour", "its database"]]
+    rows = [["cluster", "`main` WAL per hour", "database", "`events` WAL per hour", "database"]]
     for name, etcds in CLUSTERS.items():
         sizes = [size for etcd in etcds for size in (etcd.log_mb_per_hour, etcd.database_mb)]
         rows.append([name, *(f"{size:,} MB" for size in sizes)])
@@ -58,7 +58,7 @@ def table_of_clusters() -> str:
 
 
 def table_of_blocks() -> str:
-    rows = [["log written", "size of a first snapshot", "size of a later snapshot, on average"]]
+    rows = [["WAL written since formatting or the previous snapshot", "first snapshot", "average later snapshot"]]
     for log_mb in (64, 1024, 8192, 16384, 20480, 28672):
         blocks = [measured_blocks(Setup().volume_gib, column, log_mb) for column in ("ever_written", "changed")]
         rows.append([f"{log_mb:,} MB", *(f"{count * EBS_BLOCK / GIB:.2f} GiB" for count in blocks)])
