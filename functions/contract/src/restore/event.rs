@@ -10,110 +10,91 @@ event! {
     pub struct Event {
         /// What to do: `list`, `plan`, `apply` or `undo`.
         mode: Mode = Described("`plan`; `list` if the event is `{}`"),
-        /// The name of the kops cluster.
-        cluster: String = Described("required, unless you give a snapshot whose tags name it"),
-        /// The name of the etcd cluster, such as `main`, `events` or `cilium`.
-        etcd_cluster: String = Described("required, unless you give a snapshot whose tags name it"),
-        /// The time of the recovery point to restore, or `latest`. `latest` is the newest complete
-        /// point that `verify` has checked and not found corrupt.
+        /// The kops cluster name.
+        cluster: String = Described("required, unless in the snapshot's tags"),
+        /// The etcd cluster, such as `main`, `events` or `cilium`.
+        etcd_cluster: String = Described("required, unless in the snapshot's tags"),
+        /// The recovery point's time, or `latest` for the latest complete point that `verify` has
+        /// checked and not found corrupt.
         recovery_point: String = Value(defaults::LATEST),
-        /// Makes `latest` stricter: it then means the newest recovery point with an `ok` verdict.
+        /// Restricts `latest` to recovery points with an `ok` verdict.
         verified: bool = Switch(false),
-        /// Restores only these members of the recovery point.
+        /// Restores only these members.
         members: Vec<String> = Described("all"),
-        /// Restores a single member from this snapshot. The snapshot may be one that another tool
-        /// took.
+        /// Restores a single member from this snapshot, which may come from another tool.
         snapshot: String,
-        /// For a snapshot that another tool took: the member that the snapshot belongs to. Specify
-        /// the full value of kops' etcd tag, such as `a/a,b,c`.
-        member: String = Described("read from the snapshot's tags"),
-        /// When a single member is restored: creates its volume in this availability zone instead
-        /// of the original one.
-        zone: String = Described("read from the snapshot's tags"),
-        /// Lets the restored volumes replace the members' current volumes. The old volumes are
-        /// retired: they lose kops' tags, but are not deleted. Without `replace`, the restore is
-        /// refused if a member still has a volume.
+        /// For another tool's snapshot: the full value of the member's kops etcd tag, such as
+        /// `a/a,b,c`.
+        member: String = Described("from the snapshot's tags"),
+        /// The Availability Zone for the new volume, when restoring a single member.
+        zone: String = Described("from the snapshot's tags"),
+        /// Retires the members' current volumes, which are untagged but not deleted. Required if a
+        /// member still has a volume.
         replace: bool = Switch(false),
-        /// With `false`, the restore only creates volumes that you can
-        /// [mount and inspect](../restore.md#inspect-a-volume). No member uses the new volumes, and
-        /// the members keep their current volumes.
+        /// If `false`, only creates volumes for [inspection](../restore.md#inspect-a-volume). The
+        /// members keep their current volumes.
         cut_over: bool = Switch(defaults::CUT_OVER),
-        /// With the value `empty`, the restore also retires the volumes of all members that are not
-        /// in `members`. You then [replace](../repairs.md#one-of-three-members-is-lost) those
-        /// members with blank ones. The members in `members` must form a quorum.
+        /// If `empty`, also retires the volumes of members not in `members`, which you then
+        /// [replace](../repairs.md#one-of-three-members-is-lost). `members` must form a quorum.
         others: String,
-        /// Restores the members that have a snapshot, even if other members have none. Overrides
-        /// the [`IncompleteRecoveryPoint`](errors.md) refusal.
+        /// Restores even if some members have no snapshot. Overrides
+        /// [`IncompleteRecoveryPoint`](errors.md).
         allow_partial: bool = Switch(false),
-        /// Retires the members' old volumes even if they are still attached to instances. Overrides
-        /// the `VolumeAttached` refusal.
+        /// Retires volumes that are still attached. Overrides `VolumeAttached`.
         allow_attached: bool = Switch(false),
-        /// Restores members even if they may connect to running members that have newer data.
-        /// Overrides the `MemberRollback` refusal.
+        /// Restores members that may connect to running members with newer data. Overrides
+        /// `MemberRollback`.
         allow_rollback: bool = Switch(false),
-        /// Has no effect. The field is accepted only so that events written for version 0.1 still
-        /// work. That version refused a point whose snapshots were taken too far apart in time.
+        /// Ignored. Accepted for compatibility with version 0.1.
         allow_skew: bool = Switch(false),
-        /// Gives all members their volumes at once, even if the safe order for starting them is not
-        /// known. Overrides the `PositionUnknown` refusal.
+        /// Restores all members at once when the safe start order is unknown. Overrides
+        /// `PositionUnknown`.
         allow_unordered: bool = Switch(false),
-        /// Applies the next stage even if the volumes of the first stage are not attached.
-        /// Overrides the `QuorumNotUp` refusal.
+        /// Applies the next stage even if the first stage's volumes are not attached. Overrides
+        /// `QuorumNotUp`.
         allow_unattached: bool = Switch(false),
-        /// Restores a snapshot that this tool did not take, or whose tags were modified. Overrides
-        /// the `Foreign` refusal.
+        /// Restores a snapshot from another tool, or one with modified tags. Overrides `Foreign`.
         allow_foreign: bool = Switch(false),
-        /// Restores a snapshot that `verify` found corrupt. Overrides the `CorruptSnapshot`
-        /// refusal.
+        /// Restores a snapshot that `verify` found corrupt. Overrides `CorruptSnapshot`.
         allow_corrupt: bool = Switch(false),
-        /// The EBS type of the new volumes. If the snapshot's tags do not record the original type,
-        /// the default is gp3 with 3000 IOPS and 125 MiB/s.
+        /// The EBS volume type. If the original is unknown, the default is gp3 with 3,000 IOPS and
+        /// 125 MiB/s.
         volume_type: String = Described("the original volume's"),
-        /// The size of the new volumes in GiB. It cannot be smaller than any of the snapshots.
+        /// The volume size in GiB, at least that of the largest snapshot.
         size: u32 = Described("the original volume's, or [twice as \
                                large](../repairs.md#etcd-filled-its-volume) if the volume was full"),
-        /// The provisioned IOPS of the new volumes. For each GiB of size, EC2 accepts up to 500
-        /// IOPS for gp3, 50 for io1, and 1,000 for io2.
+        /// Provisioned IOPS. The maximum per GiB is 500 for gp3, 50 for io1, and 1,000 for io2.
         iops: u32 = Described("the original volume's"),
-        /// The provisioned throughput of the new volumes in MiB/s. This number can be at most a
-        /// quarter of the number of IOPS.
+        /// Provisioned throughput in MiB/s, at most a quarter of the IOPS.
         throughput: u32 = Described("the original volume's"),
         /// The KMS key that encrypts the new volumes.
         kms_key: String = Described("the snapshot's key"),
-        /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300
-        /// MiB/s. AWS charges a fee for it. By default, EBS loads a block when it is first read.
+        /// Loads all blocks at this rate (100 to 300 MiB/s) instead of on first read. AWS charges
+        /// for this.
         initialization_rate: u32 = Described("none"),
-        /// In `list` mode: the maximum number of recovery points that are shown for each etcd
-        /// cluster.
+        /// In `list` mode: the maximum number of recovery points per etcd cluster.
         limit: u32 = Number(defaults::LIMIT),
-        /// Restores these snapshots together instead of a recovery point. Specify one for each
-        /// member, as in `"snapshots": {"a": "snap-…"}`. The snapshots can be copies of a recovery
-        /// point's snapshots, even if you copied them from another region. They can also be
-        /// snapshots that other tools took. In an `apply` event, this field lists the snapshots
-        /// that the plan showed.
+        /// One snapshot per member, instead of a recovery point: `"snapshots": {"a": "snap-…"}`.
+        /// Accepts copies, including those from another region, and other tools' snapshots. In
+        /// `apply` mode: the planned snapshots.
         snapshots: BTreeMap<String, String>,
-        /// With `snapshots`: the availability zone of each member, as in
-        /// `"zones": {"a": "us-east-1a"}`. You need this field if the snapshots' tags do not name a
-        /// zone in this region.
-        zones: BTreeMap<String, String> = Described("read from the snapshot's tags"),
-        /// Only in an `apply`: the old volumes that the restore takes out of use (retires).
+        /// Each member's Availability Zone: `"zones": {"a": "us-east-1a"}`. Required with
+        /// `snapshots` if their tags name no zone in this region.
+        zones: BTreeMap<String, String> = Described("from the snapshot's tags"),
+        /// In `apply` mode: the volumes to retire.
         retire: Vec<String>,
-        /// Only in an `apply`: the members of each [stage](../restore.md#two-stages).
+        /// In `apply` mode: the members of each [stage](../restore.md#two-stages).
         stages: Vec<Vec<String>>,
-        /// Only in an `apply`: the number of the stage whose members get their volumes now, counted
-        /// from 1.
+        /// In `apply` mode: the stage to apply, starting at 1.
         stage: u32 = Number(defaults::STAGE),
-        /// Only in an `apply`: a digest of the plan, used to detect changes since the plan was
-        /// created.
+        /// In `apply` mode: a digest that detects changes since planning.
         plan: String,
-        /// The id of the restore. Two events with the same id belong to the same restore. In `plan`
-        /// mode, an event with an `id` does not plan a new restore. It only shows the state of the
-        /// unfinished restore with this id.
-        id: String = Described("a new id"),
-        /// Only in an `undo`: the restored volume of each member.
+        /// The ID shared by all events of one restore. In `plan` mode, shows that unfinished
+        /// restore instead of planning a new one.
+        id: String = Described("a new ID"),
+        /// In `undo` mode: each member's restored volume.
         volumes: BTreeMap<String, String>,
-        /// Only in an `undo`: the retired volumes, which get their tags back so that the members
-        /// use them again.
+        /// In `undo` mode: the retired volumes to put back in use.
         old_volumes: Vec<String>,
     }
 }
