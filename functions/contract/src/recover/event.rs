@@ -9,8 +9,8 @@ event! {
         cluster: String = Described("the only cluster"),
         /// The etcd clusters to restore, separated by commas.
         etcd_cluster: String = Described("all that are lost; with `replace`, `main`"),
-        /// Uses the latest recovery point at or before this time, such as `2026-12-25 19:00` or `2h
-        /// ago`. The default time zone is UTC.
+        /// Uses the latest recovery point at or before this time, such as `2026-12-25 19:00` or
+        /// `2h ago`. The default time zone is UTC.
         at: String = Described("a survivor's data, or else the latest point"),
         /// Replaces existing volumes, to roll etcd back.
         replace: bool = Switch(false),
