@@ -3,69 +3,59 @@
 explained! {
     /// An alarm. In CloudWatch, the stack's prefix comes before its name: `etcd-volume-backup-backup-failed`.
     pub enum Alarm {
-        /// `QuorumsLost` is above 0. The alarm fires within five minutes of the evidence appearing
-        /// in AWS, and sends no message when it ends. It exists only with `Schedule=on`.
+        /// An etcd cluster has [lost quorum](monitoring.md#the-quorum-check). Requires
+        /// `Schedule=on`. Sends no email when it clears.
         QuorumLost = "quorum-lost" => "console",
-        /// A run of `backup` failed.
+        /// The `backup` function failed.
         BackupFailed = "backup-failed" => "backup",
-        /// The newest complete recovery point of at least one etcd cluster is older than three
-        /// backup periods (3 hours with the default of hourly backups). The alarm also fires if
-        /// `backup` has reported no metric for about three backup periods.
+        /// `RecoveryPointAge` exceeds three backup intervals (3 hours by default) or, with
+        /// `Schedule=on`, has been missing for about that long.
         RecoveryPointTooOld = "recovery-point-too-old" => "backup",
-        /// In three runs of `backup` in a row, the newest verified recovery point of at least one
-        /// etcd cluster was too old. The age limit is three times the time between two backups,
-        /// plus 3 hours with `VERIFY=3h`, or plus a day with `VERIFY=daily`. With the default
-        /// settings, the limit is 6 hours. With `VERIFY=off`, this alarm does not exist.
+        /// In three consecutive backups, `VerifiedPointAge` exceeded three backup intervals, plus 3
+        /// hours with `Verify=3h` or a day with `Verify=daily` (6 hours by default). Absent with
+        /// `Verify=off`.
         VerifiedPointTooOld = "verified-point-too-old" => "verify",
-        /// A run of `backup` found that an etcd member has no volume, or only a volume of which no
-        /// snapshot can be taken.
+        /// A member has no volume that can be snapshotted.
         MembersMissing = "members-missing" => "backup",
-        /// Between two recovery points, one member's raft log did not grow while the logs of the
-        /// other members did. This means that etcd is not running on that member.
+        /// One member's WAL stopped growing while others grew, so etcd is not running on it.
         MembersStalled = "members-stalled" => "backup",
-        /// In two runs of `backup` in a row, `MembersNotWorking` was above 0. A rolling update does
-        /// not raise this alarm, because no volume stays detached for so long.
+        /// `MembersNotWorking` was above 0 in two consecutive backups. Rolling updates detach
+        /// volumes too briefly to trigger this.
         MembersNotWorking = "members-not-working" => "backup",
-        /// For three backup periods in a row, `backup` could not delete all snapshots that were due
-        /// for deletion.
+        /// Expired snapshots remained for three consecutive backup intervals.
         PruneBacklog = "prune-backlog" => "backup",
-        /// A snapshot has this tool's tags, but fails a check of its origin, so somebody may have
-        /// tampered with it. See [what to do](../security.md#if-your-cluster-is-taken-over).
+        /// A snapshot is [untrusted](backup.md#trusted-snapshots), possibly because of
+        /// [tampering](../security.md#if-your-cluster-is-taken-over).
         SnapshotsDoubtful = "snapshots-doubtful" => "backup",
-        /// An event is in the stack's failure queue, because a Lambda function still failed on that
-        /// event after all retries, or because the event could not be delivered to the function.
+        /// An event was undeliverable or failed all retries, and is in the failure queue.
         FailureQueueNotEmpty = "failure-queue-not-empty" => "backup",
-        /// A [readiness check](readiness.md) was `not_ready` within the last day.
+        /// A [readiness check](readiness.md) failed. Clears without an email a day after the last
+        /// failure, once a check has passed.
         NotReady = "not-ready" => "restore",
-        /// A restore ended with an error.
+        /// The `restore` function failed.
         RestoreFailed = "restore-failed" => "restore",
-        /// A restore or an undo stopped half-way. This alarm also covers restores that were started
-        /// from the dashboard.
+        /// A restore or undo stopped partway, including one started from the dashboard.
         RestoreInterrupted = "restore-interrupted" => "restore",
-        /// A run of `verify` ended with an error.
+        /// The `verify` function failed.
         VerifyFailed = "verify-failed" => "verify",
-        /// `verify` could not handle [EC2's notification](verify.md#notifications) about a
-        /// snapshot.
+        /// `verify` could not process an [EC2 snapshot
+        /// notification](verify.md#automatic-verification).
         NotificationFailed = "notification-failed" => "verify",
-        /// [EC2's notification](verify.md#notifications) about a snapshot could not be put into the
-        /// queue for `verify`.
+        /// An EC2 snapshot notification could not be queued for `verify`.
         NotificationLost = "notification-lost" => "verify",
-        /// `verify` found a snapshot from which etcd would not start.
+        /// `verify` found a snapshot that etcd could not start from.
         SnapshotCorrupt = "snapshot-corrupt" => "verify",
-        /// The [data of an etcd cluster were replaced](verify.md#other-data-than-before), although
-        /// this tool restored no volumes.
+        /// etcd's [data was replaced](verify.md#detecting-replaced-data) without a volume restore
+        /// by this tool.
         DataReplaced = "data-replaced" => "verify",
-        /// Within the last day, `verify` met a snapshot that it does not know how to read, for
-        /// example because of its file system.
+        /// `verify` found an [unsupported](verify.md#verdicts) snapshot in the last day.
         SnapshotUnsupported = "snapshot-unsupported" => "verify",
-        /// A run of `export` ended with an error.
+        /// The `export` function failed.
         ExportFailed = "export-failed" => "export",
-        /// One of two things has lasted for two hours: etcd-manager's newest backup is older than
-        /// the parameter `StoreBackupMaxAgeMinutes` allows, or `export` is not able to check the
-        /// store.
+        /// For two hours, etcd-manager's latest backup has been older than
+        /// `StoreBackupMaxAgeMinutes`, or `export` has been unable to check it.
         StoreBackupTooOld = "store-backup-too-old" => "export",
-        /// `export` checked etcd-manager's newest backup, and found that etcd-manager would fail to
-        /// restore it.
+        /// etcd-manager would fail to restore its latest backup.
         StoreBackupUnsound = "store-backup-unsound" => "export",
     }
 }

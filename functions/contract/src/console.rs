@@ -4,15 +4,15 @@
 event! {
     /// The parameters of a widget or of a button. They choose the view.
     pub struct Event {
-        /// Set by CloudWatch when it asks for a description of the widget.
+        /// Set by CloudWatch to request the widget's documentation.
         describe: bool,
-        /// Returns the state of each etcd cluster as JSON, instead of a view.
+        /// Returns each etcd cluster's status as JSON instead of HTML.
         status: bool,
         /// Shows only this kops cluster.
         cluster: String,
         /// Shows only this etcd cluster.
         etcd_cluster: String,
-        /// Shows the recovery point of that etcd cluster that has this time.
+        /// Shows the etcd cluster's recovery point with this time.
         recovery_point: String,
     }
 }

@@ -7,73 +7,58 @@ explained! {
     /// A metric. Without dimensions, it covers all etcd clusters. While something is wrong with an etcd cluster,
     /// `MembersMissing` and `RecoveryPointAge` are also written for it alone.
     pub enum Metric {
-        /// The number of etcd clusters that have lost quorum to missing, failed or damaged volumes.
-        /// Damage counts once `verify` has found it. The metric ignores stopped nodes, accepted
-        /// deletions, attached volumes that were never verified, and restores or recoveries that
-        /// started within the last six hours and are not finished.
+        /// etcd clusters that have lost quorum to missing, failed or damaged volumes.
         QuorumsLost = "QuorumsLost" => "console",
-        /// The number of members that should have a volume, but have no volume of which `backup`
-        /// can take a snapshot.
+        /// Members without a volume that can be snapshotted.
         MembersMissing = "MembersMissing" => "backup",
-        /// The number of members whose raft log did not grow between the last two recovery points
-        /// that `verify` read, while the logs of the other members did.
+        /// Members whose WAL did not grow between the last two points that `verify` read, while
+        /// others did.
         MembersStalled = "MembersStalled" => "backup",
-        /// The number of members in whose last snapshot `verify` found a full volume, a full
-        /// database, damage, or files from which etcd-manager cannot start. If the members whose
-        /// volumes are attached to a node are too few for a quorum, the other members count too.
-        /// All members count if voters are missing, or if `main` has stopped writing.
+        /// Members in which `verify` last found a full volume or database, damage, or files that
+        /// etcd-manager cannot start from. Includes detached members if too few are attached for
+        /// quorum, and all members if voters are missing or `main` has stopped writing.
         MembersNotWorking = "MembersNotWorking" => "backup",
-        /// The age in seconds of the newest complete recovery point that is not known to be
-        /// corrupt. If an etcd cluster has no such point, the metric is the age of that cluster's
-        /// oldest volume. While the very first points of a new etcd cluster are still pending, the
-        /// metric is the age of the earliest pending point.
+        /// Age in seconds of the latest complete point not found corrupt. Without one, the age of
+        /// the oldest volume, or of a new cluster's first pending point.
         RecoveryPointAge = "RecoveryPointAge" => "backup",
-        /// The age in seconds of the newest complete recovery point in which `verify` found every
-        /// member `ok`, and whose members can be restored together. If an etcd cluster has no such
-        /// point, the metric is the age of that cluster's oldest volume.
+        /// Age in seconds of the latest complete point whose members are all `ok` and consistent.
+        /// Without one, the age of the oldest volume.
         VerifiedPointAge = "VerifiedPointAge" => "backup",
-        /// The time in milliseconds between the first and the last snapshot of a recovery point.
+        /// Milliseconds between a point's first and last snapshot.
         RecoveryPointSkew = "RecoveryPointSkew" => "backup",
-        /// The number of snapshots that the run took.
+        /// Snapshots taken.
         SnapshotsCreated = "SnapshotsCreated" => "backup",
-        /// The number of members that had no usable snapshot at the end of the run.
+        /// Members without a usable snapshot after the run.
         SnapshotsFailed = "SnapshotsFailed" => "backup",
-        /// The number of old snapshots that the run deleted.
+        /// Expired snapshots deleted.
         SnapshotsPruned = "SnapshotsPruned" => "backup",
-        /// The number of snapshots that are due for deletion, but that the run did not delete.
+        /// Expired snapshots not yet deleted.
         PruneBacklog = "PruneBacklog" => "backup",
-        /// The number of [doubtful](backup.md#which-snapshots-count) snapshots: those that have
-        /// this tool's tags, but fail a check of their origin.
+        /// [Untrusted](backup.md#trusted-snapshots) snapshots.
         SnapshotsDoubtful = "SnapshotsDoubtful" => "backup",
-        /// The number of snapshots to which `verify` gave a verdict, whether good or bad.
+        /// Snapshots given any verdict.
         SnapshotsVerified = "SnapshotsVerified" => "verify",
-        /// The number of snapshots that got the verdict `corrupt`.
+        /// Snapshots found `corrupt`.
         SnapshotsCorrupt = "SnapshotsCorrupt" => "verify",
-        /// The number of snapshots that got the verdict `unsupported`, because `verify` does not
-        /// know how to read them.
+        /// Snapshots found `unsupported`.
         SnapshotsUnsupported = "SnapshotsUnsupported" => "verify",
-        /// The number of etcd clusters whose [data were
-        /// replaced](verify.md#other-data-than-before), although this tool restored no volumes.
+        /// etcd clusters with [replaced data](verify.md#detecting-replaced-data).
         DataReplaced = "DataReplaced" => "verify",
-        /// The number of EC2's snapshot notifications that `verify` could not handle. This metric
-        /// is not written while the number is zero.
+        /// EC2 snapshot notifications that could not be processed. Omitted when zero.
         NotificationsFailed = "NotificationsFailed" => "verify",
-        /// 1 if a [readiness check](readiness.md) of `restore` or `recover` was `not_ready`, and
-        /// otherwise 0.
+        /// 1 if a readiness check of `restore` or `recover` failed, otherwise 0.
         NotReady = "NotReady" => "restore",
-        /// The number of restores that were applied.
+        /// Restores applied.
         RestoresApplied = "RestoresApplied" => "restore",
-        /// The number of restores that were undone.
+        /// Restores undone.
         RestoresUndone = "RestoresUndone" => "restore",
-        /// The number of restores and undos that stopped before their end.
+        /// Restores and undos that stopped partway.
         RestoresInterrupted = "RestoresInterrupted" => "restore",
-        /// The number of databases that `export` copied into the store.
+        /// Databases exported to S3.
         BackupsExported = "BackupsExported" => "export",
-        /// The age in seconds of etcd-manager's newest backup. With several etcd clusters, the
-        /// highest of these ages is reported.
+        /// Age in seconds of etcd-manager's latest backup (the maximum across etcd clusters).
         StoreBackupAge = "StoreBackupAge" => "export",
-        /// The number of backups in the store that failed the check by `export`, because no version
-        /// of etcd-manager could restore them.
+        /// Checked backups that no etcd-manager version could restore.
         StoreBackupsUnsound = "StoreBackupsUnsound" => "export",
     }
 }

@@ -1,21 +1,19 @@
-//! The event that is sent by hand.
+//! The event for a manual invocation.
 
 use crate::defaults;
 
 event! {
-    /// An event sent by hand: it names a snapshot, or a recovery point of an etcd cluster.
+    /// A manual event: it names a snapshot, or a recovery point of an etcd cluster.
     pub struct Event {
-        /// Verifies only this snapshot. The only other field that you can combine with it is
-        /// `deep`.
+        /// The ID of a single snapshot to verify. Can be combined only with `deep`.
         snapshot: String,
-        /// The name of the kops cluster.
+        /// The kops cluster name.
         cluster: String = Described("required, unless you give a `snapshot`"),
-        /// The name of the etcd cluster, such as `main`, `events` or `cilium`.
+        /// The etcd cluster name, such as `main`.
         etcd_cluster: String = Described("required, unless you give a `snapshot`"),
-        /// The time of the recovery point to verify, or `latest`.
+        /// The time of the recovery point, or `latest`.
         recovery_point: String = Value(defaults::LATEST),
-        /// Reads every page of the database and every record of the raft log. Without `deep`,
-        /// `verify` reads only some of the pages and records.
+        /// Reads every database page and WAL record, instead of a subset.
         deep: bool = Switch(false),
     }
 }
