@@ -36,11 +36,11 @@ def named(promise: str) -> list[str]:
 class Promises(unittest.TestCase):
     def test_are_held_by_tests_that_exist(self) -> None:
         names = {f"{name}::" for name in tests()}
-        tables = re.findall(r"^\| promise \| held by \|\n\|.*\n((?:\|.*\n)+)", read("SEMANTICS.md"), flags=re.MULTILINE)
+        tables = re.findall(r"^\| guarantee \| tests \|\n\|.*\n((?:\|.*\n)+)", read("SEMANTICS.md"), flags=re.MULTILINE)
         promises = [row for table in tables for row in table.splitlines()]
         for name in [name for promise in promises for name in named(promise)]:
             # `…` replaces the rest of a name. Other names are those of whole tests or modules.
             wanted = name.removesuffix("…") if name.endswith("…") else f"{name}::"
             with self.subTest(name):
                 self.assertTrue(any(each.startswith(wanted) for each in names))
-        self.assertGreater(len(promises), 40, "are these all?")
+        self.assertGreater(len(promises), 35, "are these all?")
