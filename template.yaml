@@ -99,7 +99,8 @@ Parameters:
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
     Description: >-
       Which complete recovery points to keep. The rules work like the options of "restic forget". In addition to those
-      in the default, you can use keep-yearly and keep-within (for example, keep-within=7d). Days and weeks are in UTC.
+      in the default, you can use keep-yearly and keep-within (for example, keep-within=7d or 1y2m3d4h). Days, weeks and
+      months are in UTC.
     AllowedPattern: '^(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})(,(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4}))*$'
     ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
   Prune:
@@ -280,7 +281,7 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      Tags to add to every snapshot, if your organisation requires them, as comma-separated key=value pairs. Keys used
+      Tags to add to every snapshot, if your organization requires them, as comma-separated key=value pairs. Keys used
       by kops or this tool are not allowed.
     AllowedPattern: '^$|^[^=,\s][^=,]{0,127}=[^,]{0,256}(,[^=,\s][^=,]{0,127}=[^,]{0,256})*$'
     ConstraintDescription: must be tags such as CostCenter=42,team=platform, separated by commas without spaces, or empty
@@ -288,7 +289,7 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      Tags to add to every volume that a restore creates, if your organisation requires them, as comma-separated
+      Tags to add to every volume that a restore creates, if your organization requires them, as comma-separated
       key=value pairs. The restore removes them when it assigns the volume to its etcd member, because kops would remove
       them anyway.
     AllowedPattern: '^$|^[^=,\s][^=,]{0,127}=[^,]{0,256}(,[^=,\s][^=,]{0,127}=[^,]{0,256})*$'
@@ -305,7 +306,7 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      The ARN of an IAM policy to set as the permissions boundary of the stack's roles, if your organisation requires a
+      The ARN of an IAM policy to set as the permissions boundary of the stack's roles, if your organization requires a
       boundary.
     AllowedPattern: '^$|^arn:aws[a-z-]*:iam::([0-9]{12}|aws):policy/[A-Za-z0-9+=,.@_/-]+$'
     ConstraintDescription: must be the ARN of an IAM policy, or empty

@@ -4,7 +4,7 @@ import json
 
 from clone import Clone
 from emulator import DEFAULT_REGION, STATE_STORE, TWO_DAYS_AGO, YESTERDAY, Emulated
-from manual import commands, console_event, first_deploy
+from manual import commands, console_event, enable_recover, first_deploy
 from protokube import CLUSTER, MEMBERS, Cluster, tags_of, volumes_of_kops
 from running_stack import NAME, FunctionFailed, Json, RunningStack
 from subscriber import Subscriber
@@ -56,6 +56,7 @@ class Protokube(Emulated):
 
     def test_two_events_recover_every_write_of_a_survivor(self) -> None:
         # The README's command sets Store, although protokube writes nothing there.
+        self.clone.run(enable_recover())
         self.aws("s3", DEFAULT_REGION).create_bucket(Bucket=STATE_STORE)
         self.cluster.write("before", 30)
         self.verify_through_the_queue(self.back_up_on_schedule("02:00"))

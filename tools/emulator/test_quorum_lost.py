@@ -2,7 +2,7 @@
 
 from clone import Clone
 from emulator import DEFAULT_REGION, STATE_STORE, TWO_DAYS_AGO, Emulated
-from manual import first_deploy
+from manual import enable_recover, first_deploy
 from protokube import CLUSTER, MEMBERS, Cluster
 from running_stack import NAME, FunctionFailed, RunningStack
 from subscriber import Subscriber
@@ -15,7 +15,7 @@ ETCD_CLUSTERS = ("main", "events")
 class QuorumLost(Emulated):
     def setUp(self) -> None:
         super().setUp()
-        Clone(self).run(first_deploy())
+        Clone(self).run(first_deploy() + enable_recover())
         self.aws("s3", DEFAULT_REGION).create_bucket(Bucket=STATE_STORE)
         self.stack = RunningStack(self)
         self.on_call = Subscriber(self, self.stack.outputs()["AlarmTopic"])

@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 from clone import Clone
 from emulator import DEFAULT_REGION, STATE_STORE, TWO_DAYS_AGO, Emulated
-from manual import first_deploy
+from manual import enable_recover, first_deploy
 from protokube import CLUSTER, Cluster
 from running_stack import NAME, RunningStack
 from subscriber import Subscriber
@@ -15,7 +15,7 @@ RECOVER_CHECK = "cron(35 9 * * ? *)"
 
 class Readiness(Emulated):
     def test_every_schedule_works_and_a_deleted_ami_raises_the_alarm(self) -> None:
-        Clone(self).run(first_deploy())
+        Clone(self).run(first_deploy() + enable_recover())
         self.aws("s3", DEFAULT_REGION).create_bucket(Bucket=STATE_STORE)
         stack = RunningStack(self)
         on_call = Subscriber(self, stack.outputs()["AlarmTopic"])

@@ -5,7 +5,7 @@ import shlex
 
 from clone import Clone, CommandFailed
 from emulator import DEFAULT_REGION, REGION, Emulated
-from manual import commands, first_deploy, section
+from manual import commands, enable_recover, first_deploy, section
 from protokube import Cluster
 from running_stack import RunningStack
 
@@ -59,6 +59,7 @@ class Updates(Emulated):
         # Somebody follows the README, although the stack exists. The architecture changes together with the program.
         self.assertEqual(shlex.split(first_deploy(), comments=True), shlex.split(SAM_ARM64))
         newer.run(SAM_ARM64)
+        newer.run(enable_recover())
         self.assert_runs(newer, "arm64", TAGS)
         self.assertEqual(self.stack.variables("recover")["STATE_MACHINE"], self.stack.outputs()["RecoverStateMachineArn"])
 

@@ -23,10 +23,19 @@ def commands(heading: str, document: str = "docs/deploy.md") -> list[str]:
     return blocks(section(heading, document), "sh")
 
 
+def readme_deploys() -> list[str]:
+    return [block for block in blocks((REPOSITORY / "README.md").read_text(), "sh") if "sam deploy" in block]
+
+
 def first_deploy() -> str:
     """The README's command that deploys the stack."""
-    readme = (REPOSITORY / "README.md").read_text()
-    [command] = [block for block in blocks(readme, "sh") if "sam deploy" in block]
+    command, _ = readme_deploys()
+    return command
+
+
+def enable_recover() -> str:
+    """The README's command that adds the `recover` function to that stack."""
+    _, command = readme_deploys()
     return command
 
 

@@ -1,4 +1,4 @@
-//! The JSON Schemas in `docs/reference/schemas`, and the tables of fields and variables in
+//! The JSON Schemas in `docs/reference/schemas`, and the generated tables in
 //! `docs/reference`, are made from these types.
 
 use std::path::Path;
@@ -13,7 +13,6 @@ use crate::error::{FailureKind, RefusalKind};
 use crate::fields::{Field, without_links};
 use crate::metric::Metric;
 use crate::summary::Summary;
-use crate::variable::{VARIABLES, Variable};
 use crate::warning::WarningType;
 use crate::{
     backup, console, export, notification, objects, readiness, recover, restore, status, verify,
@@ -155,49 +154,24 @@ fn row_of_field(field: &Field) -> [String; 3] {
     ]
 }
 
-fn row_of_variable(variable: &Variable) -> [String; 3] {
-    [
-        format!("`{}`", variable.name),
-        variable.default.in_markdown(),
-        variable.about.to_owned(),
-    ]
-}
-
 #[test]
 fn the_tables_are_those_of_the_types() {
     for (name, fields) in for_each_function!(fields) {
         is_made(&format!("{name}.md"), |page| {
             let header = "| field | default | meaning |\n";
-            let page = with_rows(page, header, fields.iter().map(row_of_field));
-            let variables: Vec<&Variable> = VARIABLES
-                .iter()
-                .filter(|variable| variable.page == Some(name))
-                .collect();
-            if variables.is_empty() {
-                return page;
-            }
-            let header = "| variable | default | meaning |\n";
-            with_rows(&page, header, variables.into_iter().map(row_of_variable))
+            with_rows(page, header, fields.iter().map(row_of_field))
         });
     }
-    for name in ["backup", "restore", "verify", "export", "console"] {
-        let of_page = |types: &'static [[&'static str; 3]], prefix: &'static str| {
-            let of_page = types.iter().filter(move |[.., page]| *page == name);
-            of_page.map(move |[name, about, _]| [format!("`{prefix}{name}`"), cell(about)])
-        };
-        is_made(&format!("{name}.md"), |page| {
-            let page = with_rows(
-                page,
-                "| metric | meaning |\n",
-                of_page(Metric::MEANINGS, ""),
-            );
-            with_rows(
-                &page,
-                "| alarm | what happened |\n",
-                of_page(Alarm::MEANINGS, "…-"),
-            )
+    is_made("monitoring.md", |page| {
+        let alarms = Alarm::MEANINGS.iter().map(|[name, about, function]| {
+            [format!("`…-{name}`"), format!("`{function}`"), cell(about)]
         });
-    }
+        let metrics = Metric::MEANINGS.iter().map(|[name, about, function]| {
+            [format!("`{name}`"), format!("`{function}`"), cell(about)]
+        });
+        let page = with_rows(page, "| alarm | function | what happened |\n", alarms);
+        with_rows(&page, "| metric | function | meaning |\n", metrics)
+    });
     let what_to_do = |kind: &str| format!("| {kind} | meaning | what to do |\n");
     is_made("warnings.md", |page| {
         with_rows(

@@ -40,7 +40,7 @@ explained! {
         /// The event has an unknown field or an invalid value.
         InvalidRequest = "InvalidRequest" => "Correct the event",
         /// The recovery point or snapshot is not in this account and region, or `latest` found no
-        /// [usable](backup.md#which-snapshots-count) point.
+        /// [usable](backup.md#trusted-snapshots) point.
         NoSuchRecoveryPoint = "NoSuchRecoveryPoint" =>
             "Choose one from `list` mode or `etcd-backup list`",
         /// A snapshot's or volume's tags do not identify its cluster and member, or contradict the
@@ -49,7 +49,7 @@ explained! {
             "Add the fields named in the message. `verify` and `export` read only this tool's \
              snapshots, so [inspect others manually](../restore.md#inspect-a-volume)",
         /// A member has no completed snapshot, or the recovery point is
-        /// [flawed](backup.md#which-snapshots-count).
+        /// [flawed](backup.md#trusted-snapshots).
         IncompleteRecoveryPoint = "IncompleteRecoveryPoint" =>
             "Choose another point. To restore only the members with snapshots, list them in \
              `members` with `\"others\": \"empty\"`, or set `allow_partial`",
@@ -84,9 +84,9 @@ explained! {
         /// is partial, or the membership has changed.
         MemberRollback = "MemberRollback" =>
             "Do not restore one member while etcd has quorum. To roll back, restore all members \
-             from a point with the current membership. `allow_rollback` accepts the risk, unless a \
-             remaining volume's etcd tag lists different members. In an `undo`, name every volume \
-             that the restore created",
+             from a point with the current membership. `allow_rollback` accepts the risk, unless \
+             a remaining volume's etcd tag lists different members. In an `undo`, name every \
+             volume that the restore created",
         /// A volume to be retired is attached or detaching, so its etcd could still reach the
         /// restored members.
         VolumeAttached = "VolumeAttached" =>

@@ -5,19 +5,16 @@ use super::defaults::WhenAbsent;
 /// A variable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Variable {
-    /// The page in `docs/reference` whose table has it. `None` if a page explains it in its text.
-    pub page: Option<&'static str>,
     /// Its name.
     pub name: &'static str,
     /// What it means if it is absent.
     pub default: WhenAbsent,
-    /// What it means, in Markdown. Links are relative to `docs/reference`.
+    /// The help text of its flag.
     pub about: &'static str,
 }
 
 /// The kops clusters that the functions work on.
 pub const CLUSTERS: Variable = Variable {
-    page: Some("backup"),
     name: "CLUSTERS",
     default: WhenAbsent::Value("*"),
     about: "The kops clusters to work on: their names, separated by commas, or `*` for all",
@@ -25,7 +22,6 @@ pub const CLUSTERS: Variable = Variable {
 
 /// The retention policy.
 pub const RETENTION: Variable = Variable {
-    page: Some("backup"),
     name: "RETENTION",
     default: WhenAbsent::Value(
         "keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12",
@@ -37,7 +33,6 @@ pub const RETENTION: Variable = Variable {
 
 /// Whether `backup` deletes old points.
 pub const PRUNE: Variable = Variable {
-    page: Some("backup"),
     name: "PRUNE",
     default: WhenAbsent::Value("on"),
     about: "With `off`, `backup` does not delete old recovery points",
@@ -45,7 +40,6 @@ pub const PRUNE: Variable = Variable {
 
 /// The period of the schedule.
 pub const SLOT: Variable = Variable {
-    page: Some("backup"),
     name: "SLOT",
     default: WhenAbsent::Value("1h"),
     about: "The backup interval. It must divide evenly into 24 hours",
@@ -53,7 +47,6 @@ pub const SLOT: Variable = Variable {
 
 /// The limit on the deletions of one run.
 pub const MAX_PRUNE: Variable = Variable {
-    page: Some("backup"),
     name: "MAX_PRUNE",
     default: WhenAbsent::Value("30"),
     about: "The maximum number of snapshots that one run deletes per etcd cluster, at least 1. A \
@@ -62,7 +55,6 @@ pub const MAX_PRUNE: Variable = Variable {
 
 /// From when a point counts as skewed.
 pub const MAX_SKEW: Variable = Variable {
-    page: Some("backup"),
     name: "MAX_SKEW",
     default: WhenAbsent::Value("5s"),
     about: "If more time than this passes between the first and the last snapshot of a recovery \
@@ -71,7 +63,6 @@ pub const MAX_SKEW: Variable = Variable {
 
 /// The limit on simultaneous calls.
 pub const CONCURRENCY: Variable = Variable {
-    page: Some("backup"),
     name: "CONCURRENCY",
     default: WhenAbsent::Value("16"),
     about: "The maximum number of concurrent calls to AWS, from 1 to 256",
@@ -79,7 +70,6 @@ pub const CONCURRENCY: Variable = Variable {
 
 /// How fast EC2 takes and deletes snapshots.
 pub const SNAPSHOT_RATE: Variable = Variable {
-    page: Some("backup"),
     name: "SNAPSHOT_RATE",
     default: WhenAbsent::Value("100/5"),
     about: "EC2's rate limit for `CreateSnapshot` and for `DeleteSnapshot` in this account and \
@@ -89,17 +79,15 @@ pub const SNAPSHOT_RATE: Variable = Variable {
 
 /// Where notifications go.
 pub const EVENT_BUS: Variable = Variable {
-    page: Some("backup"),
     name: "EVENT_BUS",
     default: WhenAbsent::Value("default"),
-    about: "The name or ARN of the EventBridge bus that receives [result \
-            events](#events-metrics-and-alarms). If empty, no events are sent. The default does \
-            not apply on the command line: a command sends events only if this is set explicitly",
+    about: "The name or ARN of the EventBridge bus that receives result events. If empty, no \
+            events are sent. The default does not apply on the command line: a command sends \
+            events only if this is set explicitly",
 };
 
 /// What stands before the path of each link.
 pub const DOCS: Variable = Variable {
-    page: Some("backup"),
     name: "DOCS",
     default: WhenAbsent::Described("none"),
     about: "The URL of the folder that contains `docs/`. Links to the documentation in responses, \
@@ -108,7 +96,6 @@ pub const DOCS: Variable = Variable {
 
 /// Whether the dashboard offers a recovery.
 pub const RECOVER_FUNCTION: Variable = Variable {
-    page: None,
     name: "RECOVER_FUNCTION",
     default: WhenAbsent::Described("none"),
     about: "The stack's `recover` function. If empty, the dashboard does not offer recovery",
@@ -116,16 +103,13 @@ pub const RECOVER_FUNCTION: Variable = Variable {
 
 /// The tags that the account requires of snapshots.
 pub const SNAPSHOT_TAGS: Variable = Variable {
-    page: Some("backup"),
     name: "SNAPSHOT_TAGS",
     default: WhenAbsent::Described("none"),
-    about: "Extra tags for every snapshot, as `key=value,…`, for [accounts that require \
-            tags](../deploy.md#accounts-that-require-tags)",
+    about: "Extra tags for every snapshot, as `key=value,…`, for accounts that require tags",
 };
 
 /// Whether snapshots get their volume's custom tags.
 pub const COPY_LABELS: Variable = Variable {
-    page: Some("backup"),
     name: "COPY_LABELS",
     default: WhenAbsent::Value("on"),
     about: "Whether a volume's custom tags (those not owned by kops or this tool) are copied to \
@@ -135,7 +119,6 @@ pub const COPY_LABELS: Variable = Variable {
 
 /// Whether `restore` may change anything.
 pub const MODES: Variable = Variable {
-    page: Some("restore"),
     name: "MODES",
     default: WhenAbsent::Value("all"),
     about: "With `look`, the function accepts only the `list` and `plan` modes. It refuses \
@@ -144,16 +127,13 @@ pub const MODES: Variable = Variable {
 
 /// The tags that the account requires of volumes.
 pub const VOLUME_TAGS: Variable = Variable {
-    page: Some("restore"),
     name: "VOLUME_TAGS",
     default: WhenAbsent::Described("none"),
-    about: "Extra tags for every new volume, as `key=value,…`, for [accounts that require \
-            tags](../deploy.md#accounts-that-require-tags)",
+    about: "Extra tags for every new volume, as `key=value,…`, for accounts that require tags",
 };
 
 /// Whether others' snapshots may be restored.
 pub const FOREIGN_SNAPSHOTS: Variable = Variable {
-    page: Some("restore"),
     name: "FOREIGN_SNAPSHOTS",
     default: WhenAbsent::Value("off"),
     about: "Which snapshots may be restored even though they lack this tool's tags. `off` allows \
@@ -161,9 +141,8 @@ pub const FOREIGN_SNAPSHOTS: Variable = Variable {
             other accounts share with this account",
 };
 
-/// Which points `verify` reads by itself. Its page has a table of the values.
+/// Which points `verify` reads by itself.
 pub const VERIFY: Variable = Variable {
-    page: None,
     name: "VERIFY",
     default: WhenAbsent::Value("3h"),
     about: "Which recovery points are verified automatically: `all`, one every three hours \
@@ -172,7 +151,6 @@ pub const VERIFY: Variable = Variable {
 
 /// The place of etcd-manager's stores.
 pub const STORE: Variable = Variable {
-    page: Some("export"),
     name: "STORE",
     default: WhenAbsent::Described("none"),
     about: "Where etcd-manager keeps its backups: `s3://<bucket>/<prefix>`. The prefix must \
@@ -182,7 +160,6 @@ pub const STORE: Variable = Variable {
 
 /// The region of the stores.
 pub const STORE_REGION: Variable = Variable {
-    page: Some("export"),
     name: "STORE_REGION",
     default: WhenAbsent::Described("detected"),
     about: "The region of the store's bucket, in case S3 does not report it",
@@ -190,7 +167,6 @@ pub const STORE_REGION: Variable = Variable {
 
 /// The key for what is written into the stores.
 pub const STORE_KMS_KEY: Variable = Variable {
-    page: Some("export"),
     name: "STORE_KMS_KEY",
     default: WhenAbsent::Described("the bucket's default encryption"),
     about: "The ARN or id of the KMS key that encrypts the files that `export` writes to `STORE`",
@@ -198,7 +174,6 @@ pub const STORE_KMS_KEY: Variable = Variable {
 
 /// A separate location for exports.
 pub const EXPORT_STORE: Variable = Variable {
-    page: Some("export"),
     name: "EXPORT_STORE",
     default: WhenAbsent::Described("the same as `STORE`"),
     about: "Where exports go, in the same format as `STORE`",
@@ -206,7 +181,6 @@ pub const EXPORT_STORE: Variable = Variable {
 
 /// The key for exports to that location.
 pub const EXPORT_STORE_KMS_KEY: Variable = Variable {
-    page: Some("export"),
     name: "EXPORT_STORE_KMS_KEY",
     default: WhenAbsent::Described("the bucket's default encryption"),
     about: "The ARN or id of the KMS key that encrypts exports to a separate `EXPORT_STORE`",
@@ -214,16 +188,14 @@ pub const EXPORT_STORE_KMS_KEY: Variable = Variable {
 
 /// Which points `export` copies by itself.
 pub const EXPORT: Variable = Variable {
-    page: Some("export"),
     name: "EXPORT",
     default: WhenAbsent::Value("off"),
-    about: "Which recovery points are [exported automatically](#automatic-exports): none (`off`), \
-            the first of each day (`daily`), or every verified one (`all`)",
+    about: "Which recovery points are exported automatically: none (`off`), the first of each day \
+            (`daily`), or every verified one (`all`)",
 };
 
 /// What repeats the function `recover`.
 pub const STATE_MACHINE: Variable = Variable {
-    page: Some("recover"),
     name: "STATE_MACHINE",
     default: WhenAbsent::Described("none"),
     about: "The ARN of the state machine that an `apply` starts",
@@ -231,13 +203,12 @@ pub const STATE_MACHINE: Variable = Variable {
 
 /// Where a recovery's email sends the operator.
 pub const DASHBOARD: Variable = Variable {
-    page: Some("recover"),
     name: "DASHBOARD",
     default: WhenAbsent::Described("none"),
     about: "The URL of the dashboard, for the result email",
 };
 
-/// All variables, in the order of the tables and of the help.
+/// All variables, in the order of the help.
 pub const VARIABLES: &[Variable] = &[
     CLUSTERS,
     RETENTION,

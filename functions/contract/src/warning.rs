@@ -21,21 +21,22 @@ explained! {
     /// The EventBridge event or the metrics were not published. The run is otherwise unaffected.
     EventNotSent = "EventNotSent" =>
         "Check that the event bus exists and the function may publish to it",
-    /// Expected volumes or [usable recovery points](backup.md#which-snapshots-count) are missing.
+    /// Expected volumes or [usable recovery points](backup.md#trusted-snapshots) are missing.
     NotFound = "NotFound" =>
         "Check the cluster name and region. If you deleted the cluster, [accept the \
-         deletion](backup.md#a-deleted-cluster)",
+         deletion](backup.md#deleted-clusters)",
     /// A volume's tags do not clearly identify its cluster or member.
     VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags",
     /// A member has a new volume, possibly a blank one created by kops.
     VolumeReplaced = "VolumeReplaced" =>
-        "If it lacks etcd's data, [replace the member](../repairs.md#one-of-three-members-is-lost) \
-         or [recover](../recover.md), as the message advises",
+        "If it lacks etcd's data, [replace the \
+         member](../repairs.md#one-of-three-members-is-lost) or [recover](../recover.md), as the \
+         message advises",
     /// etcd has a new cluster ID or has lost writes, without a volume restore. etcd-manager ran or
     /// attempted its own restore, or started on blank volumes.
     DataReplaced = "DataReplaced" =>
         "If unintended, [restore the old data](../restore.md#etcd-is-empty-or-has-old-data)",
-    /// A snapshot with this tool's tags is [untrusted](backup.md#which-snapshots-count). It is
+    /// A snapshot with this tool's tags is [untrusted](backup.md#trusted-snapshots). It is
     /// ignored and never pruned.
     SnapshotDoubtful = "SnapshotDoubtful" =>
         "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether \
@@ -56,14 +57,14 @@ explained! {
     /// EC2 refused to write or remove custom tags, usually because of an [organization
     /// policy](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" => "Fix the tag or policy, and add missing tags manually",
-    /// An invalid pruning or tagging parameter was [ignored](backup.md#a-wrong-setting).
+    /// An invalid pruning or tagging parameter was [ignored](backup.md#invalid-settings).
     SettingIgnored = "SettingIgnored" => "Correct the parameter",
     /// `backup` is not deleting old recovery points, so storage costs grow.
     PruningPaused = "PruningPaused" => "Fix the reported cause",
     /// EC2 refused to delete a snapshot, for example because an AMI uses it.
     DeletionRefused = "DeletionRefused" =>
-        "Remove the dependency, and `backup` will retry. Delete temporary snapshots from `recover` \
-         manually",
+        "Remove the dependency, and `backup` will retry. Delete temporary snapshots from \
+         `recover` manually",
     /// A restore or recovery is unfinished.
     RestoreUnderWay = "RestoreUnderWay" => "Finish or undo it",
     /// New control-plane nodes will use a changed launch template, or Karpenter will terminate its
@@ -122,7 +123,7 @@ explained! {
     /// A snapshot's [verdict](verify.md#verdicts) is `corrupt`, `degraded` or `unsupported`.
     SnapshotNotOk = "SnapshotNotOk" => "Prefer another recovery point or member",
     /// A recovery point's members [must not be restored
-    /// together](verify.md#can-the-members-be-restored-together).
+    /// together](verify.md#consistency-between-members).
     MembersContradict = "MembersContradict" =>
         "Choose another point, or send an event from the message",
     /// The selected recovery point or member may not have the latest data.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::marker::PhantomData;
 
 use clap::{Arg, ArgMatches, Args, FromArgMatches};
-use etcd_backup_contract::fields::without_links;
 use etcd_backup_contract::variable::{self, VARIABLES, Variable};
 use etcd_backup_operations::aws::config::{Configuration, Shared};
 
@@ -37,16 +36,11 @@ fn flag(variable: &Variable) -> Arg {
         name,
         about,
         default,
-        ..
     } = *variable;
     Arg::new(name)
         .long(flag_of(name))
         .value_name(name)
-        .help(format!(
-            "{} [default: {}]",
-            without_links(about),
-            default.in_words()
-        ))
+        .help(format!("{about} [default: {}]", default.in_words()))
         .help_heading("Settings, also read from environment variables and from the deployed stack")
         .hide_short_help(*variable != variable::STORE)
 }
