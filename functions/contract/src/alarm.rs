@@ -1,7 +1,8 @@
 //! The alarms in CloudWatch. `infra/alerts.yaml` creates them, and says what to do about each.
 
 explained! {
-    /// An alarm. In CloudWatch, the stack's prefix comes before its name: `etcd-volume-backup-backup-failed`.
+    /// An alarm. In CloudWatch, the stack's prefix comes before its name:
+    /// `etcd-volume-backup-backup-failed`.
     pub enum Alarm {
         /// An etcd cluster has [lost quorum](monitoring.md#the-quorum-check). Requires
         /// `Schedule=on`. Sends no email when it clears.
@@ -12,8 +13,8 @@ explained! {
         /// `Schedule=on`, has been missing for about that long.
         RecoveryPointTooOld = "recovery-point-too-old" => "backup",
         /// In three consecutive backups, `VerifiedPointAge` exceeded three backup intervals, plus 3
-        /// hours with `Verify=3h` or a day with `Verify=daily` (6 hours by default). Absent with
-        /// `Verify=off`.
+        /// hours with `Verify=3h` or a day with `Verify=daily` (6 hours by default). Not created
+        /// with `Verify=off`.
         VerifiedPointTooOld = "verified-point-too-old" => "verify",
         /// A member has no volume that can be snapshotted.
         MembersMissing = "members-missing" => "backup",

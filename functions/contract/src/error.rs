@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use crate::advice::Text;
 
 explained! {
-    /// Why an invocation failed, except for refusals. If the name contains `Incomplete` or `Interrupted`, the message
-    /// is one sentence, a newline, and the result as JSON.
+    /// Why an invocation failed, except for refusals. If the name contains `Incomplete` or
+    /// `Interrupted`, the message is one sentence, a newline, and the result as JSON.
     pub enum FailureKind {
         /// An environment variable has an invalid value.
         InvalidConfiguration = "InvalidConfiguration" =>
@@ -16,19 +16,20 @@ explained! {
         /// A member got no usable snapshot, or a cluster named in the event or `CLUSTERS` has no
         /// etcd volumes.
         BackupIncomplete = "BackupIncomplete" =>
-            "Follow the message. Lambda retries scheduled runs, taking only the missing snapshots",
+            "See the error message. Lambda retries scheduled runs, taking only the missing \
+             snapshots",
         /// `migrate` left some version 0.1 recovery points unmigrated.
         MigrationIncomplete = "MigrationIncomplete" => "Resend the event",
         /// An AWS call failed partway through a restore or undo.
         RestoreInterrupted = "RestoreInterrupted" =>
-            "Follow the message. Resending the event usually resumes the work",
-        /// `verify` could not fetch some snapshots, which does not imply damage. Only a warning for
-        /// recovery points over seven days old.
+            "See the error message. Resending the event usually resumes the work",
+        /// `verify` could not fetch some snapshots, which does not imply damage. For recovery
+        /// points over seven days old, this is only a warning.
         VerifyIncomplete = "VerifyIncomplete" =>
-            "Nothing, unless it recurs. `verify` retries hourly",
+            "No action needed unless it recurs. `verify` retries hourly",
         /// An export failed partway, or the hourly check found a backup store that is unreadable or
-        /// endangers etcd's data.
-        ExportIncomplete = "ExportIncomplete" => "Follow the message",
+        /// puts etcd's data at risk.
+        ExportIncomplete = "ExportIncomplete" => "See the error message",
         /// `objects` could not fetch the snapshot.
         ObjectsNotRead = "ObjectsNotRead" => "Retry, or fix the reported cause",
     }
@@ -61,7 +62,7 @@ explained! {
         /// The recovery point's snapshots come from different etcd clusters or have diverging
         /// histories.
         SetContradicts = "SetContradicts" =>
-            "Choose another point. Or use the message's events to restore the consistent members \
+            "Choose another point. Or use the suggested events to restore the consistent members \
              (then replace the rest), or to [rebuild from one \
              member](../restore.md#make-an-etcd-from-one-member)",
         /// The [second stage](../restore.md#two-stages) needs the first-stage volumes to have been
@@ -70,7 +71,7 @@ explained! {
             "Retry once those members are running, or set `allow_unattached`",
         /// The plan has expired, or something changed after planning.
         PlanChanged = "PlanChanged" =>
-            "Plan again. If the restore has started, first send the message's `undo` event",
+            "Plan again. If the restore has started, first send the provided `undo` event",
         /// The snapshot was taken by another tool, is a copy, or has modified tags.
         Foreign = "Foreign" =>
             "If you trust it, set `allow_foreign` (not available for `export`). Another tool's \
@@ -107,7 +108,7 @@ explained! {
         /// Another restore or recovery of this member is unfinished.
         RestoreInProgress = "RestoreInProgress" => "Finish or undo it, as the message describes",
         /// The restore was already undone, or ran with `--cut-over=false`.
-        NothingToUndo = "NothingToUndo" => "Nothing",
+        NothingToUndo = "NothingToUndo" => "No action needed",
         /// The etcd data is intact, but the snapshot is [degraded](verify.md#verdicts), for example
         /// by a full volume.
         DegradedSnapshot = "DegradedSnapshot" =>
@@ -127,11 +128,11 @@ explained! {
             "[Check your version](export.md#which-etcd-manager-can-restore-it). If it is \
              compatible, set `allow_unknown_etcd_manager`",
         /// The backup store has no readable `control/etcd-cluster-spec`. Restores from the store
-        /// need it, as do exports other than etcd 3.5 or 3.6. For `recover`: any unknown or
-        /// unusable store.
+        /// need it, as do exports other than etcd 3.5 or 3.6. `recover` reports this for any
+        /// unknown or unusable store.
         StoreNotEtcdManagers = "StoreNotEtcdManagers" =>
             "Check `STORE`. For `export`, create the file by running `kops update cluster --yes` \
-             and letting etcd-manager start. For `recover`, follow the message instead",
+             and letting etcd-manager start. For `recover`, see the error message instead",
         /// The backup store already has a pending etcd-manager command.
         CommandPending = "CommandPending" => "Let it run, or delete the command file",
         /// `export`: the plan was already applied. `recover`: the last recovery ended less than an
@@ -140,7 +141,7 @@ explained! {
             "`export`: plan again if etcd-manager has not restored the backup. `recover`: add \
              `--again` if you need another recovery",
         /// Every etcd cluster still has enough volumes for a quorum.
-        NothingLost = "NothingLost" => "Follow the message. For a rollback, add `--replace`",
+        NothingLost = "NothingLost" => "See the error message. For a rollback, add `--replace`",
         /// `recover` cannot stop the control-plane nodes (for example, EC2 would delete an etcd
         /// volume too), or Auto Scaling could not launch new ones.
         NodesNotReplaceable = "NodesNotReplaceable" =>
@@ -234,7 +235,8 @@ impl Refusal {
         }
     }
 
-    /// Combines several refusals into the one with which an invocation ends. It has the first one's type.
+    /// Combines several refusals into the one with which an invocation ends. It has the first one's
+    /// type.
     #[must_use]
     pub fn all(refusals: &[Self]) -> Option<Self> {
         let (first, rest) = refusals.split_first()?;

@@ -4,10 +4,10 @@
 pub const NAMESPACE: &str = "EtcdVolumeBackup";
 
 explained! {
-    /// A metric. Without dimensions, it covers all etcd clusters. While something is wrong with an etcd cluster,
-    /// `MembersMissing` and `RecoveryPointAge` are also written for it alone.
+    /// A metric. Without dimensions, it covers all etcd clusters. While something is wrong with an
+    /// etcd cluster, `MembersMissing` and `RecoveryPointAge` are also written for it alone.
     pub enum Metric {
-        /// etcd clusters that have lost quorum to missing, failed or damaged volumes.
+        /// etcd clusters that have lost quorum because of missing, failed or damaged volumes.
         QuorumsLost = "QuorumsLost" => "console",
         /// Members without a volume that can be snapshotted.
         MembersMissing = "MembersMissing" => "backup",
@@ -18,7 +18,7 @@ explained! {
         /// etcd-manager cannot start from. Includes detached members if too few are attached for
         /// quorum, and all members if voters are missing or `main` has stopped writing.
         MembersNotWorking = "MembersNotWorking" => "backup",
-        /// Age in seconds of the latest complete point not found corrupt. Without one, the age of
+        /// Age in seconds of the latest complete point not marked corrupt. Without one, the age of
         /// the oldest volume, or of a new cluster's first pending point.
         RecoveryPointAge = "RecoveryPointAge" => "backup",
         /// Age in seconds of the latest complete point whose members are all `ok` and consistent.
@@ -36,7 +36,7 @@ explained! {
         PruneBacklog = "PruneBacklog" => "backup",
         /// [Untrusted](backup.md#trusted-snapshots) snapshots.
         SnapshotsDoubtful = "SnapshotsDoubtful" => "backup",
-        /// Snapshots given any verdict.
+        /// Snapshots checked, regardless of the result.
         SnapshotsVerified = "SnapshotsVerified" => "verify",
         /// Snapshots found `corrupt`.
         SnapshotsCorrupt = "SnapshotsCorrupt" => "verify",

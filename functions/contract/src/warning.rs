@@ -49,11 +49,11 @@ explained! {
     /// `keep` did not pin a snapshot that existed before this run.
     SnapshotNotPinned = "SnapshotNotPinned" => "Add the `etcd-backup/keep` tag manually",
     /// A recovery point's snapshots are more than `MAX_SKEW` apart, usually after a retry.
-    PointSkewed = "PointSkewed" => "Nothing, unless it recurs",
+    PointSkewed = "PointSkewed" => "No action needed unless it recurs",
     /// Some custom tags were not copied because of EC2's 50-tag limit.
     LabelsLeftOut = "LabelsLeftOut" =>
-        "Remove unneeded tags from the original volume. Tag a restored volume only after ruling \
-         out an undo, which needs room for its own tags",
+        "Remove unneeded tags from the original volume. Tag a restored volume only once you no \
+         longer need an undo, which needs room for its own tags",
     /// EC2 refused to write or remove custom tags, usually because of an [organization
     /// policy](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" => "Fix the tag or policy, and add missing tags manually",
@@ -83,7 +83,8 @@ explained! {
         "If unwanted, [revert the version first](../recover.md#after-a-failed-upgrade-of-etcd)",
     /// Your AWS credentials could expire during the recovery, leaving the control plane down.
     CredentialsExpire = "CredentialsExpire" => "Renew them before confirming",
-    /// EC2 status checks were unreadable, so an impaired volume, node or zone would go unnoticed.
+    /// EC2 status checks could not be retrieved, so an impaired volume, node or zone would go
+    /// unnoticed.
     StatusChecksUnknown = "StatusChecksUnknown" =>
         "Update the stack. For the CLI, allow `ec2:DescribeVolumeStatus` and \
          `ec2:DescribeInstanceStatus`",
@@ -98,11 +99,11 @@ explained! {
         "[Delete the volume](../repairs.md#members-were-removed) when no longer needed",
     /// A member is not running: only the others' Raft logs grew between two recovery points.
     MemberStalled = "MemberStalled" => "Follow the steps in `etcd-backup status --verbose`",
-    /// Too many voters lack a volume to elect a leader, usually after an interrupted membership
-    /// change.
+    /// etcd cannot elect a leader because too many voting members have no volume, usually after an
+    /// interrupted membership change.
     VotersMissing = "VotersMissing" =>
         "[Finish the change, or restore an earlier point](../repairs.md#voters-are-missing)",
-    /// `main` has not written for at least an hour, although its volumes are attached.
+    /// `main` has had no writes for at least an hour, although its volumes are attached.
     NoProgress = "NoProgress" => "[Check etcd's log](../repairs.md#etcd-has-stopped-writing)",
     /// New, attached volumes are assumed blank only because they are unverified.
     VolumesUnread = "VolumesUnread" =>
@@ -113,7 +114,7 @@ explained! {
     /// prevents undoing the previous one.
     UndoLimited = "UndoLimited" => "Review before confirming",
     /// The recovery or undo had already ended.
-    AlreadyEnded = "AlreadyEnded" => "Nothing",
+    AlreadyEnded = "AlreadyEnded" => "No action needed",
     /// A snapshot or a backup in the store was not verified.
     NotExamined = "NotExamined" =>
         "Fix the reported cause. If time ran out, the next run continues",
@@ -128,7 +129,7 @@ explained! {
         "Choose another point, or send an event from the message",
     /// The selected recovery point or member may not have the latest data.
     NewerPointPassedOver = "NewerPointPassedOver" =>
-        "To use a newer point, send the message's event or specify the point's time",
+        "To use a newer point, send the suggested event or specify the point's time",
     /// An `allow_…` field overrode a [refusal](errors.md).
     RefusalOverridden = "RefusalOverridden" => "Review the risk before applying",
     /// EC2 would reject a call in this plan.
@@ -149,10 +150,10 @@ explained! {
     ObjectsIncomplete = "ObjectsIncomplete" => "Check the object before applying it",
     /// A recovery from a survivor cannot use another member's volume or snapshot.
     MemberPassedOver = "MemberPassedOver" => "If that member gets no volume, replace it afterward",
-    /// etcd-manager has a backup with newer data than the recovery restores.
+    /// etcd-manager has a backup with newer data than is being restored.
     NewerBackup = "NewerBackup" =>
-        "First copy it with the message's command. Let the recovery finish: its result shows how \
-         to restore the backup",
+        "First copy it with the command in the message. Let the recovery finish: its result shows \
+         how to restore the backup",
     /// The restore, recovery or undo discards newer writes.
     WritesLost = "WritesLost" =>
         "To save them, first run `etcd-backup backup --keep`. After a loss, `recover` snapshots \
@@ -211,7 +212,8 @@ pub fn distinct<'a>(warnings: impl IntoIterator<Item = &'a Warning>) -> Vec<&'a 
 }
 
 impl Warning {
-    /// A warning that is not about a certain cluster. `etcd-backup-core` makes the others from the cluster's name.
+    /// A warning that is not about a certain cluster. `etcd-backup-core` makes the others from the
+    /// cluster's name.
     pub fn new(kind: WarningType, message: impl Into<Text>) -> Self {
         Self {
             kind,

@@ -23,8 +23,8 @@ event! {
         dry_run: bool = Switch(false),
         /// Initializes the new volumes at this rate, from 100 to 300 MiB/s. AWS charges for this.
         initialization_rate: u32 = Described("none"),
-        /// Skips checking etcd-manager's backup store. Dangerous: a wrong file there makes
-        /// etcd-manager destroy the restored data.
+        /// Skips checking etcd-manager's backup store. Dangerous: an incorrect control file there
+        /// makes etcd-manager destroy the restored data.
         skip_store_check: bool = Switch(false),
         /// Stops a control plane that has quorum even if an Auto Scaling group is failing to launch
         /// nodes. New nodes might not start.
@@ -35,7 +35,8 @@ event! {
         id: String,
         /// Set in `apply` and `then`: a digest that detects changes to the plan.
         plan: String,
-        /// Set in `apply` and `then`: encoded findings, without etcd keys or values.
+        /// Set in `apply` and `then`: encoded results of reading the snapshots, without etcd keys
+        /// or values.
         known: String,
         /// Set in `then`: the execution's encoded progress.
         step: String,

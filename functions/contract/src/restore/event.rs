@@ -62,7 +62,8 @@ event! {
         volume_type: String = Described("the original volume's"),
         /// The volume size in GiB, at least that of the largest snapshot.
         size: u32 = Described("the original volume's, or [twice as \
-                               large](../repairs.md#etcd-filled-its-volume) if the volume was full"),
+                               large](../repairs.md#etcd-filled-its-volume) if the volume was \
+                               full"),
         /// Provisioned IOPS. The maximum per GiB is 500 for gp3, 50 for io1, and 1,000 for io2.
         iops: u32 = Described("the original volume's"),
         /// Provisioned throughput in MiB/s, at most a quarter of the IOPS.
@@ -79,7 +80,7 @@ event! {
         /// `apply` mode: the planned snapshots.
         snapshots: BTreeMap<String, String>,
         /// Each member's Availability Zone: `"zones": {"a": "us-east-1a"}`. Required with
-        /// `snapshots` if their tags name no zone in this region.
+        /// `snapshots` if their tags do not specify a zone in this region.
         zones: BTreeMap<String, String> = Described("from the snapshot's tags"),
         /// In `apply` mode: the volumes to retire.
         retire: Vec<String>,
