@@ -83,8 +83,8 @@ Parameters:
     Default: 1h
     AllowedValues: [15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h, 24h]
     Description: >-
-      The backup interval, from 15m to 24h. Each backup takes one recovery point of each etcd cluster. The interval also
-      determines how old the latest recovery point can be before an alarm fires.
+      The backup interval: 15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 24h. It also determines how old the latest recovery
+      point can be before an alarm fires.
   Schedule:
     Type: String
     Default: "on"
@@ -164,7 +164,7 @@ Parameters:
   StoreRegion:
     Type: String
     Default: ""
-    Description: The region of the Store bucket. It is detected automatically, so you can leave this empty.
+    Description: The region of the Store bucket. It is detected automatically, so set this only if S3 does not report it.
     AllowedPattern: '^$|^[a-z]{2}(-[a-z]+)+-[0-9]$'
     ConstraintDescription: must be a region such as eu-west-1, or empty
   StoreKmsKeyArn:

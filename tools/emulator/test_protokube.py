@@ -3,7 +3,7 @@
 import json
 
 from clone import Clone
-from emulator import DEFAULT_REGION, STATE_STORE, TWO_DAYS_AGO, YESTERDAY, Emulated
+from emulator import TWO_DAYS_AGO, YESTERDAY, Emulated
 from manual import commands, console_event, enable_recover, first_deploy
 from protokube import CLUSTER, MEMBERS, Cluster, tags_of, volumes_of_kops
 from running_stack import NAME, FunctionFailed, Json, RunningStack
@@ -55,9 +55,8 @@ class Protokube(Emulated):
         self.change_a_parameter(Clone(self), prune="on")
 
     def test_two_events_recover_every_write_of_a_survivor(self) -> None:
-        # The README's command sets Store, although protokube writes nothing there.
-        self.clone.run(enable_recover())
-        self.aws("s3", DEFAULT_REGION).create_bucket(Bucket=STATE_STORE)
+        # The README tells protokube users to omit Store.
+        self.clone.run(enable_recover().partition("Store=")[0])
         self.cluster.write("before", 30)
         self.verify_through_the_queue(self.back_up_on_schedule("02:00"))
         self.cluster.write("after", 5)
@@ -129,7 +128,7 @@ class Protokube(Emulated):
 
     def restore_the_newest_point(self, point: str) -> None:
         self.assertEqual(max(self.listed_points()), point)
-        event = console_event("Restore the newest point")
+        event = console_event("Restore the latest recovery point")
         self.stack.send("verify", event)
         plan = self.stack.send("plan", event)
         self.cluster.stop_nodes()
@@ -178,6 +177,6 @@ class Protokube(Emulated):
         earlier = set(self.cluster.points())
         self.stack.send("backup", console_event("Back up now"))
         [point] = self.cluster.points().keys() - earlier
-        self.stack.send("verify", console_event("Restore the newest point"))
+        self.stack.send("verify", console_event("Restore the latest recovery point"))
         self.assertEqual(self.cluster.verdicts(point), ["ok"] * len(MEMBERS))
         self.assertIn(point, self.listed_points())

@@ -122,7 +122,7 @@ class Release(unittest.TestCase):
 
     def test_the_documented_commands_deploy_it_to_many_accounts(self) -> None:
         aws = LocalAws(self, self.folder)
-        [deploy] = commands("Many accounts and regions")
+        [deploy] = commands("Multiple accounts and regions")
         aws.run("aws s3 mb s3://code-eu-central-1 && aws s3 mb s3://code-us-east-1 --region us-east-1")
         aws.run(f"BUCKET=code\n{deploy}")
         stack_set = json.loads(aws.run("aws cloudformation describe-stack-set --stack-set-name etcd-volume-backup"))["StackSet"]

@@ -162,7 +162,7 @@ explained! {
             "Set `--context`, or add `--other-cluster` if this is intended",
         /// No recovery point contains a matching object.
         NoSuchObject = "NoSuchObject" => "Check the names with `etcd-backup objects list`",
-        /// [etcd's history](undelete.md#the-history) does not cover the time or revision, or has no
+        /// [etcd's history](undelete.md#revision-history) does not cover the time or revision, or has no
         /// Lease renewals to map times to revisions.
         NoSuchMoment = "NoSuchMoment" => "Choose a time or revision from the message",
         /// The objects exceed Lambda's response size limit.

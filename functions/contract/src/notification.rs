@@ -47,7 +47,7 @@ notifications! {
     SnapshotVerified(VerifyResult) = "Etcd Snapshot Verified",
     /// `verify` found a corrupt snapshot.
     SnapshotCorrupt(VerifyResult) = "Etcd Snapshot Corrupt",
-    /// `verify` found that an etcd cluster's volumes hold other data than before. They may be blank.
+    /// `verify` found that an etcd cluster's volumes contain different data. They may be blank.
     DataReplaced(DataReplaced) = "Etcd Data Replaced",
 }
 

@@ -66,8 +66,8 @@ pub struct SetOrder {
     pub order: Vec<Vec<String>>,
     /// Whether the members can start in any order.
     pub any_order: bool,
-    /// Whether the members contradict each other, or are no majority of etcd's voters. They would
-    /// not form a working etcd cluster.
+    /// Whether the members contradict each other, or are not a majority of etcd's voters. They
+    /// would not form a working etcd cluster.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub contradicts: bool,
     /// Why the order matters, or why it does not.

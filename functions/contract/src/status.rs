@@ -45,7 +45,7 @@ pub struct EtcdClusterStatus {
     pub points: usize,
     /// The newest complete recovery point that counts as a backup.
     pub newest: Option<Timestamp>,
-    /// The newest point that `verify` found sound, and that can be restored.
+    /// The newest verified point that can be restored.
     pub verified: Option<Timestamp>,
     /// The steps that the operator should take.
     #[serde(flatten)]
@@ -133,8 +133,8 @@ names! {
         /// The newest complete recovery point is older than three backup periods, or there is no
         /// complete point.
         Backup = "backup",
-        /// No recovery point was verified as sound, or the newest such point is more than a day
-        /// plus three backup periods older than the newest complete point.
+        /// No recovery point was verified, or the newest such point is more than a day plus three
+        /// backup periods older than the newest complete point.
         Verify = "verify",
         /// Recovery points of version 0.1 do not count until somebody takes them over.
         Migrate = "migrate",

@@ -69,7 +69,7 @@ async fn two_events_start_a_recovery() {
     plane.lose("main", &["a", "b"]).await;
     let recover = &plane.recover_function().start().await;
 
-    let mut section = Section::titled("Recover with two events");
+    let mut section = Section::titled("Recover from the Lambda console");
     section.shows(recover, section.event()).await;
     section.shows(recover, copied(recover, "apply")).await;
     assert_eq!(account.executions().await.len(), 1);
@@ -90,7 +90,7 @@ async fn lost_volumes_come_back_from_the_newest_point() {
         account.delete_volume(cluster.volume("main", member)).await;
     }
 
-    let mut newest = Section::titled("Restore the newest point");
+    let mut newest = Section::titled("Restore the latest recovery point");
     newest.shows(verify, newest.event()).await;
     let mut list = Section::titled("What can I restore?");
     list.shows(plan, list.event()).await;

@@ -309,11 +309,11 @@ names! {
         /// long as any point with the old data is kept, because it shows the date of the
         /// replacement.
         ReplacementData = "replacement-data",
-        /// The point was found corrupt, or has a flaw. It is kept for as long as a sound point
-        /// would be, so that such a finding never causes an earlier deletion.
+        /// The point was found corrupt, or has a flaw. It is kept for as long as a good point would
+        /// be, so that such a finding never causes an earlier deletion.
         WouldStayIfSound = "would-stay-if-sound",
-        /// `verify` has found damage or other data in a later point, and this may be the last good
-        /// one: it is unread, or was read and is from the day before the last good one.
+        /// `verify` has found damage or replaced data in a later point, and this may be the last
+        /// good one: it is unread, or was read and is from the day before the last good one.
         MayBeLastGood = "may-be-last-good",
         /// The point shows where damage began, and no later point is verified yet.
         ShowsDamage = "shows-damage",

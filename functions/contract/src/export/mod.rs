@@ -154,7 +154,7 @@ pub struct ListedBackup {
     pub etcd_cluster: String,
     /// Its name.
     pub backup: String,
-    /// The moment that it captured, as its name tells.
+    /// The time of the backup, taken from its name.
     pub at: Option<Timestamp>,
     /// The age in seconds.
     pub age_seconds: Option<i64>,

@@ -17,10 +17,10 @@ event! {
         /// A snapshot to read instead of a recovery point. `backup` must have taken it in this
         /// account.
         snapshot: String,
-        /// A time in [the history](undelete.md#the-history) to read, to the second. Replaces
+        /// A time in [the history](undelete.md#revision-history) to read, to the second. Replaces
         /// `recovery_point`.
         as_of: String,
-        /// An etcd revision in [the history](undelete.md#the-history) to read, even if compacted.
+        /// An etcd revision in [the history](undelete.md#revision-history) to read, even if compacted.
         /// Replaces `recovery_point`.
         revision: u64,
         /// Selects this namespace and its objects.

@@ -53,7 +53,7 @@ impl Log {
     }
 }
 
-/// Deletions or changes of one kind that are no accident.
+/// Deletions or changes of one kind that are expected churn.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Routine {
@@ -87,7 +87,7 @@ pub struct Deletion {
     /// What was deleted.
     pub objects: Vec<Named>,
     /// Whether etcd was restored after this deletion. If so, etcd may have used the same revision
-    /// number again, so ask for the moment by its time instead.
+    /// number again, so specify the time instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub before_restore: bool,
 }
@@ -126,7 +126,7 @@ pub struct Change {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spared: bool,
     /// Whether etcd was restored after this change. If so, etcd may have used the same revision
-    /// number again, so ask for the moment by its time instead.
+    /// number again, so specify the time instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub before_restore: bool,
 }

@@ -41,7 +41,7 @@ pub struct Source {
     pub member: String,
 }
 
-/// The moment of etcd's history at which the objects were read.
+/// The point in etcd's history at which the objects were read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Moment {
@@ -121,10 +121,10 @@ pub struct Differences {
     pub removed: Vec<Named>,
     /// The objects that exist in both states, with different contents.
     pub changed: Vec<Differing>,
-    /// The moment of the first state, if you asked for a time or a revision.
+    /// The point in time of the first state, if you asked for a time or a revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Moment>,
-    /// The moment of the second state, if you asked for a time or a revision.
+    /// The point in time of the second state, if you asked for a time or a revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Moment>,
     /// What the operator should know.

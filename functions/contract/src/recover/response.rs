@@ -27,8 +27,8 @@ pub struct Response {
     pub cluster: String,
     /// Whether this is a recovery or the undo of one.
     pub way: Way,
-    /// The id of the recovery, if it has begun. The recovery's volumes and probes have this id in
-    /// their tags.
+    /// The id of the recovery, if it has begun. The recovery's volumes and temporary snapshots have
+    /// this id in their tags.
     pub id: Option<String>,
     /// When the recovery began. For an undo: when the undo began.
     pub began: Option<Timestamp>,
@@ -47,7 +47,8 @@ pub struct Response {
     /// What a dry run could not check. The real run checks it before it stops a node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unchecked: Vec<String>,
-    /// The seconds from the stop of the control-plane nodes to the probes that showed a quorum.
+    /// The seconds from the stop of the control-plane nodes to the temporary snapshots that showed
+    /// a quorum.
     pub down_seconds: Option<i64>,
     /// Why it was refused.
     pub refusals: Vec<Refusal>,
@@ -58,8 +59,8 @@ pub struct Response {
     /// What is left to do.
     #[serde(flatten)]
     pub next_steps: Steps,
-    /// The probes of survivors that the function's plans have left. The recovery deletes them. So
-    /// does a plan, once they are an hour old.
+    /// The temporary snapshots of survivors that the function's plans have left. The recovery
+    /// deletes them. So does a plan, once they are an hour old.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<String>,
     /// The event that confirms this plan, and starts its execution.
@@ -95,7 +96,7 @@ pub struct Execution {
     pub link: String,
 }
 
-/// The control-plane nodes at one moment.
+/// The control-plane nodes at one point in time.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Nodes {
@@ -124,7 +125,8 @@ names! {
     pub enum Outcome {
         /// This was a plan or a dry run. It found no obstacle, and wrote nothing but `probes`.
         Planned = "planned",
-        /// The function has no plan yet, because a probe is pending. Send the same event again.
+        /// The function has no plan yet, because a temporary snapshot is pending. Send the same
+        /// event again.
         Waiting = "waiting",
         /// The function has started the `execution`.
         Started = "started",
@@ -170,8 +172,8 @@ pub struct EtcdClusterReport {
     /// Whether enough of the volumes from before the recovery still exist, with their data, to form
     /// a quorum.
     pub has_old_quorum: bool,
-    /// The members for which no probe has shown that their etcd runs. It is `null` until the
-    /// recovery has ended.
+    /// The members for which no temporary snapshot has shown that their etcd runs. It is `null`
+    /// until the recovery has ended.
     pub unproven: Option<Vec<String>>,
     /// The volumes that the recovery has made.
     pub new_volumes: Vec<String>,
@@ -185,7 +187,7 @@ names! {
     pub enum Change {
         /// The etcd cluster has lost its quorum, and is restored.
         Restore = "restore",
-        /// The etcd cluster still has its volumes, and is taken back in time.
+        /// The etcd cluster still has its volumes, and is rolled back.
         RollBack = "roll-back",
         /// The etcd cluster keeps its volumes, and only restarts with the control-plane nodes.
         Restart = "restart",

@@ -69,7 +69,7 @@ names! {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum Response {
-    /// The response to an event that was sent by hand.
+    /// The response to an event that was sent manually.
     Point(VerifyResult),
     /// The response to a scheduled event.
     Sweep(SweepResult),
