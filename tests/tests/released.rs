@@ -2,10 +2,12 @@
 //! they accepted: see its README. Today's functions must get along with all of it.
 
 mod accepted;
+mod accepted_data;
 mod attacked;
 pub(crate) mod cases;
 mod executions;
 mod form;
+mod handover;
 mod points;
 pub(crate) mod record;
 mod recoveries;

@@ -1,6 +1,6 @@
 //! A recovery that continues from a survivor. Of the simulated members, c has the longest log.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use futures::future::join_all;
 use scenarios::Function;
@@ -26,9 +26,12 @@ async fn was_ever_retagged(account: &Account, volume: &str) -> bool {
 
 /// Takes points on four later days, and keeps as few as it can. Returns how many snapshots that
 /// has deleted.
-async fn prune_for_days(account: &Account, program: &Path) -> usize {
-    let backup = Function::named("backup").at(program).account(account);
-    let backup = backup.env("RETENTION", "keep-last=1").start().await;
+async fn prune_for_days(account: &Account, backup: Function) -> usize {
+    let backup = backup
+        .account(account)
+        .env("RETENTION", "keep-last=1")
+        .start()
+        .await;
     let before = account.calls("DeleteSnapshot").await.len();
     for hours in [30, 60, 90, 120] {
         later(account, hours * 60).await;
@@ -68,7 +71,7 @@ async fn it_goes_on_if_each_run_dies_at_its_first_change_and_the_survivors_snaps
     assert!(!was_ever_retagged(&account, &survivor).await);
 
     let snapshots = account.snapshots().await;
-    assert!(prune_for_days(&account, &Function::program()).await > 0);
+    assert!(prune_for_days(&account, Function::named("backup")).await > 0);
     assert_eq!(gone(&account, &snapshots).await, Vec::<&Snapshot>::new());
     let is_its = |key: &String| key.ends_with("/survivor");
     assert_eq!(
@@ -235,6 +238,14 @@ pub(crate) fn released_program() -> PathBuf {
     program.into()
 }
 
+/// One of that program's functions. Its responses are not compared with today's types, which render
+/// the same advice in different words.
+pub(crate) fn released_function(name: &str) -> Function {
+    Function::named(&format!("{name}.recorded"))
+        .env("_HANDLER", name)
+        .at(released_program())
+}
+
 fn released(plane: &ControlPlane<'_>) -> Terminal {
     plane.terminal().at(released_program())
 }
@@ -286,7 +297,7 @@ async fn does_not_go_on(account: &Account, plane: &ControlPlane<'_>, mark: &str)
 async fn prunes_and_undoes_without_harm(account: &Account, plane: &ControlPlane<'_>, mark: &str) {
     let earlier = released(plane);
     let snapshots = account.snapshots().await;
-    let pruned = prune_for_days(account, &released_program()).await;
+    let pruned = prune_for_days(account, released_function("backup")).await;
     // Until then, pruning pauses whenever a member has no volume.
     let all_have_volumes = is_marked(account, "recover-proven").await;
     assert!(pruned > 0 || !all_have_volumes, "{mark}");

@@ -11,10 +11,12 @@ use serde_json::{Value, json};
 use super::form::form;
 
 /// The names of the files.
-const KINDS: [&str; 20] = [
+const KINDS: [&str; 21] = [
     // An account with recovery points, and one with the points of version 0.1 after a migration.
     "points",
     "migrated",
+    // An account before and after `accept_data`.
+    "accepted-data",
     // A restore: finished, killed at each call, between its stages, and as `--save` writes it.
     "restored",
     "stopped",

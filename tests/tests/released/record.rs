@@ -8,7 +8,9 @@ use scenarios::{Account, Disk, Function, Kops, LocalAws, RunningFunction, events
 use serde_json::{Value, json};
 
 use super::cases::{Case, add, same_as};
-use super::{CLUSTER, MEMBERS, executions, left_by, main, points_of_0_1, recoveries, terminal};
+use super::{
+    CLUSTER, MEMBERS, accepted_data, executions, left_by, main, points_of_0_1, recoveries, terminal,
+};
 
 const DAY: &str = "2026-11-22T";
 
@@ -79,7 +81,7 @@ async fn backed_up(account: &Account, set: &str) {
 }
 
 /// The `apply` of a plan that replaces all volumes.
-async fn apply(restore: &RunningFunction) -> Value {
+pub(super) async fn apply(restore: &RunningFunction) -> Value {
     let event =
         main(json!({"mode": "plan", "recovery_point": format!("{DAY}11:00:00Z"), "replace": true}));
     let plan = restore.invoke(event).await.unwrap();
@@ -109,6 +111,7 @@ async fn record() {
     terminal::record(&program(), &points["account"]).await;
     recoveries::record(&program()).await;
     executions::record(&program()).await;
+    accepted_data::record(&program()).await;
     record_the_source();
 }
 

@@ -6,7 +6,7 @@ use scenarios::observed::Volume;
 use super::*;
 
 /// The volumes that the members have now, by member.
-fn of_members(volumes: &[Volume]) -> Vec<Vec<&Volume>> {
+pub(super) fn of_members(volumes: &[Volume]) -> Vec<Vec<&Volume>> {
     let tag = |member: &str| format!("{member}/a,b,c");
     let is_of =
         |volume: &&Volume, member: &str| volume.tags.get("k8s.io/etcd/main") == Some(&tag(member));
