@@ -15,7 +15,9 @@ ETCD_CLUSTERS = ("main", "events")
 class QuorumLost(Emulated):
     def setUp(self) -> None:
         super().setUp()
-        Clone(self).run(first_deploy() + enable_recover())
+        clone = Clone(self)
+        clone.run(first_deploy())
+        clone.run(enable_recover())
         self.aws("s3", DEFAULT_REGION).create_bucket(Bucket=STATE_STORE)
         self.stack = RunningStack(self)
         self.on_call = Subscriber(self, self.stack.outputs()["AlarmTopic"])

@@ -15,7 +15,9 @@ RECOVER_CHECK = "cron(35 9 * * ? *)"
 
 class Readiness(Emulated):
     def test_every_schedule_works_and_a_deleted_ami_raises_the_alarm(self) -> None:
-        Clone(self).run(first_deploy() + enable_recover())
+        clone = Clone(self)
+        clone.run(first_deploy())
+        clone.run(enable_recover())
         self.aws("s3", DEFAULT_REGION).create_bucket(Bucket=STATE_STORE)
         stack = RunningStack(self)
         on_call = Subscriber(self, stack.outputs()["AlarmTopic"])
