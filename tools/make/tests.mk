@@ -83,7 +83,7 @@ dashboard: check-tools local-aws browser build-dashboard $(ETCD)
 test-released: check-tools local-aws build-program ## RELEASED_PROGRAM=path does no harm to what this version stores, and keeps no more
 	@test -x "$(RELEASED_PROGRAM)" || { echo "Set RELEASED_PROGRAM to the program of a released version"; exit 1; }
 	$(LINTED) RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) cargo test --workspace --locked --test scenarios -- --ignored an_earlier_version_does_no_harm released_retention \
-		$(if $(filter 0.4.% 0.5.% 0.6.%,$(shell $(abspath $(RELEASED_PROGRAM)) --version)),,released::handover)
+		$(if $(filter 0.4.% 0.5.% 0.6.%,$(shell test -x "$(RELEASED_PROGRAM)" && $(abspath $(RELEASED_PROGRAM)) --version)),,released::handover)
 
 test-terraform: check-tools local-aws build-program ## The real Terraform plans no change after a restore (downloads its AWS provider)
 	@command -v terraform >/dev/null || { echo "Install Terraform"; exit 1; }
