@@ -1,0 +1,116 @@
+//! The effects of a recovery's AWS calls.
+
+use super::*;
+
+impl World {
+    pub(crate) fn make(&mut self, call: &AwsCall) {
+        match call {
+            AwsCall::Record(RecordTags {
+                snapshot: anchor,
+                tags,
+            }) => {
+                let anchor = self
+                    .aws
+                    .snapshots
+                    .iter_mut()
+                    .find(|snapshot| snapshot.id == *anchor)
+                    .unwrap();
+                anchor.tags.extend(tags.clone());
+            }
+            AwsCall::Create(new) => self.create_volume(new),
+            AwsCall::Retag(TagChange {
+                volume,
+                write,
+                take,
+            }) => {
+                let tags = &mut self.volume(volume.as_str()).tags;
+                tags.extend(write.clone());
+                tags.retain(|key, _| !take.contains_key(key));
+            }
+            AwsCall::Snapshot(new) => self.take_snapshot(new),
+            AwsCall::Delete(probe) => self.aws.snapshots.retain(|snapshot| snapshot.id != *probe),
+            AwsCall::Resize { group, size, .. } => {
+                self.aws
+                    .groups
+                    .iter_mut()
+                    .find(|one| one.name == *group)
+                    .unwrap()
+                    .size = *size;
+            }
+            AwsCall::Terminate(node) => self.shut_down(node),
+        }
+    }
+
+    /// The id is like `vol-new-main-a`. A later recovery's volume has one more `new`.
+    fn create_volume(&mut self, new: &NewVolume) {
+        let member_ref = new.tags[tags::LINEAGE].replace('/', "-");
+        let has_token =
+            |volume: &&Volume| volume.tags.get(tags::RESTORE) == new.tags.get(tags::RESTORE);
+        let of_member: Vec<&Volume> = self
+            .aws
+            .volumes
+            .iter()
+            .filter(|one| one.id.as_str().ends_with(&member_ref))
+            .collect();
+        if let Some(made) = of_member.iter().copied().find(has_token) {
+            assert_eq!(
+                (made.size_gib, made.iops),
+                (new.settings.size_gib, new.settings.iops),
+                "EC2 refuses a client token that comes again with other settings"
+            );
+            self.aws
+                .created
+                .insert(new.snapshot.clone(), made.id.clone());
+            return;
+        }
+        let is_earlier = |id: &&VolumeId| id.as_str().ends_with(&format!("new-{member_ref}"));
+        let earlier = self.disks.keys().filter(is_earlier).count();
+        let id = format!("vol-{}{member_ref}", "new-".repeat(earlier + 1));
+        let volume = Volume {
+            state: VolumeState::Creating,
+            created: self.now,
+            snapshot: Some(new.snapshot.clone()),
+            tags: new.all_tags(),
+            volume_type: new.settings.volume_type.clone(),
+            size_gib: new.settings.size_gib,
+            iops: new.settings.iops,
+            throughput: new.settings.throughput,
+            ..Volume::of_member(member_in(&new.zone)).named(&id)
+        };
+        self.disks
+            .insert(volume.id.clone(), self.contents[&new.snapshot].clone());
+        self.aws
+            .created
+            .insert(new.snapshot.clone(), volume.id.clone());
+        self.aws.volumes.push(volume);
+    }
+
+    fn take_snapshot(&mut self, new: &NewSnapshot) {
+        self.probes += usize::from(new.tags.contains_key(tags::PROBE));
+        let id = SnapshotId::parse(&format!("snap-{}", self.contents.len())).unwrap();
+        self.contents
+            .insert(id.clone(), self.disks[&new.volume].clone());
+        self.aws.snapshots.push(Snapshot {
+            id,
+            volume: new.volume.clone(),
+            started: self.now,
+            description: new.description.clone(),
+            tags: new.tags.clone(),
+            ..our_snapshot(POINT, "a", SnapshotState::Pending).observed()
+        });
+    }
+
+    pub(crate) fn shut_down(&mut self, id: &InstanceId) {
+        let node = self
+            .aws
+            .nodes
+            .iter_mut()
+            .find(|node| node.id == *id)
+            .unwrap();
+        if node.state == InstanceState::Alive {
+            node.state = InstanceState::ShuttingDown;
+            self.ends
+                .insert(id.clone(), self.now + seconds(self.pace.shutdown));
+        }
+    }
+}

@@ -1,0 +1,265 @@
+//! What happens as time passes.
+//!
+//! Groups and instances behave as the user guides of Auto Scaling and EC2 say. A node attaches one
+//! volume of each etcd cluster, and then looks for no other (etcd-manager
+//! `pkg/volumes/mounter.go`). Members that are a quorum elect a leader, who writes an entry of a
+//! new term to each log.
+
+use super::*;
+
+impl World {
+    pub(crate) fn pass_minutes(&mut self, minutes: i64) {
+        for _ in 0..minutes * 4 {
+            self.pass_seconds(15);
+        }
+    }
+
+    pub(crate) fn pass_seconds(&mut self, passed: i64) {
+        self.now += seconds(passed);
+        self.settle_storage();
+        self.end_nodes();
+        for nth in 0..self.aws.groups.len() {
+            self.scale(nth);
+        }
+        self.attach_volumes();
+        let Some(mut etcds) = self.etcds.take() else {
+            self.run_members();
+            return;
+        };
+        etcds.run(self);
+        self.etcds = Some(etcds);
+    }
+
+    fn settle_storage(&mut self) {
+        let mut volumes = std::mem::take(&mut self.aws.volumes);
+        for volume in volumes
+            .iter_mut()
+            .filter(|volume| volume.state == VolumeState::Creating)
+        {
+            if self.now >= volume.created + seconds(self.pace.volume)
+                && self.happens(Never::VolumeIsMade, &volume.zone)
+            {
+                volume.state = VolumeState::Available;
+            }
+        }
+        let mut snapshots = std::mem::take(&mut self.aws.snapshots);
+        for snapshot in snapshots
+            .iter_mut()
+            .filter(|snapshot| snapshot.state == SnapshotState::Pending)
+        {
+            let Some(volume) = volumes.iter().find(|volume| volume.id == snapshot.volume) else {
+                continue;
+            };
+            let is_due = self.now >= snapshot.started + seconds(self.pace.snapshot);
+            if is_due && self.happens(Never::ProbeCompletes, &volume.zone) {
+                snapshot.state = SnapshotState::Completed;
+            }
+        }
+        (self.aws.volumes, self.aws.snapshots) = (volumes, snapshots);
+    }
+
+    fn end_nodes(&mut self) {
+        for (node, hook_ends) in self.leaves.clone() {
+            if self.now >= hook_ends {
+                self.shut_down(&node);
+                for group in &mut self.aws.groups {
+                    group.members.retain(|member| member.id != node);
+                }
+            }
+        }
+        let mut nodes = std::mem::take(&mut self.aws.nodes);
+        for node in &mut nodes {
+            let is_due = self.ends.get(&node.id).is_some_and(|end| self.now >= *end);
+            if is_due && self.happens(Never::NodeEnds, &node.zone) {
+                node.state = InstanceState::Terminated;
+            }
+            if node.state == InstanceState::Terminated
+                && self.happens(Never::VolumeIsDetached, &node.zone)
+            {
+                for volume in self
+                    .aws
+                    .volumes
+                    .iter_mut()
+                    .filter(|volume| volume.attached_to.contains(&node.id))
+                {
+                    (volume.state, volume.attached_since) = (VolumeState::Available, None);
+                    volume.attached_to.clear();
+                }
+            }
+        }
+        self.aws.nodes = nodes;
+    }
+
+    /// A group lets go of the nodes that no longer run or that it has too many of, and launches
+    /// what it lacks.
+    fn scale(&mut self, nth: usize) {
+        let mut group = self.aws.groups[nth].clone();
+        let zone = group.zones.first().unwrap().clone();
+        let mut staying = 0;
+        for member in group
+            .members
+            .iter_mut()
+            .filter(|member| member.lifecycle == Lifecycle::Staying)
+        {
+            let Some(node) = self.aws.nodes.iter().find(|node| node.id == member.id) else {
+                continue;
+            };
+            if node.state == InstanceState::Alive && staying < group.size.desired {
+                staying += 1;
+            } else {
+                member.lifecycle = Lifecycle::Leaving;
+                self.leaves.insert(member.id.clone(), self.now + HOOK);
+            }
+        }
+        group.failure = None;
+        if staying < group.size.desired {
+            if self.happens(Never::NodeStarts, &zone) {
+                let id = self.launch(&group.name, zone);
+                group.members.push(GroupMember {
+                    id,
+                    lifecycle: Lifecycle::Staying,
+                    template_version: None,
+                });
+            } else {
+                group.failure = Some(FailedLaunch {
+                    at: self.now,
+                    why: "We currently do not have sufficient capacity".to_owned(),
+                });
+            }
+        }
+        self.aws.groups[nth] = group;
+    }
+
+    /// The id is like `i-a1` for the first node in zone a.
+    fn launch(&mut self, group: &str, zone: Zone) -> InstanceId {
+        let earlier = self
+            .aws
+            .nodes
+            .iter()
+            .filter(|node| node.zone == zone)
+            .count();
+        let id = InstanceId::parse(&format!("i-{}{}", member_in(&zone), earlier + 1)).unwrap();
+        self.aws.nodes.push(Instance {
+            id: id.clone(),
+            zone,
+            state: InstanceState::Alive,
+            launched: self.now,
+            deletes: BTreeMap::new(),
+            tags: Tags::from([(tags::AUTO_SCALING_GROUP.to_owned(), group.to_owned())]),
+        });
+        id
+    }
+
+    fn attach_volumes(&mut self) {
+        let has_booted = |node: &&Instance| {
+            !self.attach_nothing.contains(&node.id)
+                && node.state == InstanceState::Alive
+                && self.now >= node.launched + seconds(self.pace.boot)
+        };
+        for node in self.aws.nodes.iter().filter(has_booted) {
+            let own = self
+                .aws
+                .volumes
+                .iter()
+                .filter(|volume| volume.attached_to.contains(&node.id));
+            let mut mounted: BTreeSet<String> =
+                own.map(|volume| etcd_of(volume).to_owned()).collect();
+            for volume in &mut self.aws.volumes {
+                let is_found =
+                    volume.zone == node.zone && tags::etcd_tags(&volume.tags).next().is_some();
+                if is_found
+                    && volume.state == VolumeState::Available
+                    && mounted.insert(etcd_of(volume).to_owned())
+                {
+                    (volume.state, volume.attached_since) = (VolumeState::InUse, Some(self.now));
+                    volume.attached_to = vec![node.id.clone()];
+                }
+            }
+        }
+    }
+
+    /// Panics if members of two generations could meet, other than survivors from which etcd
+    /// continues. An etcd may run until its node is terminated.
+    fn run_members(&mut self) {
+        let mut running = BTreeSet::new();
+        for etcd in self
+            .aws
+            .stores
+            .keys()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+        {
+            let volumes: Vec<&Volume> = self
+                .aws
+                .volumes
+                .iter()
+                .filter(|volume| etcd_of(volume) == etcd)
+                .collect();
+            let may_run = |volume: &&&Volume| {
+                let holds = |node: &Instance| {
+                    node.state != InstanceState::Terminated && volume.attached_to.contains(&node.id)
+                };
+                self.aws.nodes.iter().any(holds)
+            };
+            let records = self.aws.records();
+            let is_survivor = |volume: &Volume| {
+                let is_kept = |record: &Record| record.is_kept_volume(&volume.id);
+                records.iter().any(is_kept) && !volume.is_retired()
+            };
+            let generations: BTreeSet<Option<Timestamp>> = volumes
+                .iter()
+                .filter(may_run)
+                .filter(|volume| !is_survivor(volume))
+                .map(|one| generation(one))
+                .collect();
+            assert!(
+                generations.len() <= 1,
+                "members of two generations of {etcd} run at {}",
+                self.now
+            );
+
+            let members: Vec<VolumeId> = volumes
+                .iter()
+                .filter(|volume| self.runs_etcd(volume))
+                .map(|volume| volume.id.clone())
+                .collect();
+            let has_grown = members.iter().any(|volume| !self.running.contains(volume));
+            if has_grown && members.len() >= quorum(self.members.len()) {
+                self.elect(&members);
+            }
+            running.extend(members);
+        }
+        self.running = running;
+    }
+
+    pub(crate) fn runs_etcd(&self, volume: &Volume) -> bool {
+        let has_started = volume
+            .attached_since
+            .is_some_and(|since| self.now >= since + seconds(self.pace.etcd));
+        has_started
+            && !self.disks[&volume.id].unstartable
+            && self.is_on_a_running_node(volume)
+            && self.happens(Never::EtcdStarts, &volume.zone)
+    }
+
+    /// Each log becomes as long as the longest. The first election leaves them as they are, so that
+    /// a point has stages.
+    fn elect(&mut self, members: &[VolumeId]) {
+        if self.aws.snapshots.is_empty() {
+            return;
+        }
+        let disks = || members.iter().map(|volume| &self.disks[volume]);
+        let term = disks()
+            .filter_map(|disk| disk.term)
+            .max()
+            .map(|term| term + 1);
+        let index = disks()
+            .filter_map(|disk| disk.wal_last_index)
+            .max()
+            .map(|index| index + 1);
+        for volume in members {
+            let disk = self.disks.get_mut(volume).unwrap();
+            (disk.term, disk.wal_last_term, disk.wal_last_index) = (term, term, index);
+        }
+    }
+}
