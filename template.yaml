@@ -129,7 +129,7 @@ Parameters:
     ConstraintDescription: must be a duration such as 500ms, 5s or 1m
   Verify:
     Type: String
-    Default: 3h
+    Default: all
     AllowedValues: [all, 3h, daily, "off"]
     Description: >-
       Which recovery points are verified automatically, to check that etcd could start from them. "all" verifies every

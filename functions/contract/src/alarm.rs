@@ -15,8 +15,7 @@ explained! {
         /// `Schedule=on`, has been missing for about that long.
         RecoveryPointTooOld = "recovery-point-too-old" => "backup",
         /// In three consecutive backups, `VerifiedPointAge` exceeded three backup intervals, plus 3
-        /// hours with `Verify=3h` or a day with `Verify=daily` (6 hours by default). Not created
-        /// with `Verify=off`.
+        /// hours with `Verify=3h` or a day with `Verify=daily`. Not created with `Verify=off`.
         VerifiedPointTooOld = "verified-point-too-old" => "verify",
         /// A member has no volume that can be snapshotted.
         MembersMissing = "members-missing" => "backup",

@@ -144,7 +144,7 @@ pub const FOREIGN_SNAPSHOTS: EnvVariable = EnvVariable {
 /// The recovery points to verify automatically.
 pub const VERIFY: EnvVariable = EnvVariable {
     name: "VERIFY",
-    default: DefaultValue::Value("3h"),
+    default: DefaultValue::Value("all"),
     about: "Which recovery points are verified automatically: `all`, one every three hours \
             (`3h`), one a day (`daily`), or none (`off`)",
 };

@@ -206,7 +206,7 @@ fn age_alarm_settings_follow_parameters() {
             not_breaching,
         ),
         (
-            json!({"Verify": "all"}),
+            json!({}),
             "VerifiedPointTooOld",
             3600,
             10_800,

@@ -45,6 +45,7 @@ fn healthy_stack_sends_no_email() {
         ("1h", "daily"),
         ("1h", "off"),
         ("24h", "3h"),
+        ("24h", "all"),
         ("24h", "off"),
     ] {
         let mut stack = SimulatedStack::new(slot, verify);
@@ -86,7 +87,7 @@ fn update_from_0_8_sends_no_email() {
 
 #[test]
 fn each_stack_fault_sends_email() {
-    let healthy = running_stack("1h", "3h");
+    let healthy = running_stack("1h", "all");
     for (fault, alarm, hours) in [
         (StackFault::BackupNeverRuns, "recovery-point-too-old", 4),
         (StackFault::VerifyNeverRuns, "verified-point-too-old", 10),
