@@ -119,7 +119,7 @@ async fn apply_writes_planned_etcd_manager_ctl_command() {
         has_warning(
             &plan,
             "WritesLost",
-            &["rolled back to revision", "will be lost"]
+            &["replaced with the backup", "will be lost"]
         ),
         "{plan:#}"
     );

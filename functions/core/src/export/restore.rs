@@ -121,9 +121,10 @@ pub fn plan_restore(
             db_bytes,
             fingerprint,
         }) => {
+            // After a recovery, the backup can be newer than the live data.
             let message = format!(
-                "{etcd_cluster} will be rolled back to revision {revision}, and all later writes \
-                 will be lost"
+                "the data of {etcd_cluster} will be replaced with the backup at revision \
+                 {revision}, and all writes that are not in the backup will be lost"
             );
             plan.warn(WarningType::WritesLost, message);
             if let Some(spec) = spec {

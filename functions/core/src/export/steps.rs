@@ -12,7 +12,7 @@ use crate::model::store::after_restore::restart_in_place_advice;
 pub(super) const RESTORE_CAVEATS: &str = "etcd-manager restores the backup key by key into a new \
                                        etcd cluster. Leases are lost, so keys that had a lease \
                                        never expire. All revisions change: replace all nodes \
-                                       afterwards, as after any rollback";
+                                       afterwards";
 
 /// The source and destination for copying a backup from the export store to etcd-manager's store.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,7 +52,7 @@ pub(super) fn restore_event(request: &StoreRestoreRequest) -> Event {
 pub(super) fn restart_step(etcd_cluster: &EtcdClusterId) -> Step {
     Step::new(text![
         "If you restore other etcd clusters too, write their commands first. Then ",
-        restart_in_place_advice()
+        restart_in_place_advice(&[&etcd_cluster.name])
     ])
     .with_details(format!(
         "etcd-manager reads the command when it starts, or while {} has no quorum. A small \

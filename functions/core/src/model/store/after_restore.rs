@@ -1,20 +1,39 @@
 //! Operator steps that follow a restore command to etcd-manager.
 
-use etcd_backup_contract::advice::{Remedy, Step, Text};
+use etcd_backup_contract::advice::{Remedy, Step, Text, shell_quote};
 use etcd_backup_contract::{backup, links, text};
 
-use crate::model::ec2::ids::Cluster;
+use crate::model::ec2::ids::{Cluster, EtcdCluster};
 use crate::model::raft::etcdctl;
 
 /// Returns the sentence fragment that tells the operator to restart etcd-manager, so that it reads
 /// its commands. The restart must be in place: if a node is away for about 75 s, the others restore
 /// without it and lock it out.
-pub(crate) fn restart_in_place_advice() -> Text {
-    text![
+pub(crate) fn restart_in_place_advice(etcd_clusters: &[&EtcdCluster]) -> Text {
+    let mut advice = text![
         "restart etcd-manager in place on all control-plane nodes at the same time (",
         links::RESTORE_BACKUP,
         "). Do not terminate or reboot a node: a member that returns late is locked out"
-    ]
+    ];
+    for etcd_cluster in etcd_clusters {
+        let command = restart_command(etcd_cluster);
+        advice.push(text![
+            ". To restore {etcd_cluster}, run this on each node, as root: `{command}`"
+        ]);
+    }
+    advice
+}
+
+/// Returns the command that stops an etcd cluster's etcd-manager, which the kubelet then restarts.
+/// It selects by pod, because kops gives the container the same name in every etcd cluster.
+///
+/// The command is plain text: `Shell` would quote the substitutions, and older CLIs do not know
+/// `crictl` as a `Tool`.
+fn restart_command(etcd_cluster: &EtcdCluster) -> String {
+    let pod_name = format!("etcd-manager-{etcd_cluster}");
+    let pod_name = shell_quote(&pod_name);
+    let find_pod = format!("crictl pods -q --name {pod_name} --state ready");
+    format!(r#"crictl stop "$(crictl ps -q --pod "$({find_pod})")""#)
 }
 
 /// Returns the step that checks the restore and takes a new recovery point. Without a new point, a
@@ -32,4 +51,17 @@ pub(crate) fn check_and_back_up_step(cluster: &Cluster) -> Step {
         ". Two minutes later, to back up the restored data, ",
         Remedy::send(event)
     ])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::fixtures::main_etcd_cluster;
+
+    /// `tools/docs/test_masters.py` runs the manual's command.
+    #[test]
+    fn restart_command_matches_manual() {
+        let manual = include_str!("../../../../../docs/reference/export.md");
+        assert!(manual.contains(&restart_command(&main_etcd_cluster().name)));
+    }
 }

@@ -13,7 +13,7 @@ use crate::recover::observed::ObservedCluster;
 /// written afterward would stay queued, and would discard all later writes when it eventually ran.
 pub(super) fn newer_backup_steps(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Step> {
     let mut steps = Vec::new();
-    let mut is_any_offered = false;
+    let mut offered = Vec::new();
     for (name, restored) in &record.intent.etcd {
         let (Some(backup), Some(data_end)) = (&restored.newer_backup, restored.data_end()) else {
             continue;
@@ -39,13 +39,13 @@ pub(super) fn newer_backup_steps(observed: &ObservedCluster, record: &RecoveryRe
             if_deleted,
             restore_command_instructions(observed, name, &stored)
         ]));
-        is_any_offered = true;
+        offered.push(name);
     }
-    if is_any_offered {
+    if !offered.is_empty() {
         steps.push(Step::new(text![
             "If you are not restoring a backup, skip this step and the next. Once the restore \
              commands for all the backups you want are written, ",
-            after_restore::restart_in_place_advice()
+            after_restore::restart_in_place_advice(&offered)
         ]));
         steps.push(after_restore::check_and_back_up_step(&record.cluster));
     }
