@@ -260,6 +260,27 @@ fn key_chosen_by_ec2_is_reported_after_restore() {
 }
 
 #[test]
+fn default_encryption_warning_covers_old_and_new_kops() {
+    let observed = RestoreObservation {
+        encryption: Some(EbsDefaultEncryption {
+            is_enabled: true,
+            key: None,
+        }),
+        ..observation(
+            old_volumes().into_iter().map(with_key(None)).collect(),
+            snapshots_with_key(None),
+        )
+    };
+    let plan = plan(&observed, &replace_request(), &settings(), now()).expect("a plan");
+    for text in ["`encryptedVolume: true`", "before 1.20.1", "turned off"] {
+        assert!(
+            has_warning(&plan.warnings, WarningType::NewVolumeDiffers, text),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn customer_managed_default_key_warns_about_permissions() {
     for (key, should_warn) in [("arn:customer-managed", true), ("alias/aws/ebs", false)] {
         let observed = RestoreObservation {

@@ -26,13 +26,23 @@ pub(crate) fn encryption_warnings(
         } else {
             Text::from("because EBS encryption by default is enabled")
         };
+        // kubernetes/kops#11234 allowed changes to `encryptedVolume`. Older versions need volumes
+        // that match the existing spec.
+        let without_key = if overrides.kms_key.is_some() {
+            text![" without ", field!(restore.kms_key)]
+        } else {
+            Text::default()
+        };
         messages.push(text![
             "the new volumes of {names} are encrypted, ",
             reason,
             ", but the old ones were not. `kops update cluster` would fail with `Field cannot be \
              changed: Encrypted`, and Terraform would replace the restored volume with a blank \
              one. Before you apply, set `encryptedVolume: true` for these members in the cluster \
-             spec (`kops edit cluster`)",
+             spec (`kops edit cluster`). kops before 1.20.1 rejects that edit. With those \
+             versions, restore unencrypted snapshots",
+            without_key,
+            " while EBS encryption by default is turned off in this region",
         ]);
     }
     if let Some(key) = members.iter().find_map(new_customer_key) {
