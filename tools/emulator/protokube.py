@@ -16,11 +16,11 @@ CLUSTER = "k8s.example.com"
 MEMBERS = ("a", "b", "c")
 
 
-def kops_volumes(etcd: str = "main") -> dict[str, dict[str, Any]]:
-    """Returns each member's kops 1.8 volume. It lacks a tag that etcd-manager needs, so only protokube finds it."""
+def kops_volumes(etcd: str = "main", kops: str = "1.8.0") -> dict[str, dict[str, Any]]:
+    """Returns each member's volume. kops 1.8 omits a tag that etcd-manager needs, so only protokube finds those."""
     recorded = (REPOSITORY / "tests/kops/volumes.json").read_text().replace("ha.example.com", CLUSTER)
     [cluster] = [
-        fixture for fixture in json.loads(recorded) if (fixture["configuration"], fixture["kops"]) == ("ha", "1.8.0")
+        fixture for fixture in json.loads(recorded) if (fixture["configuration"], fixture["kops"]) == ("ha", kops)
     ]
     return {volume["az"][-1]: volume for volume in cluster["volumes"] if f"k8s.io/etcd/{etcd}" in volume["tags"]}
 
@@ -43,8 +43,11 @@ class Cluster:
 
     def launch(self) -> None:
         self.control("PUT", "members", {"region": REGION, "etcd": os.environ["ETCD_3_3"], "flags": []})
+        self.create_groups(MEMBERS)
+
+    def create_groups(self, members: tuple[str, ...]) -> None:
         tags = {"KubernetesCluster": CLUSTER, "k8s.io/role/master": "1"}
-        for member in MEMBERS:
+        for member in members:
             name = f"master-{member}.masters.{CLUSTER}"
             self.control("POST", "groups", {"name": name, "tags": tags, "zones": [REGION + member]})
 

@@ -3,9 +3,12 @@
 import json
 
 from clone import Clone
+from console_jobs import ConsoleJobs
+from console_operator import named_event
 from emulator import TWO_DAYS_AGO, YESTERDAY, EmulatorTestCase
 from manual import commands, console_event, enable_recover, first_deploy
 from protokube import CLUSTER, MEMBERS, Cluster, resource_tags, kops_volumes
+from recorded_cluster import ETCD_MANAGER, PROTOKUBE
 from running_stack import NAME, FunctionFailed, Json, RunningStack
 from subscriber import Subscriber
 from waiting import wait_until
@@ -17,12 +20,15 @@ class Protokube(EmulatorTestCase):
         self.clone = Clone(self)
         self.clone.run(first_deploy())
         self.stack = RunningStack(self)
+
+    def launch_cluster(self) -> None:
         self.on_call = Subscriber(self, self.stack.outputs()["AlarmTopic"])
         self.set_clock("00:05", TWO_DAYS_AGO)
         self.cluster = Cluster(self)
         self.cluster.launch()
 
     def test_restore_keeps_all_writes_before_point(self) -> None:
+        self.launch_cluster()
         self.cluster.write("before", 30)
         self.assert_all_members_have("before", 30)
         self.back_up_until_pruned()
@@ -54,7 +60,15 @@ class Protokube(EmulatorTestCase):
         self.change_parameter(self.clone, prune="off")
         self.change_parameter(Clone(self), prune="on")
 
-    def test_recover_keeps_all_survivor_writes(self) -> None:
+    def test_console_restores_and_survivor_recovery_succeed(self) -> None:
+        """These share a stack because deploying is slow. The console restores need its default parameters."""
+        self.assertEqual(self.stack.parameters()["Verify"], "all")
+        for layout in (ETCD_MANAGER, PROTOKUBE):
+            ConsoleJobs(self, self.stack, layout).check_all()
+        self.assert_recover_keeps_all_survivor_writes()
+
+    def assert_recover_keeps_all_survivor_writes(self) -> None:
+        self.launch_cluster()
         # The README tells protokube users to omit Store.
         self.clone.run(enable_recover().partition("Store=")[0])
         self.cluster.write("before", 30)
@@ -103,7 +117,6 @@ class Protokube(EmulatorTestCase):
         self.assertEqual(sorted(self.cluster.points()), [oldest, last_in_hour, *hourly])
 
     def verify_via_queue(self, point: str) -> None:
-        """By default, `verify` reads the points of 02:00, 05:00, and so on."""
         for snapshot in self.cluster.points()[point]:
             self.stack.notify_snapshot_completed(snapshot)
         wait_until("the point is verified", lambda: {"unread", "begun"}.isdisjoint(self.cluster.verdicts(point)))
@@ -129,23 +142,22 @@ class Protokube(EmulatorTestCase):
     def restore_latest_point(self, point: str) -> None:
         self.assertEqual(max(self.listed_points()), point)
         event = console_event("Restore the latest recovery point")
-        self.stack.send("verify", event)
         plan = self.stack.send("plan", event)
         self.cluster.stop_nodes()
         self.apply(plan, point)
 
     def restore_from_snapshot(self, point: str) -> Json:
         event = console_event("Restore this snapshot")
-        self.assertIn("snapshot", event)
+        [field] = event.keys() & {"snapshot", "snapshot_id"}
         self.cluster.stop_nodes()
-        member_plan = self.stack.send("plan", event | {"snapshot": min(self.cluster.points()[point])})
-        cluster_plan = self.stack.send("plan", member_plan["plan"])
-        replace_plan = self.stack.send("plan", cluster_plan["plan"])
-        return self.apply(replace_plan, point)
+        member_plan = self.stack.send("plan", event | {field: min(self.cluster.points()[point])})
+        self.assertEqual(named_event(member_plan["summary"]), ("plan", "plan"))
+        return self.apply(self.stack.send("plan", member_plan["plan"]), point)
 
     def apply(self, plan: Json, point: str) -> Json:
         """Applies the plan, starts the stopped nodes, and returns the response that the manual says to save."""
         self.assertFalse(plan.get("refusals"))
+        self.assertEqual(named_event(plan["summary"]), ("apply", "restore"))
         applied = self.stack.send("restore", plan["apply"])
         # The second stage is refused until the volumes of the first have been attached for a minute.
         self.reset_clock(seconds_behind=120)

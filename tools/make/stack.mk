@@ -2,7 +2,7 @@
 
 .PHONY: test-stack
 
-# Needs Linux, e2fsprogs, ss, and etcd 3.3 or micromamba. TESTS=protokube filters the tests by name.
+# Needs Linux, e2fsprogs, ss, zstd, and etcd 3.3 or micromamba. TESTS=protokube filters the tests by name.
 test-stack: check-tools local-aws build-program $(STACK)/.ready $(INSTALLED)/emulator/.ready $(ETCD_3_3) ## Tests everything from sam deploy to a restored etcd, on an emulator
 	@ETCD_3_3=$(abspath $(ETCD_3_3)) EMULATOR_PYTHON=$(INSTALLED)/emulator/bin/python AWS_EC2_METADATA_DISABLED=true \
 		TESTED_PROGRAM=$(abspath $(or $(TESTED_PROGRAM),$(TARGET)/debug/etcd-backup)) PYTHONPATH=tools/local-aws:tools/stack \
