@@ -149,7 +149,7 @@ fn invalid_argument_cases() -> Vec<(&'static str, i32, &'static str)> {
         (
             "backup --event scheduled.json --dry-run",
             2,
-            "does not accept: `account`",
+            "unknown field `account`",
         ),
         (
             "backup --invoke --retention keep-last=1",

@@ -24,7 +24,6 @@ macro_rules! event {
                 name: $crate::fields::FieldName::checked(stringify!($field)),
                 default: event!(@default $($variant($value))?),
                 about: concat!($($doc),+),
-                kind: <$type as $crate::fields::EventFieldType>::KIND,
             },)+];
 
             /// Fills this event's unset fields from `other`.

@@ -1,7 +1,4 @@
-//! Names and types of the fields in manual events.
-
-use std::collections::BTreeMap;
-use std::fmt;
+//! Names and descriptions of the fields in manual events.
 
 use super::defaults::DefaultValue;
 
@@ -103,8 +100,6 @@ pub struct EventField {
     pub default: Option<DefaultValue>,
     /// The field's description in Markdown. Links are relative to `docs/reference`.
     pub about: &'static str,
-    /// The type of the field's value.
-    pub kind: EventFieldKind,
 }
 
 /// Replaces each Markdown link with its link text.
@@ -123,61 +118,4 @@ pub fn strip_links(markdown: &str) -> String {
         }
     }
     text.trim().to_owned()
-}
-
-/// The type of an event field's value.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EventFieldKind {
-    /// A string.
-    Text,
-    /// `true` or `false`.
-    Switch,
-    /// An unsigned integer.
-    Number,
-    /// One of a fixed set of names.
-    Name(&'static [&'static str]),
-    /// A list of strings.
-    List,
-    /// A map from member name to string.
-    ByMember,
-    /// A list of string lists. Used only by fields that a response fills in.
-    Lists,
-}
-
-/// Formats the expected value type for error messages.
-impl fmt::Display for EventFieldKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Text => "text",
-            Self::Switch => "true|false",
-            Self::Number => "number",
-            Self::Name(names) => return write!(f, "\"{}\"", names.join("\"|\"")),
-            Self::List => "[text, …]",
-            Self::ByMember => "{member: text, …}",
-            Self::Lists => "[[text, …], …]",
-        })
-    }
-}
-
-/// A Rust type that can be used for an event field.
-pub(crate) trait EventFieldType {
-    const KIND: EventFieldKind;
-}
-
-macro_rules! kinds {
-    ($($type:ty => $kind:ident,)+) => {
-        $(impl EventFieldType for $type {
-            const KIND: EventFieldKind = EventFieldKind::$kind;
-        })+
-    };
-}
-
-kinds! {
-    String => Text,
-    bool => Switch,
-    u32 => Number,
-    u64 => Number,
-    Vec<String> => List,
-    BTreeMap<String, String> => ByMember,
-    Vec<Vec<String>> => Lists,
 }

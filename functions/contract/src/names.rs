@@ -24,10 +24,6 @@ macro_rules! names {
             }
         }
 
-        impl $crate::fields::EventFieldType for $type {
-            const KIND: $crate::fields::EventFieldKind = $crate::fields::EventFieldKind::Name(&[$($name),+]);
-        }
-
         impl std::fmt::Display for $type {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 f.write_str(self.name())

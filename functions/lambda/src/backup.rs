@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::invocation::event::{format_usage, is_scheduled, parse_event};
+use crate::invocation::event::{is_scheduled, parse_event};
 use crate::invocation::manual_event::ManualEventParser;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
@@ -31,16 +31,11 @@ struct ScheduledEvent {
 
 const EVENT_PARSER: ManualEventParser = ManualEventParser {
     example: "{} would back up all clusters now",
+    fields: Event::FIELDS,
     keys: &[],
 };
 
 impl LambdaHandler for BackupService {
-    fn usage(&self) -> String {
-        let aws_events = "; from a schedule: an EventBridge scheduled event, or \
-                        {\"scheduled_time\": RFC 3339 time}";
-        format_usage(Event::FIELDS, aws_events)
-    }
-
     async fn handle(
         &self,
         event: Value,

@@ -24,7 +24,7 @@ use etcd_backup_operations::{Operation, OperationError, RunContext};
 use serde_json::Value;
 use tokio::time::timeout_at;
 
-use crate::invocation::event::{format_usage, is_scheduled, parse_event};
+use crate::invocation::event::{is_scheduled, parse_manual_event};
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::summary;
@@ -112,10 +112,6 @@ impl ConsoleService {
 }
 
 impl LambdaHandler for ConsoleService {
-    fn usage(&self) -> String {
-        format_usage(Event::FIELDS, "")
-    }
-
     /// Renders errors for a dashboard as a view, because a dashboard cannot display them otherwise.
     async fn handle(
         &self,
@@ -136,7 +132,7 @@ impl LambdaHandler for ConsoleService {
         if self.has_recover {
             viewer.enable_recover();
         }
-        let view = match parse_event::<Event>(event) {
+        let view = match parse_manual_event::<Event>(event, Event::FIELDS) {
             Ok(event) if event.describe == Some(true) => Ok(describe().to_owned()),
             Ok(event) if event.status == Some(true) => {
                 let mut status = self.respond(event, invocation.run).await?;

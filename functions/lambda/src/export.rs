@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::invocation::event::{format_usage, is_scheduled};
+use crate::invocation::event::is_scheduled;
 use crate::invocation::manual_event::ManualEventParser;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
@@ -33,18 +33,12 @@ struct VerifiedEventDetail {
 
 const EVENT_PARSER: ManualEventParser = ManualEventParser {
     example: "{} would list the backups in the store",
+    fields: Event::FIELDS,
     keys: &["apply"],
 };
 
 impl LambdaHandler for ExportService {
     const REFUSAL_SUFFIX: &str = ". No backup or command was written";
-
-    fn usage(&self) -> String {
-        format_usage(
-            Event::FIELDS,
-            "; from EventBridge: `Etcd Snapshot Verified`, or a scheduled event",
-        )
-    }
 
     async fn handle(
         &self,

@@ -7,7 +7,6 @@ use etcd_backup_operations::objects::{ObjectsService, response_too_large};
 use etcd_backup_operations::{Operation, OperationError};
 use serde_json::Value;
 
-use crate::invocation::event::format_usage;
 use crate::invocation::manual_event::ManualEventParser;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
@@ -16,14 +15,11 @@ use crate::summary;
 const EVENT_PARSER: ManualEventParser = ManualEventParser {
     example: "{\"mode\": \"list\", \"cluster\": \"k8s.example.com\"}, with your cluster's \
                   name, would count the objects in the newest recovery point",
+    fields: Event::FIELDS,
     keys: &[],
 };
 
 impl LambdaHandler for ObjectsService {
-    fn usage(&self) -> String {
-        format_usage(Event::FIELDS, "")
-    }
-
     async fn handle(
         &self,
         event: Value,

@@ -14,7 +14,7 @@ use etcd_backup_operations::aws::truncate::response_json;
 use etcd_backup_operations::readiness::{Preflight, check};
 use serde_json::Value;
 
-use crate::invocation::event::parse_event;
+use crate::invocation::event::parse_manual_event;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::InvocationContext;
 use crate::summary;
@@ -89,7 +89,7 @@ pub(crate) fn handle_misconfigured(
 
 fn parse_scope(event: Value, config: &RestoreConfig) -> Result<Scope, OperationError> {
     let invalid = |reason| OperationError::invalid(field_error(field!(readiness.check), reason));
-    let event: Event = parse_event(event)?;
+    let event: Event = parse_manual_event(event, Event::FIELDS)?;
     if event.check != Some(true) {
         return Err(invalid("must be true, or omitted"));
     }

@@ -10,7 +10,7 @@ use etcd_backup_operations::recover::function::RecoverService;
 use etcd_backup_operations::{Operation, OperationError};
 use serde_json::Value;
 
-use crate::invocation::event::{format_usage, parse_event};
+use crate::invocation::event::parse_manual_event;
 use crate::invocation::manual_event::ManualEventParser;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
@@ -19,6 +19,7 @@ use crate::summary::{self, email};
 
 const EVENT_PARSER: ManualEventParser = ManualEventParser {
     example: "{} would plan the recovery of the only cluster",
+    fields: Event::FIELDS,
     keys: &["apply", "then", "recover"],
 };
 
@@ -35,13 +36,6 @@ impl LambdaHandler for RecoverService {
         invocation: InvocationContext<'_>,
     ) -> Option<Value> {
         readiness::handle_misconfigured(event, invalid, invocation)
-    }
-
-    fn usage(&self) -> String {
-        format_usage(
-            Event::FIELDS,
-            ". To start a recovery, send the `apply` event from a plan",
-        )
     }
 
     async fn handle(
@@ -82,7 +76,7 @@ async fn render_view(
     viewer: &ViewContext,
     invocation: InvocationContext<'_>,
 ) -> Result<String, OperationError> {
-    let event: Event = parse_event(event)?;
+    let event: Event = parse_manual_event(event, Event::FIELDS)?;
     if let Some(prompt) = console::render_unconfirmed_recovery(viewer, &event) {
         return Ok(prompt);
     }

@@ -1,17 +1,12 @@
 //! The `restore` and `plan` functions.
 
-use etcd_backup_contract::field;
-use etcd_backup_contract::fields::EventField;
-use etcd_backup_contract::restore::{Event, Mode, Response};
+use etcd_backup_contract::restore::{Event, Response};
 use etcd_backup_core::console;
-use etcd_backup_core::restore::accepts_field;
-use etcd_backup_operations::aws::config::AllowedModes;
 use etcd_backup_operations::aws::truncate::response_json;
 use etcd_backup_operations::restore::RestoreService;
 use etcd_backup_operations::{Operation, OperationError, PartialResult};
 use serde_json::Value;
 
-use crate::invocation::event::format_usage;
 use crate::invocation::manual_event::ManualEventParser;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
@@ -20,6 +15,7 @@ use crate::summary;
 
 const EVENT_PARSER: ManualEventParser = ManualEventParser {
     example: "{} would list the recovery points",
+    fields: Event::FIELDS,
     keys: &["apply", "then", "undo", "plan"],
 };
 
@@ -34,33 +30,6 @@ impl LambdaHandler for RestoreService {
         readiness::handle_misconfigured(event, invalid, invocation)
     }
 
-    fn usage(&self) -> String {
-        let modes: &[Mode] = match self.config.modes {
-            AllowedModes::All => Mode::ALL,
-            AllowedModes::ReadOnly => &[Mode::List, Mode::Plan],
-        };
-        let hint = match self.config.modes {
-            AllowedModes::All => {
-                ". To apply a plan, send its `apply` event. To undo a restore, send its `undo` \
-                 event"
-            }
-            AllowedModes::ReadOnly => "",
-        };
-        // Leave `mode` out of the field list. It is described after the list, with only the modes
-        // that this function accepts.
-        let is_listed = |field: &&EventField| {
-            field.name != field!(restore.mode)
-                && modes
-                    .iter()
-                    .any(|mode| accepts_field(*mode, field.name.as_str()))
-        };
-        let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
-        format_usage(
-            Event::FIELDS.iter().filter(is_listed),
-            &format!("; `mode` is one of {}{hint}", names.join(", ")),
-        )
-    }
-
     /// Responds to a dashboard event with a view, even on error, because a dashboard cannot display
     /// errors otherwise. `list` always returns JSON, since no button sends it.
     async fn handle(
@@ -72,7 +41,7 @@ impl LambdaHandler for RestoreService {
             return readiness::handle(self, event, invocation).await;
         }
         let viewer = invocation.take_viewer(&mut event);
-        let event = EVENT_PARSER.parse::<Event>(event);
+        let event = EVENT_PARSER.parse_normalized::<Event>(event);
         let Some(viewer) = viewer else {
             let event = event?;
             let result = respond(self, event.clone(), invocation).await?;

@@ -9,7 +9,7 @@ use etcd_backup_operations::verify::{VerifyService, nothing_verified_error};
 use etcd_backup_operations::{Operation, OperationError, PartialResult, RunContext};
 use serde_json::{Value, json};
 
-use crate::invocation::event::{format_usage, is_scheduled, parse_event};
+use crate::invocation::event::{is_scheduled, parse_event};
 use crate::invocation::manual_event::ManualEventParser;
 use crate::invocation::response::with_summary;
 use crate::invocation::run::{InvocationContext, LambdaHandler};
@@ -18,17 +18,12 @@ use crate::summary;
 const EVENT_PARSER: ManualEventParser = ManualEventParser {
     example: "{\"cluster\": \"k8s.example.com\", \"etcd_cluster\": \"main\"}, with your \
                   cluster's name, would verify the newest recovery point",
+    fields: Event::FIELDS,
     keys: &["verify"],
 };
 
 impl LambdaHandler for VerifyService {
     const REFUSAL_SUFFIX: &str = ". Nothing was verified";
-
-    fn usage(&self) -> String {
-        let aws_events = "; from AWS: EBS Snapshot Notifications, directly or as SQS messages, or a \
-                        scheduled event";
-        format_usage(Event::FIELDS, aws_events)
-    }
 
     /// Responds to a dashboard event with a view, even on error. If only some snapshots could be
     /// inspected, the view shows both the error and the partial result.
@@ -48,7 +43,7 @@ impl LambdaHandler for VerifyService {
         let result = if is_scheduled(&event) {
             self.run(VerifyRequest::Sweep, run).await
         } else {
-            match EVENT_PARSER.parse(event) {
+            match EVENT_PARSER.parse_normalized(event) {
                 Ok(event) => self.respond(event, run).await,
                 Err(error) => Err(error),
             }

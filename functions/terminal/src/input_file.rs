@@ -5,9 +5,10 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use etcd_backup_contract::error::InvalidInput;
-use etcd_backup_contract::field;
 use etcd_backup_contract::fields::EventField;
 use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::{field, text};
+use etcd_backup_core::model::event_input::{normalize, reject_unknown_fields};
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -93,16 +94,24 @@ pub(super) fn parse_event<E: DeserializeOwned>(
     saved: InputJson,
     fields: &[EventField],
 ) -> Result<E, OperationError> {
-    let is_known = |key: &str| fields.iter().any(|field| field.name.as_str() == key);
-    if let Some(unknown) = saved.keys().find(|key| !is_known(key)) {
-        return Err(OperationError::invalid(format!(
-            "the file has a field that this command does not accept: `{unknown}`"
-        )));
-    }
+    reject_unknown_fields(&saved, fields).map_err(invalid_file_error)?;
     let parsed = serde_path_to_error::deserialize(Value::from(saved));
     parsed.map_err(|error| {
         OperationError::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))
     })
+}
+
+/// Like [`parse_event`], but first applies [`normalize`].
+pub(super) fn parse_normalized_event<E: DeserializeOwned>(
+    mut saved: InputJson,
+    fields: &[EventField],
+) -> Result<E, OperationError> {
+    normalize(&mut saved).map_err(invalid_file_error)?;
+    parse_event(saved, fields)
+}
+
+fn invalid_file_error(reason: InvalidInput) -> OperationError {
+    OperationError::invalid(text!["in the file: ", reason])
 }
 
 /// Whether `apply` or `undo` would accept this file.
@@ -138,6 +147,11 @@ pub(super) fn extract_event(
     names: &[&str],
     mode: Mode,
 ) -> Result<Map<String, Value>, InvalidInput> {
+    // A `dry_run` that was added beside the event must still prevent the change.
+    let dry_run = saved
+        .get_key_value(field!(restore.dry_run).as_str())
+        .filter(|(_, value)| !matches!(value, Value::Null | Value::Bool(false)))
+        .map(|(key, value)| (key.clone(), value.clone()));
     if let Some(Value::String(message)) = saved.get("errorMessage")
         && let Some((_sentence, json)) = message.split_once('\n')
         && let Ok(response) = serde_json::from_str(json)
@@ -145,7 +159,8 @@ pub(super) fn extract_event(
         saved = response;
     }
     for name in names {
-        if let Some(Value::Object(event)) = saved.remove(*name) {
+        if let Some(Value::Object(mut event)) = saved.remove(*name) {
+            event.extend(dry_run);
             return Ok(event);
         }
     }
@@ -245,6 +260,10 @@ mod tests {
         assert_eq!(
             extract(r#"{"errorMessage": "It stopped.\n{\"then\": {\"mode\": \"apply\"}}"}"#),
             expected
+        );
+        assert_eq!(
+            extract(r#"{"dry_run": true, "apply": {"dry_run": false}}"#),
+            Ok(r#"{"dry_run":true}"#.to_owned())
         );
         let refused = extract(
             r#"{"outcome": "planned", "refusals": [{"type": "MemberClaimed", "message": "a lives"}]}"#,

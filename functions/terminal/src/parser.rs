@@ -54,10 +54,13 @@ impl CliArgs {
 fn with_tip(mut error: clap::Error) -> clap::Error {
     let restore = ContextValue::String("restore".into());
     if error.get(ContextKind::InvalidSubcommand) == Some(&restore) {
-        let tip = "'recover' restores etcd, and 'status' says whether a restore is needed";
+        let tips = [
+            "'recover' restores etcd, and 'status' says whether a restore is needed",
+            "'plan' and then 'apply' restore only the volumes",
+        ];
         error.insert(
             ContextKind::Suggested,
-            ContextValue::StyledStrs(vec![tip.into()]),
+            ContextValue::StyledStrs(tips.map(Into::into).into()),
         );
     }
     error
@@ -93,7 +96,9 @@ mod tests {
                 }
             };
         assert_has_flags("backup", backup::Event::FIELDS, &|_| true);
-        assert_has_flags("verify", verify::Event::FIELDS, &|_| true);
+        assert_has_flags("verify", verify::Event::FIELDS, &|field| {
+            field != field!(verify.dry_run)
+        });
         assert_has_flags("export", export::Event::FIELDS, &|_| true);
         for mode in [restore::Mode::List, restore::Mode::Plan] {
             assert_has_flags(mode.name(), restore::Event::FIELDS, &|field| {

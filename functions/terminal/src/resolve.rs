@@ -9,11 +9,13 @@ use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, Mode, Respon
 use etcd_backup_contract::{defaults, field, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::point::by_time::{is_usable, newest_at};
+use etcd_backup_core::model::point::time_limit::parse_at;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::restore::RestoreService;
 use jiff::{SignedDuration, Timestamp};
 
+use super::flags::RecoveryPointFlags;
 use super::screen::{time_string, time_with_age};
 use super::session::{CliSession, ResponseWithJson};
 use super::times::parse_time_flag;
@@ -206,6 +208,19 @@ impl CliSession {
             )),
         }
     }
+}
+
+/// Returns an event file's `at`, unless a flag selects the point. The result has an offset, because
+/// a suggested `--at` flag would otherwise be read as local time rather than UTC.
+pub(super) fn resolve_saved_time(
+    saved: Option<&str>,
+    flags: &RecoveryPointFlags,
+) -> Result<Option<String>, OperationError> {
+    if flags.at.is_some() || flags.recovery_point().is_some() {
+        return Ok(None);
+    }
+    let at = parse_at(saved, time::now()).map_err(OperationError::invalid)?;
+    Ok(at.map(|at| at.to_string()))
 }
 
 /// Returns the cluster in `KOPS_CLUSTER_NAME`, if set.

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{scheduled_event, start_backup_with};
 
 #[tokio::test]
-async fn invalid_event_error_lists_accepted_fields() {
+async fn invalid_event_is_rejected_without_calls() {
     let account = LocalAws::account();
     KopsCluster::builder("k8s.example.com")
         .create(&account)
@@ -57,9 +57,7 @@ async fn invalid_event_error_lists_accepted_fields() {
         assert_eq!(error.error_type, "InvalidRequest", "{event}");
         assert!(error.error_message.contains(expected), "{event}: {error}");
         assert!(
-            error
-                .error_message
-                .contains("Nothing was done; accepted fields"),
+            error.error_message.ends_with("Nothing was done"),
             "{event}: {error}"
         );
     }

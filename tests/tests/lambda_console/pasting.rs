@@ -74,3 +74,65 @@ async fn pasted_response_suggests_next_event_but_never_undo() {
     assert!(last["undo"].is_object());
     assert_eq!(refused(&last).await, None);
 }
+
+#[tokio::test]
+async fn malformed_events_get_short_errors_without_calls() {
+    let account = LocalAws::account();
+    let long = "x".repeat(100_000);
+    let nested = |depth| (0..depth).fold(json!(1), |inner, _| json!({"cluster": inner}));
+    let malformed = [
+        json!({"clutser": CLUSTER}),
+        json!({&long: true}),
+        json!({"cluster": long}),
+        json!({"dry_run": long}),
+        nested(100),
+        nested(200),
+    ];
+    for name in ["backup", "export", "objects", "restore", "verify"] {
+        let function = TestFunction::named(name)
+            .account(&account)
+            .env("STORE", "s3://state/{cluster}/{etcd_cluster}")
+            .start()
+            .await;
+        for event in &malformed {
+            let error = function.invoke(event.clone()).await.unwrap_err();
+            assert_eq!(error.error_type, "InvalidRequest", "{name}: {error}");
+            assert!(error.error_message.len() < 800, "{name}: {error}");
+        }
+    }
+    assert!(account.all_calls().await.is_empty());
+}
+
+#[tokio::test]
+async fn loosely_typed_events_select_the_same_snapshots() {
+    let account = LocalAws::account();
+    cluster_with_lost_members(&account, &ALL_MEMBERS).await;
+    let LambdaConsole { plan, verify, .. } = LambdaConsole::start(&account).await;
+    let event = json!({"cluster": format!(" {CLUSTER} "), "dry_run": true});
+    let planned = plan.invoke(event).await.unwrap();
+    let snapshots = &planned["apply"]["snapshots"];
+
+    let by_tags = plan.invoke(json!({"snapshots": snapshots})).await.unwrap();
+    assert_eq!(by_tags["etcd_cluster"], "main");
+
+    for function in [plan, verify] {
+        let at = |hours| json!({"cluster": CLUSTER, "at": hours_ago(hours)});
+        let too_early = function.invoke(at(2)).await.unwrap_err();
+        assert_eq!(too_early.error_type, "NoSuchRecoveryPoint");
+
+        let future = function.invoke(at(-3)).await.unwrap();
+        assert_eq!(future["recovery_point"], hours_ago(1));
+        let warnings = future["warnings"].as_array().unwrap();
+        assert!(
+            warnings
+                .iter()
+                .any(|warning| warning["type"] == "TimeInFuture")
+        );
+
+        let by_id = function
+            .invoke(json!({"SnapshotId": snapshots["a"]}))
+            .await
+            .unwrap();
+        assert_eq!(by_id["recovery_point"], hours_ago(1));
+    }
+}

@@ -4,7 +4,7 @@
 use super::*;
 
 #[tokio::test]
-async fn invalid_event_error_lists_accepted_fields() {
+async fn invalid_event_is_rejected_without_calls() {
     let account = LocalAws::account();
     let restore = TestFunction::named("restore")
         .account(&account)
@@ -18,7 +18,7 @@ async fn invalid_event_error_lists_accepted_fields() {
             json!({"mode": "restore"}),
             "mode: unknown variant `restore`, expected one of `list`, `plan`, `apply`, `undo`",
         ),
-        (json!({"cluster": CLUSTER}), "etcd_cluster: is missing"),
+        (json!({"etcd_cluster": "main"}), "cluster: is missing"),
         (
             json!({"mode": "list", "cluster": "other.example.com"}),
             "is not one of CLUSTERS (k8s.example.com)",
@@ -56,9 +56,7 @@ async fn invalid_event_error_lists_accepted_fields() {
         assert_eq!(error.error_type, "InvalidRequest", "{event}: {error}");
         assert!(error.error_message.contains(expected), "{event}: {error}");
         assert!(
-            error
-                .error_message
-                .contains("Nothing was done; accepted fields"),
+            error.error_message.ends_with("Nothing was done"),
             "{event}: {error}"
         );
     }

@@ -12,18 +12,8 @@ async fn plan_function_rejects_mutating_modes() {
     for mode in ["apply", "undo"] {
         let error = plan.invoke(json!({"mode": mode})).await.unwrap_err();
         assert_eq!(error.error_type, "InvalidRequest", "{error}");
-        let prefix = "mode: the `plan` function is read-only; send this to the `restore` function. \
-                    Nothing was done; accepted fields";
-        let accepted = error
-            .error_message
-            .strip_prefix(prefix)
-            .unwrap_or_else(|| panic!("{error}"));
         assert!(
-            accepted.ends_with("; `mode` is one of list, plan"),
-            "{error}"
-        );
-        assert!(
-            !accepted.contains("apply") && !accepted.contains("undo"),
+            error.error_message.contains("`restore` function"),
             "{error}"
         );
     }

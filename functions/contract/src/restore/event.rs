@@ -13,10 +13,13 @@ event! {
         /// The kops cluster name.
         cluster: String = Described("required, unless in the snapshot's tags"),
         /// The etcd cluster, such as `main`, `events` or `cilium`.
-        etcd_cluster: String = Described("required, unless in the snapshot's tags"),
+        etcd_cluster: String = Described("`main`, or from the snapshot's tags; all in `list` mode"),
         /// The recovery point's time, or `latest` for the latest complete point that `verify` has
         /// checked and not found corrupt.
         recovery_point: String = Value(defaults::LATEST),
+        /// Selects the latest recovery point with no data from after this time, such as
+        /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
+        at: String,
         /// Restricts `latest` to recovery points with an `ok` verdict.
         verified: bool = Switch(false),
         /// Restores only these members.
@@ -74,6 +77,8 @@ event! {
         /// Loads all blocks at this rate (100 to 300 MiB/s) instead of on first read. AWS charges
         /// for this.
         initialization_rate: u32 = Described("none"),
+        /// Has no effect when listing or planning. An `apply` or `undo` event with it is rejected.
+        dry_run: bool = Switch(false),
         /// In `list` mode: the maximum number of recovery points per etcd cluster.
         limit: u32 = Number(defaults::LIMIT),
         /// One snapshot per member, instead of a recovery point: `"snapshots": {"a": "snap-…"}`.
@@ -116,6 +121,7 @@ impl Event {
             mode: Some(Mode::Plan),
             snapshots,
             allow_unattached: None,
+            dry_run: None,
             retire: None,
             stages: None,
             stage: None,

@@ -10,10 +10,15 @@ event! {
         /// The kops cluster name.
         cluster: String = Described("required, unless you give a `snapshot`"),
         /// The etcd cluster name, such as `main`.
-        etcd_cluster: String = Described("required, unless you give a `snapshot`"),
+        etcd_cluster: String = Value(defaults::ETCD_CLUSTER),
         /// The time of the recovery point, or `latest`.
         recovery_point: String = Value(defaults::LATEST),
+        /// Selects the latest recovery point with no data from after this time, such as
+        /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
+        at: String,
         /// Reads every database page and WAL record, instead of a subset.
         deep: bool = Switch(false),
+        /// Rejected if `true`, because verifying always records its verdicts.
+        dry_run: bool = Switch(false),
     }
 }

@@ -1,6 +1,7 @@
 //! The domain model shared by all features: AWS state and its interpretation.
 
 pub mod ec2;
+pub mod event_input;
 #[cfg(test)]
 pub(crate) mod fixtures;
 pub mod groups;

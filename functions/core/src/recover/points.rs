@@ -6,7 +6,7 @@ use super::observed::ObservedCluster;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::usable::is_at_or_before;
+use crate::model::point::time_limit::is_within_time_limit;
 use crate::model::snapshot::Snapshot;
 
 /// The etcd cluster without which Kubernetes cannot work.
@@ -54,15 +54,4 @@ impl<'a> PointCatalog<'a> {
     pub(super) fn newest_up_to(&self, at: Option<Timestamp>) -> Option<&RecoveryPoint> {
         self.up_to(at).next()
     }
-}
-
-/// Returns whether a recovery point has no data from after `at`.
-pub(super) fn is_within_time_limit(point: &RecoveryPoint, at: Option<Timestamp>) -> bool {
-    let Some(at) = at else { return true };
-    let last_start = point
-        .selected_snapshots()
-        .values()
-        .map(|snapshot| snapshot.started)
-        .max();
-    is_at_or_before(at, point.slot.time(), last_start)
 }

@@ -20,6 +20,9 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::remedy;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, position};
+use crate::model::point::time_limit::{
+    describe_time_limit, future_time_warning, is_within_time_limit,
+};
 use crate::model::point::{last_good, removal};
 use crate::model::raft::startup::PositionUnknown;
 use crate::model::raft::verdict::{self, Verdict};
@@ -48,8 +51,13 @@ pub fn plan(
         VerifyRequest::Point {
             etcd_cluster,
             point,
+            at,
             deep,
-        } => plan_point(observed, etcd_cluster, *point, *deep)?,
+        } => {
+            let mut plan = plan_point(observed, etcd_cluster, *point, *at, *deep)?;
+            plan.warnings.extend(future_time_warning(*at, now));
+            plan
+        }
         VerifyRequest::Sweep if settings.policy == VerifyPolicy::Off => {
             return Ok(VerifyPlan::Skip(DISABLED_MESSAGE.to_owned()));
         }
@@ -244,6 +252,7 @@ fn plan_point(
     observed: &ObservedSnapshots,
     etcd_cluster: &EtcdClusterId,
     which: PointSelector,
+    at: Option<Timestamp>,
     deep: bool,
 ) -> Result<InspectionPlan, Refusal> {
     let ObservedPoints {
@@ -252,10 +261,13 @@ fn plan_point(
     } = observed_points(observed, |other| other == etcd_cluster);
     let points = by_etcd_cluster.remove(etcd_cluster).unwrap_or_default();
     let requested = points.iter().find(|point| match which {
+        PointSelector::Latest if at.is_some() => {
+            is_within_time_limit(point, at) && point.is_valid()
+        }
         PointSelector::Latest => point.state() == PointState::Complete && point.defect().is_none(),
         PointSelector::Slot(slot) => point.slot == slot,
     });
-    let point = requested.ok_or_else(|| no_such_point(etcd_cluster, which))?;
+    let point = requested.ok_or_else(|| no_such_point(etcd_cluster, which, at))?;
     let MemberInspections { mut list, refusals } = member_inspections(observed, point);
     if list.is_empty()
         && let Some(refusal) = Refusal::combine(&refusals)
@@ -317,8 +329,15 @@ pub(super) fn member_inspections(
     MemberInspections { list, refusals }
 }
 
-fn no_such_point(etcd_cluster: &EtcdClusterId, which: PointSelector) -> Refusal {
+fn no_such_point(
+    etcd_cluster: &EtcdClusterId,
+    which: PointSelector,
+    at: Option<Timestamp>,
+) -> Refusal {
     let which = match which {
+        PointSelector::Latest if at.is_some() => {
+            format!("usable recovery point{}", describe_time_limit(at))
+        }
         PointSelector::Latest => "complete recovery point".to_owned(),
         PointSelector::Slot(slot) => format!("recovery point {slot}"),
     };

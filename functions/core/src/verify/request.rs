@@ -5,14 +5,16 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::verify::Event;
 use etcd_backup_contract::{field, text};
+use jiff::Timestamp;
 
 use super::periodic::VerifySchedule;
 use super::plan::ObservedSnapshots;
 use crate::model::ec2::fields::{
-    PointSelector, parse_etcd_cluster_id, parse_recovery_point, with_field_name,
+    PointSelector, parse_etcd_cluster_or_default, parse_recovery_point, with_field_name,
 };
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::point::time_limit::parse_time_limit;
 use crate::model::snapshot::Snapshot;
 
 /// A validated request to the `verify` function.
@@ -31,6 +33,8 @@ pub enum VerifyRequest {
         etcd_cluster: EtcdClusterId,
         /// The recovery point to verify.
         point: PointSelector,
+        /// Excludes points with data from after this time.
+        at: Option<Timestamp>,
         /// Whether every page and every record is read, and not only what etcd needs to start.
         deep: bool,
     },
@@ -51,10 +55,19 @@ pub enum SnapshotQuery {
 
 impl VerifyRequest {
     /// Validates a manually sent event. An error names the invalid field and the accepted values.
-    pub fn from_event(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
+    pub fn from_event(event: &Event, clusters: &ClusterSet, now: Timestamp) -> Result<Self, Text> {
+        if event.dry_run == Some(true) {
+            let reason =
+                "`verify` has no dry run, because it records its verdicts; omit this field";
+            return Err(field_error(field!(verify.dry_run), reason));
+        }
         let deep = event.deep.unwrap_or_default();
         if let Some(id) = &event.snapshot {
-            let accepted = [field!(verify.snapshot), field!(verify.deep)];
+            let accepted = [
+                field!(verify.snapshot),
+                field!(verify.deep),
+                field!(verify.dry_run),
+            ];
             if let Some(invalid_field) = event.present().find(|field| !accepted.contains(field)) {
                 let reason = text![
                     "cannot be combined with ",
@@ -66,16 +79,16 @@ impl VerifyRequest {
             let id = with_field_name(field!(verify.snapshot), SnapshotId::parse(id))?;
             return Ok(Self::Snapshot { id, deep });
         }
-        let etcd_cluster = parse_etcd_cluster_id(
+        let etcd_cluster = parse_etcd_cluster_or_default(
             event.cluster.as_deref(),
             event.etcd_cluster.as_deref(),
             clusters,
-            "name a snapshot, or a cluster and an etcd cluster",
         )?;
         let point = parse_recovery_point(event.recovery_point.as_deref())?;
         Ok(Self::Point {
             etcd_cluster,
             point,
+            at: parse_time_limit(event.at.as_deref(), point, now)?,
             deep,
         })
     }

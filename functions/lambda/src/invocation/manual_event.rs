@@ -3,11 +3,13 @@
 use std::fmt::Display;
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::EventField;
+use etcd_backup_core::model::event_input::normalize;
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
-use super::event::parse_event;
+use super::event::parse_manual_event;
 
 /// The first field of the sample event on the Lambda console's Test tab.
 const SAMPLE_FIELD: &str = "key1";
@@ -23,6 +25,8 @@ const ALARM_NOTE: &str = "If this error triggers an alarm, it will clear automat
 pub(crate) struct ManualEventParser {
     /// An example event for new users, with a description of its effect.
     pub(crate) example: &'static str,
+    /// The event's fields.
+    pub(crate) fields: &'static [EventField],
     /// The response keys that can hold an event for this function.
     pub(crate) keys: &'static [&'static str],
 }
@@ -34,11 +38,30 @@ impl ManualEventParser {
         &self,
         pasted: Value,
     ) -> Result<E, OperationError> {
+        parse_manual_event(self.extract_event::<E>(pasted)?, self.fields)
+    }
+
+    /// Like [`Self::parse`], but first applies [`normalize`].
+    pub(crate) fn parse_normalized<E: DeserializeOwned + Display>(
+        &self,
+        pasted: Value,
+    ) -> Result<E, OperationError> {
+        let mut event = self.extract_event::<E>(pasted)?;
+        if let Value::Object(fields) = &mut event {
+            normalize(fields).map_err(OperationError::invalid)?;
+        }
+        parse_manual_event(event, self.fields)
+    }
+
+    fn extract_event<E: DeserializeOwned + Display>(
+        &self,
+        pasted: Value,
+    ) -> Result<Value, OperationError> {
         let Value::Object(fields) = &pasted else {
-            return parse_event(pasted);
+            return Ok(pasted);
         };
         if let Some(event) = self.unwrap_event(fields) {
-            return parse_event(event.clone());
+            return Ok(event.clone());
         }
         let message = if fields.contains_key(SAMPLE_FIELD) {
             let example = self.example;
@@ -46,10 +69,9 @@ impl ManualEventParser {
         } else if fields.len() > 1 && is_response(fields) {
             pasted_response_message::<E>(fields)
         } else {
-            return parse_event(pasted);
+            return Ok(pasted);
         };
-        // Report a refusal rather than an invalid event, so that the list of accepted fields is not
-        // appended to the message.
+        // Report a refusal rather than an invalid event, whose message may be truncated.
         let message = format!("{message}. {ALARM_NOTE}");
         Err(Refusal::new(RefusalKind::InvalidRequest, message).into())
     }

@@ -13,17 +13,18 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::error::{ADVICE_CONTEXT_KEY, ErrorFormat, encode_error};
+use super::event::EventPayload;
 use super::log::{init_logging, log_outcome};
 use super::response::OrderedResponse;
 use super::sink::LambdaSink;
+
+/// The maximum length of the message about an invalid event, which may quote a value of any size.
+const MAX_INVALID_EVENT_CHARS: usize = 700;
 
 /// An operation deployed as a Lambda function.
 pub(crate) trait LambdaHandler: Operation {
     /// Text appended to a refusal's message.
     const REFUSAL_SUFFIX: &str = "";
-
-    /// Describes the accepted events, for the error message about an invalid one.
-    fn usage(&self) -> String;
 
     /// Handles one invocation.
     async fn handle(
@@ -46,9 +47,13 @@ pub(crate) trait LambdaHandler: Operation {
     fn error_message(&self, error: &OperationError) -> Text {
         let message = &error.message;
         let suggests_event = message.parts().any(|part| matches!(part, Part::Do(_)));
+        let is_too_long = message.as_str().chars().count() > MAX_INVALID_EVENT_CHARS;
         match error.cause {
-            OperationErrorKind::Invalid if suggests_event => text![message, ". Nothing was done"],
-            OperationErrorKind::Invalid => text![message, ". Nothing was done; ", self.usage()],
+            OperationErrorKind::Invalid if is_too_long && !suggests_event => text![
+                message.truncated(MAX_INVALID_EVENT_CHARS),
+                "... Nothing was done"
+            ],
+            OperationErrorKind::Invalid => text![message, ". Nothing was done"],
             OperationErrorKind::Refused(_) => text![message, Self::REFUSAL_SUFFIX],
             OperationErrorKind::Failed(_) | OperationErrorKind::External => message.clone(),
         }
@@ -123,7 +128,7 @@ pub(crate) async fn serve<F: LambdaHandler>(
         }
     };
     let docs = &DocsBaseUrl::from_env();
-    lambda_runtime::run(service_fn(|event: LambdaEvent<Value>| async move {
+    lambda_runtime::run(service_fn(|event: LambdaEvent<EventPayload>| async move {
         let started = Instant::now();
         let response = match function {
             Ok((function, config_warning)) => {
@@ -131,7 +136,8 @@ pub(crate) async fn serve<F: LambdaHandler>(
             }
             Err(invalid) => {
                 let invocation = InvocationContext::new(&event.context, None);
-                F::handle_misconfigured(event.payload, invalid, invocation).ok_or_else(|| {
+                let payload = event.payload.0.unwrap_or_default();
+                F::handle_misconfigured(payload, invalid, invocation).ok_or_else(|| {
                     encode_error(
                         &invalid.message,
                         invalid,
@@ -159,12 +165,16 @@ fn ignored_settings_warning(ignored: &InvalidConfiguration) -> Warning {
 async fn respond(
     function: &impl LambdaHandler,
     config_warning: Option<&Warning>,
-    event: LambdaEvent<Value>,
+    event: LambdaEvent<EventPayload>,
     docs: &DocsBaseUrl,
 ) -> Result<Value, Diagnostic> {
     let context = &event.context;
     let invocation = InvocationContext::new(context, config_warning);
-    match Box::pin(function.handle(event.payload, invocation)).await {
+    let result = match event.payload.0 {
+        Ok(payload) => Box::pin(function.handle(payload, invocation)).await,
+        Err(unreadable) => Err(unreadable),
+    };
+    match result {
         // A response that is a bare string is always a dashboard view.
         Ok(Value::String(view)) => Ok(docs.resolve_view_links(&view).into()),
         Ok(response) => Ok(response),

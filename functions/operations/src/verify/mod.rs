@@ -21,6 +21,7 @@ use crate::aws::config::VerifyConfig;
 use crate::aws::ebs::EbsClient;
 use crate::aws::ec2::Ec2Client;
 use crate::aws::events::EventPublisher;
+use crate::aws::time;
 
 impl Operation for VerifyService {
     type Config = VerifyConfig;
@@ -40,7 +41,7 @@ impl Operation for VerifyService {
     }
 
     fn validate(&self, event: Event, _: RunContext<'_>) -> Result<VerifyRequest, Text> {
-        VerifyRequest::from_event(&event, &self.config.shared.clusters)
+        VerifyRequest::from_event(&event, &self.config.shared.clusters, time::now())
     }
 
     async fn run(

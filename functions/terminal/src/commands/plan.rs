@@ -19,9 +19,9 @@ use crate::flags::{
     ClusterFlags, EventFileFlag, RecoveryPointFlags, member_pair_parser, string_parser, to_field,
     to_member_map, trimmed,
 };
-use crate::input_file::{InputJson, parse_event};
+use crate::input_file::{InputJson, parse_normalized_event};
 use crate::output::CliOutput;
-use crate::resolve::{PointPurpose, point_fields};
+use crate::resolve::{PointPurpose, point_fields, resolve_saved_time};
 use crate::session::CliSession;
 use crate::settings::{SettingOverrides, SettingsFlags};
 
@@ -159,8 +159,12 @@ impl CliCommand for PlanCommand {
         let at = self.when.at.clone();
         let save = session.options.save.clone();
 
+        let mut saved: Event = parse_normalized_event(saved, Event::FIELDS)?;
+        saved.at = resolve_saved_time(saved.at.as_deref(), &self.when)?;
+        // Every plan is a dry run, so suggested commands have no flag for it.
+        saved.dry_run = None;
         // A flag takes precedence over the same field in the file.
-        let mut event = self.into_event().or(parse_event(saved, Event::FIELDS)?);
+        let mut event = self.into_event().or(saved);
         // Set this first, so that an error while resolving the recovery point can suggest the
         // command.
         session.related.current = CommandLine::from_request(event.clone()).save_to(save.as_deref());

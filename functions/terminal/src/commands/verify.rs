@@ -16,9 +16,9 @@ use super::list::suggest_plan;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::flags::{ClusterFlags, EventFileFlag, RecoveryPointFlags, to_field, trimmed};
-use crate::input_file::{InputJson, parse_event};
+use crate::input_file::{InputJson, parse_normalized_event};
 use crate::output::CliOutput;
-use crate::resolve::point_fields;
+use crate::resolve::{point_fields, resolve_saved_time};
 use crate::screen::{HeadlineTone, Screen, time_with_age};
 use crate::session::{CliSession, ResponseWithJson};
 use crate::settings::{SettingOverrides, SettingsFlags};
@@ -76,10 +76,13 @@ impl CliCommand for VerifyCommand {
             etcd_cluster: to_field(self.which.etcd_cluster),
             recovery_point: self.when.recovery_point(),
             deep: self.deep,
+            ..Event::default()
         };
-        let mut event = event.or(parse_event(saved, Event::FIELDS)?);
+        let mut event = event.or(parse_normalized_event(saved, Event::FIELDS)?);
+        event.at = resolve_saved_time(event.at.as_deref(), &self.when)?;
         session.related.current = CommandLine::from_request(event.clone());
-        let names_point = event.recovery_point.is_some() || self.when.at.is_some();
+        let names_point =
+            event.recovery_point.is_some() || event.at.is_some() || self.when.at.is_some();
         if event.snapshot.is_none() || self.when.at.is_some() {
             session
                 .resolve_point(point_fields!(event), self.when.at.as_deref())

@@ -53,6 +53,21 @@ pub(crate) fn parse_etcd_cluster_id(
     Ok(EtcdClusterId { cluster, name })
 }
 
+/// Parses `cluster` and `etcd_cluster`, which defaults to `main`.
+pub(crate) fn parse_etcd_cluster_or_default(
+    cluster: Option<&str>,
+    etcd_cluster: Option<&str>,
+    clusters: &ClusterSet,
+) -> Result<EtcdClusterId, Text> {
+    let etcd_cluster = etcd_cluster.unwrap_or(defaults::ETCD_CLUSTER);
+    parse_etcd_cluster_id(
+        cluster,
+        Some(etcd_cluster),
+        clusters,
+        "specify the kops cluster or a snapshot",
+    )
+}
+
 /// Parses the maximum number of entries to list per etcd cluster.
 pub(crate) fn limit(limit: Option<u32>) -> Result<usize, Text> {
     match limit.unwrap_or(defaults::LIMIT) {

@@ -101,10 +101,11 @@ id!(
 /// Returns whether `value` is a resource ID with the given prefix. A valid ID never contains an EC2
 /// filter wildcard.
 fn is_resource_id(value: &str, prefix: &str) -> bool {
+    const MAX_LEN: usize = 255;
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | ':' | '.');
     value
         .strip_prefix(prefix)
-        .is_some_and(|rest| !rest.is_empty() && rest.chars().all(allowed))
+        .is_some_and(|rest| (1..=MAX_LEN).contains(&rest.len()) && rest.chars().all(allowed))
 }
 
 /// Returns whether `value` has the length and characters of a DNS name, also allowing `_`.

@@ -13,5 +13,7 @@ pub(crate) mod removal;
 pub mod replaced_data;
 pub mod retention;
 pub(crate) mod startable;
+pub(crate) mod survivor;
 pub mod symptom;
+pub mod time_limit;
 pub(crate) mod usable;

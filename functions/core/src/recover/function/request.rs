@@ -6,12 +6,11 @@ use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::recover::{Event, Recover};
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 
 use crate::model::ec2::fields::with_field_name;
 use crate::model::ec2::ids::{Cluster, EtcdCluster};
 use crate::model::ec2::scope::ClusterSet;
-use crate::model::point::by_time::parse_time;
+use crate::model::point::time_limit::parse_at;
 use crate::recover::proposal::request::{RecoveryRequest, parse_initialization_rate};
 
 /// The validated options of a `recover` event.
@@ -46,17 +45,13 @@ impl RecoverEventOptions {
                 EtcdCluster::parse(name.trim()),
             )?);
         }
-        let at = event.at.as_ref().map(|input| {
-            parse_time(input, now, Some(&TimeZone::UTC))
-                .map_err(|reason| format!("`{input}` {reason}"))
-        });
         let rate = event
             .initialization_rate
             .map(|rate| parse_initialization_rate(&rate.to_string()));
         let skips_store_check = event.skip_store_check == Some(true);
         let request = RecoveryRequest {
             etcd_clusters,
-            at: with_field_name(field!(recover.at), at.transpose())?,
+            at: parse_at(event.at.as_deref(), now)?,
             initialization_rate: with_field_name(
                 field!(recover.initialization_rate),
                 rate.transpose(),

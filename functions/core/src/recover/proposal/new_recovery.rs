@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{field, text};
 
 use super::anchor::create_record;
 use super::outcome::{ProposalError, ProposalOutcome};
@@ -13,8 +12,8 @@ use super::readiness::{DraftProposal, check_readiness};
 use super::target::RecoveryTarget;
 use super::targets::{SelectedTargets, select_targets};
 use crate::model::ec2::ids::EtcdCluster;
-use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 use crate::model::members::{QuorumState, would_not_survive_restart};
+use crate::model::point::time_limit::future_time_warning;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryIntent};
 use crate::recover::action::AwsCall;
@@ -49,7 +48,7 @@ pub(super) fn propose_new_recovery(
         .iter()
         .filter_map(|target| target.members.warning())
         .collect();
-    warnings.extend(future_time_warning(proposer));
+    warnings.extend(future_time_warning(proposer.request.at, proposer.now));
     let mut preflight_calls = Vec::new();
     for (name, planned) in plans {
         for volume in &planned.unverified {
@@ -107,22 +106,6 @@ pub(super) fn propose_new_recovery(
             unverified,
         },
     )
-}
-
-/// Warns if the requested time is in the future, as happens when an operator east of UTC enters a
-/// local time. A future time selects the newest point, which may already contain the damage.
-fn future_time_warning(proposer: &Proposer<'_>) -> Option<Warning> {
-    let at = proposer.request.at?;
-    if at.duration_since(proposer.now) <= MAX_CLOCK_SKEW {
-        return None;
-    }
-    let (at, now) = (Slot::at(at), Slot::at(proposer.now));
-    let message = text![
-        field!(recover.at),
-        " is {at}, which is in the future, so it selects the newest recovery point. It is now \
-         {now}. Both times are UTC: check the time zone"
-    ];
-    Some(Warning::new(WarningType::TimeInFuture, message))
 }
 
 /// Returns the survivors that still need a temporary snapshot, if any.

@@ -25,6 +25,7 @@ use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::QuorumState;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::recovery::record::{MemberIntent, RecoveryRecord, RestoredEtcdCluster};
 use crate::model::restore_tags::retirement::TagChange;
 use crate::model::snapshot::ManagedSnapshot;
@@ -199,6 +200,12 @@ fn plan_rollback(
 
     let mut warnings = Vec::from_iter(accepted_data_warning(target, point));
     warnings.extend(points.newer_points_warning(point, request.at)?);
+    warnings.extend(lost_survivor_warning(
+        &points.all,
+        point.slot,
+        request.at,
+        &points.observed.volumes,
+    ));
     warnings.extend(points.verdict_warnings(point, proposer.now));
     warnings.extend(checked.warnings);
     if let Some(reason) = reason {

@@ -16,12 +16,14 @@ use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{unsupported_point_advice, verify_event, voters_missing_warning};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::survivor::is_survivor_point;
+use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit};
 use crate::model::raft::findings::verdict_tag;
 use crate::model::raft::quorum;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, verdict_warnings};
-use crate::recover::points::{PointCatalog, is_within_time_limit};
+use crate::recover::points::PointCatalog;
 
 /// Maximum number of newer points to read just to look for an intact quorum. Kept low because the
 /// operator is waiting.
@@ -119,10 +121,7 @@ impl PointCatalog<'_> {
     /// Builds the refusal for when no point can be selected, with the best available remedy.
     fn no_usable_point_refusal(&self, request: &RecoveryRequest) -> Result<Refusal, ProposalError> {
         let etcd_cluster = &self.etcd_cluster;
-        let until = match request.at {
-            Some(at) => format!(" up to {}", Slot::at(at)),
-            None => String::new(),
-        };
+        let until = describe_time_limit(request.at);
         let restorable = self.newest_restorable(request.at)?;
         let mut message = text![
             "{etcd_cluster} has no complete recovery point{until} in which all members can start. "
@@ -276,7 +275,9 @@ impl PointCatalog<'_> {
         at: Option<Timestamp>,
     ) -> Result<Option<Warning>, ProposalError> {
         let is_newer = |point: &&RecoveryPoint| {
-            point.slot > selected.slot && at.is_none_or(|at| point.slot.time() <= at)
+            point.slot > selected.slot
+                && is_within_time_limit(point, at)
+                && !is_survivor_point(point)
         };
         let newer = match self.all.iter().filter(is_newer).count() {
             0 => return Ok(None),

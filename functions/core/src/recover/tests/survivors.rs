@@ -5,6 +5,7 @@ use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::export::Maker;
 use etcd_backup_contract::findings::{EtcdId, Findings};
 use etcd_backup_contract::position::Ancestry;
+use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use super::super::{Outcome, ProposalOutcome, RecoveryRequest, Response};
@@ -593,4 +594,17 @@ fn backup_newer_than_survivor_requires_worker_replacement() {
         output.contains("Replace the worker nodes. They have cached"),
         "{output}"
     );
+}
+
+#[test]
+fn next_plan_does_not_report_survivor_snapshot_as_skipped_point() {
+    let mut sim = with_survivor_c();
+    assert!(sim.recover(&RecoveryRequest::default()).is_success());
+    let proposal = sim.expect_proposal(&RecoveryRequest {
+        again: true,
+        ..rollback_request()
+    });
+    for warning in &proposal.response.warnings {
+        assert_ne!(warning.kind, WarningType::NewerPointPassedOver, "{warning}");
+    }
 }

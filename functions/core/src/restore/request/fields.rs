@@ -59,6 +59,7 @@ part_of_event! {
         cluster: String,
         etcd_cluster: String,
         recovery_point: String,
+        at: String,
         verified: bool,
         members: Vec<String>,
         snapshot: String,
@@ -130,7 +131,7 @@ part_of_event! {
     }
 }
 
-/// Returns whether the field is valid in an event of this mode.
+/// Returns whether the field belongs to this mode. `dry_run` belongs to none, and is checked first.
 #[must_use]
 pub fn accepts_field(mode: Mode, field: &str) -> bool {
     let is_among = |names: &[FieldName]| names.iter().any(|name| name.as_str() == field);

@@ -1,6 +1,7 @@
 //! Converts an event into a request. Errors name the invalid field and its accepted values.
 
 use etcd_backup_contract::advice::{Text, field_error};
+use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{Event, Mode};
 
 pub use super::fields::accepts_field;
@@ -21,7 +22,13 @@ impl RestoreOperation {
         clusters: &ClusterSet,
         fresh: RestoreId,
     ) -> Result<Self, Text> {
+        let is_dry_run = event.dry_run.take() == Some(true);
         let resolved = ResolvedMode::take(&mut event);
+        if is_dry_run && matches!(resolved.mode, Mode::Apply | Mode::Undo) {
+            let mode = resolved.mode;
+            let reason = format!("`{mode}` has no dry run; omit this field to {mode} the restore");
+            return Err(field_error(field!(restore.dry_run), reason));
+        }
         match resolved.mode {
             Mode::List => {
                 let fields = ListFields::take(&mut event);

@@ -15,7 +15,7 @@ use super::stages::{PLAN_FIRST_HINT, parse_apply_params};
 use super::validated::{
     AllowedRisk, ApplyParams, RestorePointSelector, RestoreRequest, SourceSelector,
 };
-use crate::model::ec2::fields::with_field_name;
+use crate::model::ec2::fields::{parse_etcd_cluster_id, with_field_name};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::restore_tags::id::RestoreId;
@@ -31,11 +31,12 @@ pub(super) fn plan_request(
     clusters: &ClusterSet,
     fresh: RestoreId,
 ) -> Result<RestoreRequest, Text> {
+    let now = fresh.planned_at();
     let id = match &fields.id {
-        Some(id) => parse_restore_id(id, fresh.planned_at())?,
+        Some(id) => parse_restore_id(id, now)?,
         None => fresh,
     };
-    let selector = parse_selector(fields, misplaced, clusters)?;
+    let selector = parse_selector(fields, misplaced, clusters, now)?;
     let empty_others = parse_others(fields)?;
     reject_apply_only_fields(fields, misplaced, &selector)?;
     if !fields.should_cut_over() {
@@ -71,7 +72,16 @@ pub(super) fn apply_request(
         ));
     };
     let id = parse_restore_id(id, now)?;
-    let selector = parse_selector(planned, apply_only, clusters)?;
+    if planned.snapshot.is_none() {
+        // Only a plan may leave the etcd cluster to a default.
+        parse_etcd_cluster_id(
+            planned.cluster.as_deref(),
+            planned.etcd_cluster.as_deref(),
+            clusters,
+            PLAN_FIRST_HINT,
+        )?;
+    }
+    let selector = parse_selector(planned, apply_only, clusters, now)?;
     reject_latest(&selector)?;
     let empty_others = parse_others(planned)?;
     let apply = parse_apply_params(fields)?;

@@ -4,16 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::{field, text};
+use jiff::Timestamp;
 
 use super::fields::{PinnedFields, PlanFields, first_present};
 use super::validated::{ExplicitSnapshots, RestorePointSelector, SnapshotIdentity, SourceSelector};
-use super::values::{parse_etcd_cluster_id, parse_members, parse_snapshots};
+use super::values::{parse_members, parse_snapshots};
 use crate::model::ec2::fields::{
-    PointSelector as NamedPoint, parse_recovery_point, with_field_name,
+    PointSelector as NamedPoint, parse_etcd_cluster_or_default, parse_recovery_point,
+    with_field_name,
 };
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, Zone};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags::Membership;
+use crate::model::point::time_limit::parse_time_limit;
 
 /// Parses the event's snapshot selection. When combined with `snapshot` or `recovery_point`, the
 /// `snapshots` field is part of the confirmed plan and selects nothing.
@@ -21,6 +24,7 @@ pub(super) fn parse_selector(
     fields: &PlanFields,
     apply_only: &PinnedFields,
     clusters: &ClusterSet,
+    now: Timestamp,
 ) -> Result<SourceSelector, Text> {
     if let Some(listed) = &fields.snapshots
         && fields.snapshot.is_none()
@@ -30,7 +34,7 @@ pub(super) fn parse_selector(
     }
     let selector = match &fields.snapshot {
         Some(id) => parse_single_snapshot(fields, apply_only, id, clusters)?,
-        None => parse_point_selector(fields, apply_only, clusters)?,
+        None => parse_point_selector(fields, apply_only, clusters, now)?,
     };
     if fields.zones.is_some() {
         return Err(field_error(
@@ -54,6 +58,7 @@ fn parse_point_selector(
     fields: &PlanFields,
     apply_only: &PinnedFields,
     clusters: &ClusterSet,
+    now: Timestamp,
 ) -> Result<SourceSelector, Text> {
     if fields.member.is_some() {
         return Err(field_error(
@@ -66,14 +71,16 @@ fn parse_point_selector(
             ],
         ));
     }
-    let etcd_cluster = parse_etcd_cluster_id(
-        fields.cluster.as_ref(),
-        fields.etcd_cluster.as_ref(),
+    let etcd_cluster = parse_etcd_cluster_or_default(
+        fields.cluster.as_deref(),
+        fields.etcd_cluster.as_deref(),
         clusters,
     )?;
     let verified = fields.verified.unwrap_or(false);
-    let point = match parse_recovery_point(fields.recovery_point.as_deref())? {
-        NamedPoint::Latest => RestorePointSelector::Latest { verified },
+    let named = parse_recovery_point(fields.recovery_point.as_deref())?;
+    let at = parse_time_limit(fields.at.as_deref(), named, now)?;
+    let point = match named {
+        NamedPoint::Latest => RestorePointSelector::Latest { verified, at },
         NamedPoint::Slot(_) if verified => {
             return Err(field_error(
                 field!(restore.verified),
@@ -122,6 +129,7 @@ fn parse_explicit_snapshots(
     clusters: &ClusterSet,
 ) -> Result<ExplicitSnapshots, Text> {
     let excluded = first_present!(
+        fields.at,
         fields.verified,
         fields.members,
         fields.zone,
@@ -145,11 +153,7 @@ fn parse_explicit_snapshots(
         ));
     }
     Ok(ExplicitSnapshots {
-        etcd_cluster: parse_etcd_cluster_id(
-            fields.cluster.as_ref(),
-            fields.etcd_cluster.as_ref(),
-            clusters,
-        )?,
+        identity: parse_cluster_names(fields, clusters)?,
         snapshots: parse_snapshots(listed)?,
         zones: parse_zones(fields, listed)?,
     })
@@ -186,6 +190,7 @@ fn parse_single_snapshot(
 ) -> Result<SourceSelector, Text> {
     let multi_member_field = first_present!(
         fields.recovery_point,
+        fields.at,
         fields.verified,
         fields.members,
         fields.others,
@@ -216,15 +221,24 @@ fn parse_single_snapshot(
 /// Parses the identity that the event gives for a single snapshot. Every field is optional, because
 /// the snapshot's tags may supply it.
 fn parse_identity(fields: &PlanFields, clusters: &ClusterSet) -> Result<SnapshotIdentity, Text> {
-    let mut identity = SnapshotIdentity::default();
-    if let Some(name) = &fields.cluster {
-        identity.cluster = Some(clusters.resolve(name)?);
-    }
+    let mut identity = parse_cluster_names(fields, clusters)?;
     if let Some(value) = &fields.member {
         identity.membership = Some(with_field_name(
             field!(restore.member),
             Membership::parse(value),
         )?);
+    }
+    Ok(identity)
+}
+
+/// Parses the part of the identity that all of the event's snapshots share.
+fn parse_cluster_names(
+    fields: &PlanFields,
+    clusters: &ClusterSet,
+) -> Result<SnapshotIdentity, Text> {
+    let mut identity = SnapshotIdentity::default();
+    if let Some(name) = &fields.cluster {
+        identity.cluster = Some(clusters.resolve(name)?);
     }
     if let Some(name) = &fields.etcd_cluster {
         identity.etcd_cluster = Some(with_field_name(

@@ -7,8 +7,8 @@ use etcd_backup_contract::field;
 
 use super::fields::UndoFields;
 use super::validated::UndoRequest;
-use super::values::{parse_etcd_cluster_id, parse_volume_ids};
-use crate::model::ec2::fields::with_field_name;
+use super::values::parse_volume_ids;
+use crate::model::ec2::fields::{parse_etcd_cluster_id, with_field_name};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::scope::ClusterSet;
 
@@ -17,9 +17,10 @@ pub(super) fn undo_request(
     clusters: &ClusterSet,
 ) -> Result<UndoRequest, Text> {
     let etcd_cluster = parse_etcd_cluster_id(
-        fields.cluster.as_ref(),
-        fields.etcd_cluster.as_ref(),
+        fields.cluster.as_deref(),
+        fields.etcd_cluster.as_deref(),
         clusters,
+        "use the `undo` event that the apply returned",
     )?;
 
     let mut volumes = BTreeMap::new();

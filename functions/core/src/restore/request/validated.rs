@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone,
 };
@@ -136,8 +138,8 @@ pub enum SourceSelector {
 /// Explicitly listed snapshots, one per member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExplicitSnapshots {
-    /// The etcd cluster that the snapshots belong to.
-    pub etcd_cluster: EtcdClusterId,
+    /// The cluster names that the event gives. The snapshots' tags supply the rest.
+    pub identity: SnapshotIdentity,
     /// The snapshot of each member.
     pub snapshots: BTreeMap<Member, SnapshotId>,
     /// Per-member overrides for the recorded zones.
@@ -151,6 +153,8 @@ pub enum RestorePointSelector {
     Latest {
         /// Whether `verify` must have found every member `ok`.
         verified: bool,
+        /// Excludes points with data from after this time.
+        at: Option<Timestamp>,
     },
     /// The point of this slot.
     Slot(Slot),

@@ -6,23 +6,8 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::FieldName;
 
-use crate::model::ec2::fields::{self, with_field_name};
-use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
-use crate::model::ec2::scope::ClusterSet;
-
-/// Parses `cluster` and `etcd_cluster`, both of which are required.
-pub(super) fn parse_etcd_cluster_id(
-    cluster: Option<&String>,
-    etcd_cluster: Option<&String>,
-    clusters: &ClusterSet,
-) -> Result<EtcdClusterId, Text> {
-    fields::parse_etcd_cluster_id(
-        cluster.map(String::as_str),
-        etcd_cluster.map(String::as_str),
-        clusters,
-        "specify the kops cluster and the etcd cluster, e.g. `main`",
-    )
-}
+use crate::model::ec2::fields::with_field_name;
+use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 
 pub(super) fn parse_volume_ids(
     field: FieldName,

@@ -10,7 +10,8 @@ use jiff::SignedDuration;
 use super::foreign::check_provenance;
 use super::identify::{IdentifiedSnapshot, RequestedZone, find_snapshot, identify};
 use super::selected::RestoreSelection;
-use crate::model::ec2::ids::Member;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::raft::startup::{PositionUnknown, StartupAssessment};
@@ -52,12 +53,13 @@ pub(super) fn select_explicit<'a>(
     snapshots: &'a [Snapshot],
     settings: &RestoreSettings,
 ) -> Result<RestoreSelection<'a>, Refusal> {
-    let members = identify_members(set, snapshots, settings)?;
+    let etcd_cluster = explicit_etcd_cluster(set, snapshots, &settings.clusters)?;
+    let members = identify_members(set, &etcd_cluster, snapshots, settings)?;
     let expected: BTreeSet<Member> = members
         .iter()
         .flat_map(|source| source.membership.members.clone())
         .collect();
-    let mut sources = RestoreSources::new(set.etcd_cluster.clone(), expected, members);
+    let mut sources = RestoreSources::new(etcd_cluster, expected, members);
 
     let quorum = quorum(sources.expected.len());
     let has_quorum = sources.members.len() >= quorum;
@@ -91,22 +93,52 @@ pub(super) fn select_explicit<'a>(
     Ok(selection)
 }
 
+/// Returns the etcd cluster of the listed snapshots, from the event or the first snapshot's tags.
+pub(super) fn explicit_etcd_cluster(
+    set: &ExplicitSnapshots,
+    snapshots: &[Snapshot],
+    clusters: &ClusterSet,
+) -> Result<EtcdClusterId, Refusal> {
+    if let (Some(cluster), Some(name)) = (&set.identity.cluster, &set.identity.etcd_cluster) {
+        return Ok(EtcdClusterId {
+            cluster: cluster.clone(),
+            name: name.clone(),
+        });
+    }
+    let Some((member, id)) = set.snapshots.first_key_value() else {
+        return Err(Refusal::invalid(field_error(
+            field!(restore.snapshots),
+            "is empty",
+        )));
+    };
+    let snapshot = find_snapshot(id, snapshots)?;
+    let zone = RequestedZone::PerMember(set.zones.get(member));
+    Ok(identify(snapshot, &set.identity, zone, clusters)?.etcd_cluster)
+}
+
 /// Returns the source for each listed member. Fails if a snapshot belongs to a different member.
 fn identify_members<'a>(
     set: &ExplicitSnapshots,
+    etcd_cluster: &EtcdClusterId,
     snapshots: &'a [Snapshot],
     settings: &RestoreSettings,
 ) -> Result<Vec<RestoreSource<'a>>, Refusal> {
-    let identity = SnapshotIdentity {
-        cluster: Some(set.etcd_cluster.cluster.clone()),
-        etcd_cluster: Some(set.etcd_cluster.name.clone()),
-        membership: None,
-    };
     let mut sources = Vec::new();
     for (member, id) in &set.snapshots {
         let snapshot = find_snapshot(id, snapshots)?;
         let zone = RequestedZone::PerMember(set.zones.get(member));
-        let source = identify(snapshot, &identity, zone, &settings.clusters)?.source;
+        let identified = identify(snapshot, &set.identity, zone, &settings.clusters)?;
+        if identified.etcd_cluster != *etcd_cluster {
+            let reason = format!(
+                "{id} belongs to {}, not {etcd_cluster}",
+                identified.etcd_cluster
+            );
+            return Err(Refusal::invalid(field_error(
+                field!(restore.snapshots),
+                reason,
+            )));
+        }
+        let source = identified.source;
         if source.member() != member {
             let reason = format!("{id} belongs to member {}, not {member}", source.member());
             return Err(Refusal::invalid(field_error(

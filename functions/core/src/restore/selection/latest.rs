@@ -5,6 +5,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
 
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
@@ -15,6 +16,8 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::{
     last_verified_if_unusable, needs_only_verification, startup_blocker,
 };
+use crate::model::point::survivor::is_survivor_point;
+use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit};
 use crate::model::raft::verdict::Verdict;
 use crate::model::volume_plan::point::RecoveryPoints;
 
@@ -28,6 +31,8 @@ pub(super) struct LatestPointCriteria {
     pub verified: bool,
     /// Whether the members' start order must be known. Inspection volumes do not need it.
     pub known_order: bool,
+    /// Excludes points with data from after this time.
+    pub at: Option<Timestamp>,
 }
 
 /// The recovery point that `latest` resolves to.
@@ -47,11 +52,15 @@ pub(super) fn resolve_latest<'p>(
     let etcd_cluster = &points.etcd_cluster;
     let mut skipped = Vec::new();
     let mut advice = None;
+    let until = describe_time_limit(requirements.at);
     for point in &points.newest_first {
+        if !is_within_time_limit(point, requirements.at) || is_survivor_point(point) {
+            continue;
+        }
         let Some(reason) = reason_to_skip(point, points, requirements) else {
             return Ok(ResolvedLatest {
                 point,
-                skipped: skipped_warning(etcd_cluster, point.slot, &skipped, advice),
+                skipped: skipped_warning(etcd_cluster, point.slot, &until, &skipped, advice),
             });
         };
         skipped.push(text![format!("{} (", point.slot), reason, ")"]);
@@ -60,10 +69,10 @@ pub(super) fn resolve_latest<'p>(
         }
     }
     let message = if skipped.is_empty() {
-        text!["{etcd_cluster} has no recovery points in this account and region"]
+        text!["{etcd_cluster} has no recovery points{until} in this account and region"]
     } else {
         text![
-            "no recovery point of {etcd_cluster} qualifies as `latest`: ",
+            "no recovery point of {etcd_cluster}{until} qualifies as `latest`: ",
             Text::join_limited(&skipped, MAX_SKIPPED_SHOWN, ", "),
             ". You can select one by its time. To see them all, ",
             Remedy::send(etcd_cluster.event(Mode::List)),
@@ -95,6 +104,7 @@ fn skipped_point_advice(
 fn skipped_warning(
     etcd_cluster: &EtcdClusterId,
     latest: Slot,
+    until: &str,
     skipped: &[Text],
     advice: Option<Text>,
 ) -> Option<Warning> {
@@ -102,7 +112,7 @@ fn skipped_warning(
         return None;
     }
     let message = text![
-        "`latest` is {latest}; newer points were skipped: ",
+        "`latest`{until} is {latest}; newer points were skipped: ",
         Text::join_limited(skipped, MAX_SKIPPED_SHOWN, ", "),
     ];
     Some(etcd_cluster.warning(WarningType::NewerPointPassedOver, message.and(advice)))
@@ -117,14 +127,12 @@ fn reason_to_skip(
     if let Some(reason) = point.unusable_reason() {
         return Some(reason.to_string().into());
     }
-    if requirements.known_order
-        && let Some(reason) = startup_blocker(point)
-    {
+    // An exact time means this point, so the plan reports its problems instead of skipping it.
+    let must_start = requirements.known_order && requirements.at != Some(point.slot.time());
+    if must_start && let Some(reason) = startup_blocker(point) {
         return Some(reason);
     }
-    if requirements.known_order
-        && let Some(damaged) = find_damaged_predecessor(point, points)
-    {
+    if must_start && let Some(damaged) = find_damaged_predecessor(point, points) {
         return Some(text![
             "it has not been verified, and etcd could not start from {damaged}"
         ]);
@@ -163,11 +171,16 @@ fn find_damaged_predecessor(point: &RecoveryPoint, points: &RecoveryPoints<'_>) 
 }
 
 /// Returns the newest point after `latest` that would qualify once it is verified.
-pub(super) fn newer_unverified(points: &RecoveryPoints<'_>, latest: Slot) -> Option<Slot> {
+pub(super) fn newer_unverified(
+    points: &RecoveryPoints<'_>,
+    latest: Slot,
+    at: Option<Timestamp>,
+) -> Option<Slot> {
     let mut newer = points
         .newest_first
         .iter()
-        .take_while(|point| point.slot > latest);
+        .take_while(|point| point.slot > latest)
+        .filter(|point| is_within_time_limit(point, at));
     Some(newer.find(|point| needs_only_verification(point))?.slot)
 }
 
@@ -176,6 +189,7 @@ pub(super) fn newer_ignored_warning(
     etcd_cluster: &EtcdClusterId,
     snapshots: &ClassifiedSnapshots,
     latest: &RecoveryPoint,
+    at: Option<Timestamp>,
 ) -> Option<Warning> {
     let ignored = NotFoundHints::from_snapshots(snapshots)
         .ignored
@@ -185,7 +199,8 @@ pub(super) fn newer_ignored_warning(
         .iter()
         .map(|snapshot| snapshot.started)
         .max();
-    if ignored.newest <= latest_started {
+    let is_after_limit = at.is_some() && ignored.newest > at;
+    if ignored.newest <= latest_started || is_after_limit {
         return None;
     }
     let message = text![

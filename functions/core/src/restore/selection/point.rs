@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{field_error, field_value, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
+use jiff::Timestamp;
 
 use super::latest::{
     LatestPointCriteria, earlier_damage_warning, newer_ignored_warning, newer_unverified,
@@ -17,6 +18,7 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::unmigrated;
 use crate::model::point::recovery_point::{RecoveryPoint, position, skew};
 use crate::model::point::replaced_data;
+use crate::model::point::time_limit::future_time_warning;
 use crate::model::raft::quorum;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
@@ -30,6 +32,7 @@ pub(super) fn select_point<'a>(
     selector: RestorePointSelector,
     requested: Option<&BTreeSet<Member>>,
     snapshots: &'a [Snapshot],
+    now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
     let points = RecoveryPoints::new(etcd_cluster, snapshots);
     let by_trust: ClassifiedSnapshots = snapshots.iter().collect();
@@ -37,10 +40,12 @@ pub(super) fn select_point<'a>(
         unmigrated::migration_warnings(&by_trust.untrusted, |other| other == etcd_cluster);
     let point = match selector {
         RestorePointSelector::Slot(slot) => points.at(slot)?,
-        RestorePointSelector::Latest { verified } => {
+        RestorePointSelector::Latest { verified, at } => {
+            warnings.extend(future_time_warning(at, now));
             let requirements = LatestPointCriteria {
                 verified,
                 known_order: request.cut_over,
+                at,
             };
             let latest = resolve_latest(&points, requirements, request.replace)?;
             warnings.extend(latest.skipped);
@@ -62,9 +67,9 @@ pub(super) fn select_point<'a>(
         point
     };
     let mut selection = select_members(request, &points, point, requested)?;
-    if matches!(selector, RestorePointSelector::Latest { .. }) {
-        warnings.extend(newer_ignored_warning(etcd_cluster, &by_trust, point));
-        selection.newer_unverified = newer_unverified(&points, point.slot);
+    if let RestorePointSelector::Latest { at, .. } = selector {
+        warnings.extend(newer_ignored_warning(etcd_cluster, &by_trust, point, at));
+        selection.newer_unverified = newer_unverified(&points, point.slot, at);
     }
     selection.warnings = warnings;
     Ok(selection)

@@ -2,21 +2,28 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, field_value};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{field, text};
+use jiff::Timestamp;
 
-use super::by_id::{select_explicit, select_snapshot};
+use super::by_id::{explicit_etcd_cluster, select_explicit, select_snapshot};
 use super::identify::{RequestedZone, find_snapshot, identify};
 use super::point::select_point;
 use super::selected::RestoreSelection;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
 use crate::model::point::advice::verify_event;
+use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::raft::verdict::{Verdict, VerdictTag};
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 use crate::model::snapshot::{Snapshot, verdict_warnings};
-use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
+use crate::model::volume_plan::point::RecoveryPoints;
+use crate::restore::request::validated::{
+    AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
+};
 
 /// Returns the etcd cluster that a request targets, from the event or the snapshot's tags.
 pub fn target_etcd_cluster(
@@ -26,7 +33,7 @@ pub fn target_etcd_cluster(
 ) -> Result<EtcdClusterId, Refusal> {
     match &request.selector {
         SourceSelector::Point { etcd_cluster, .. } => Ok(etcd_cluster.clone()),
-        SourceSelector::Set(set) => Ok(set.etcd_cluster.clone()),
+        SourceSelector::Set(set) => explicit_etcd_cluster(set, snapshots, clusters),
         SourceSelector::Snapshot(id, identity) => {
             let snapshot = find_snapshot(id, snapshots)?;
             let zone = RequestedZone::Single(request.zone.as_ref());
@@ -41,13 +48,21 @@ pub(crate) fn select<'a>(
     request: &RestoreRequest,
     snapshots: &'a [Snapshot],
     settings: &RestoreSettings,
+    now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
     let mut selection = match &request.selector {
         SourceSelector::Point {
             etcd_cluster,
             point,
             members,
-        } => select_point(request, etcd_cluster, *point, members.as_ref(), snapshots)?,
+        } => select_point(
+            request,
+            etcd_cluster,
+            *point,
+            members.as_ref(),
+            snapshots,
+            now,
+        )?,
         SourceSelector::Set(set) => select_explicit(request, set, snapshots, settings)?,
         SourceSelector::Snapshot(id, identity) => {
             select_snapshot(request, find_snapshot(id, snapshots)?, identity, settings)?
@@ -68,6 +83,25 @@ pub(crate) fn select<'a>(
     let warnings = verdicts.warnings(&selection.sources.etcd_cluster);
     selection.warnings.extend(warnings);
     Ok(selection)
+}
+
+/// Warns if `latest` passed over a survivor's snapshot whose data may exist nowhere else.
+pub(crate) fn survivor_data_warning(
+    request: &RestoreRequest,
+    selection: &RestoreSelection<'_>,
+    snapshots: &[Snapshot],
+    volumes: &[Volume],
+) -> Option<Warning> {
+    let SourceSelector::Point {
+        etcd_cluster,
+        point: RestorePointSelector::Latest { at, .. },
+        ..
+    } = &request.selector
+    else {
+        return None;
+    };
+    let points = RecoveryPoints::new(etcd_cluster, snapshots);
+    lost_survivor_warning(&points.newest_first, selection.slot?, *at, volumes)
 }
 
 /// Returns the snapshot's verification result, for use in messages.

@@ -287,7 +287,10 @@ impl RestoreRequest {
     }
 
     pub(super) fn for_latest() -> Self {
-        Self::for_point(RestorePointSelector::Latest { verified: false })
+        Self::for_point(RestorePointSelector::Latest {
+            verified: false,
+            at: None,
+        })
     }
 
     pub(super) fn with_members(mut self, names: &[&str]) -> Self {

@@ -91,7 +91,8 @@ fn error_names_invalid_field() {
             base_event("plan"),
             json!({
                 "cluster": [null, "k8s.*"],
-                "etcd_cluster": [null, "a b"],
+                "etcd_cluster": ["a b"],
+                "at": ["soon"],
                 "recovery_point": ["yesterday", ""],
                 "members": [[], ["a/a,b,c"]],
                 "member": ["a/a,b,c"],
@@ -112,6 +113,7 @@ fn error_names_invalid_field() {
                 "cluster": ["*"],
                 "etcd_cluster": [""],
                 "member": ["a", "a/b,c"],
+                "at": [SLOT],
                 // These fields apply only to multi-member restores.
                 "recovery_point": ["latest"], "members": [["a"]], "others": ["empty"],
                 "stages": [[["a", "b"], ["c"]]], "verified": [true], "allow_unordered": [true],
@@ -123,6 +125,7 @@ fn error_names_invalid_field() {
             json!({
                 "stages": [[["a"], ["b"], ["c"]], [["a", "b"], ["b"]], [["a", "b"], []], [["a/b"]]],
                 "stage": [0, 3],
+                "etcd_cluster": [null], "at": [SLOT], "dry_run": [true],
                 "snapshots": [{"a": "vol-1"}, {"": "snap-1"}],
                 "retire": [["snap-1"]],
             }),
@@ -130,7 +133,7 @@ fn error_names_invalid_field() {
         (
             valid_undo_event(),
             json!({
-                "cluster": [null],
+                "cluster": [null], "etcd_cluster": [null], "dry_run": [true],
                 "volumes": [null, {}, {"a": "snap-1"}, {"": "vol-1"}],
                 "old_volumes": [["a"]],
                 "replace": [false],
@@ -269,6 +272,10 @@ fn mode_defaults_to_list_or_plan() {
         etcd_cluster: None,
     };
     assert_eq!(
+        parse_event(json!({"dry_run": true})),
+        parse_event(json!({}))
+    );
+    assert_eq!(
         parse_event(json!({})),
         Ok(RestoreOperation::List(everything.clone(), 10))
     );
@@ -298,7 +305,12 @@ fn plan_defaults_to_latest_point_and_new_id() {
         ..RestoreRequest::for_latest()
     };
     let flags_off = json!({"replace": false, "allow_unordered": false, "verified": false});
-    for fields in [json!({}), json!({"recovery_point": "latest"}), flags_off] {
+    for fields in [
+        json!({}),
+        json!({"recovery_point": "latest"}),
+        flags_off,
+        json!({"etcd_cluster": null, "dry_run": true}),
+    ] {
         assert_eq!(
             parse_plan_request(with_fields(&base_event("plan"), &fields)),
             request,
@@ -356,7 +368,10 @@ fn all_plan_fields_are_parsed() {
         ))
         .cut_over
     );
-    let verified = RestoreRequest::for_point(RestorePointSelector::Latest { verified: true });
+    let verified = RestoreRequest::for_point(RestorePointSelector::Latest {
+        verified: true,
+        at: None,
+    });
     assert_eq!(
         parse_plan_request(with_fields(&base_event("plan"), &json!({"verified": true}))).selector,
         verified.selector

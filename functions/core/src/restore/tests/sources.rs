@@ -199,7 +199,10 @@ fn latest_warns_about_newer_ignored_snapshots() {
 
 #[test]
 fn latest_verified_requires_all_members_ok() {
-    let request = RestoreRequest::for_point(RestorePointSelector::Latest { verified: true });
+    let request = RestoreRequest::for_point(RestorePointSelector::Latest {
+        verified: true,
+        at: None,
+    });
     let degraded = ok_verdict_tag("c", 100, 100).replacen("ok", "degraded", 1);
     for unverified in ["", OK_WITHOUT_POSITION, "unsupported", &degraded] {
         let newest = complete_point(SLOT)
@@ -336,4 +339,35 @@ fn new_volume_has_kops_and_custom_tags() {
         "{:?}",
         plan.warnings
     );
+}
+
+#[test]
+fn at_selects_earlier_point_and_ignores_later_ones() {
+    let request = RestoreRequest::for_point(RestorePointSelector::Latest {
+        verified: false,
+        at: "2026-11-23T01:30:00Z".parse().ok(),
+    });
+    let points = [
+        point(NEWEST_SLOT, &[Completed; 3]),
+        complete_point(SLOT),
+        complete_point(OLDER_SLOT),
+    ];
+    let listed = points
+        .iter()
+        .flat_map(RecoveryPoint::to_ec2_snapshots)
+        .collect();
+    let plan = plan_restore(&request, Vec::new(), listed);
+    assert_eq!(plan.apply.recovery_point.as_deref(), Some(OLDER_SLOT));
+    assert_eq!(plan.apply.at, None);
+    assert_eq!(slot_and_warnings(plan), (OLDER_SLOT.to_owned(), vec![]));
+}
+
+#[test]
+fn survivor_snapshot_without_volume_is_reported_by_id() {
+    let mut saved = complete_point(NEWEST_SLOT);
+    saved.snapshots.truncate(1);
+    saved.snapshots[0].request = ID.into();
+    let (_, warnings) = slot_and_warnings(plan_latest_with(&saved));
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert!(warnings[0].contains(saved.snapshots[0].id.as_str()));
 }

@@ -70,6 +70,7 @@ pub(super) fn latest_request() -> VerifyRequest {
     VerifyRequest::Point {
         etcd_cluster: main_etcd_cluster(),
         point: PointSelector::Latest,
+        at: None,
         deep: false,
     }
 }
@@ -80,6 +81,7 @@ pub(super) fn slot_request(slot: &str) -> VerifyRequest {
     VerifyRequest::Point {
         etcd_cluster: main_etcd_cluster(),
         point,
+        at: None,
         deep: false,
     }
 }

@@ -201,6 +201,7 @@ fn manual_request_rereads_verified_snapshots() {
         &VerifyRequest::Point {
             etcd_cluster: main_etcd_cluster(),
             point: at,
+            at: None,
             deep: true,
         },
         corrupt_snapshots(),

@@ -1,6 +1,7 @@
 //! Tests event validation and its error messages.
 
 use etcd_backup_contract::advice::Text;
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::super::{
@@ -16,7 +17,7 @@ use crate::model::fixtures::main_etcd_cluster;
 
 fn accept(event: Value) -> Result<VerifyRequest, Text> {
     let event: Event = serde_json::from_value(event).map_err(|error| error.to_string())?;
-    VerifyRequest::from_event(&event, &ClusterSet::All)
+    VerifyRequest::from_event(&event, &ClusterSet::All, Timestamp::UNIX_EPOCH)
 }
 
 #[test]
@@ -24,6 +25,7 @@ fn manual_event_selects_snapshot_or_point() {
     let deep = VerifyRequest::Point {
         etcd_cluster: main_etcd_cluster(),
         point: PointSelector::Latest,
+        at: None,
         deep: true,
     };
     let main_event = |point: &str| json!({"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": point});
@@ -47,6 +49,7 @@ fn manual_event_selects_snapshot_or_point() {
             latest_request(),
         ),
         (main_event("latest"), latest_request()),
+        (json!({"cluster": "k8s.example.com"}), latest_request()),
         (
             json!({"cluster": "k8s.example.com", "etcd_cluster": "main", "deep": true}),
             deep,
@@ -64,7 +67,8 @@ fn invalid_event_error_names_field() {
         ("cluster", json!({"deep": true})),
         ("cluster", json!({"etcd_cluster": "main"})),
         ("cluster", json!({"cluster": "*", "etcd_cluster": "main"})),
-        ("etcd_cluster", json!({"cluster": "k8s.example.com"})),
+        ("dry_run", json!({"snapshot": "snap-1", "dry_run": true})),
+        ("at", json!({"snapshot": "snap-1", "at": SLOT})),
         (
             "etcd_cluster",
             json!({"cluster": "k8s.example.com", "etcd_cluster": ""}),
@@ -101,9 +105,12 @@ fn invalid_event_error_names_field() {
         cluster: Some("other".to_owned()),
         ..Event::default()
     };
-    let error =
-        VerifyRequest::from_event(&event, &settings_for_cluster("k8s.example.com").clusters)
-            .expect_err("it is not looked after");
+    let error = VerifyRequest::from_event(
+        &event,
+        &settings_for_cluster("k8s.example.com").clusters,
+        Timestamp::UNIX_EPOCH,
+    )
+    .expect_err("it is not looked after");
     assert_eq!(
         error,
         "cluster: `other` is not one of CLUSTERS (k8s.example.com)"

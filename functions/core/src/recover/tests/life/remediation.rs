@@ -128,7 +128,8 @@ impl ClusterLifecycle {
                 }
                 Request::Verify(event) => {
                     let request =
-                        verify::VerifyRequest::from_event(event, &ClusterSet::All).unwrap();
+                        verify::VerifyRequest::from_event(event, &ClusterSet::All, self.sim.now)
+                            .unwrap();
                     self.verify(&request, verify::VerifyPolicy::Off)
                 }
                 Request::Restore(event) if event.mode == Some(restore::Mode::Undo) => {

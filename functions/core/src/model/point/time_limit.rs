@@ -1,0 +1,77 @@
+//! The `at` field, which limits a request to the recovery points up to a time.
+
+use etcd_backup_contract::advice::{Text, field_error};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, printable, text};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use super::by_time::parse_time;
+use super::recovery_point::RecoveryPoint;
+use super::usable::is_at_or_before;
+use crate::model::ec2::fields::PointSelector;
+use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
+
+/// Parses an event's `at` field. A time without an offset is in UTC.
+pub fn parse_at(input: Option<&str>, now: Timestamp) -> Result<Option<Timestamp>, Text> {
+    let Some(input) = input else { return Ok(None) };
+    match parse_time(input, now, Some(&TimeZone::UTC)) {
+        Ok(at) => Ok(Some(at)),
+        Err(reason) => Err(field_error(
+            field!(recover.at),
+            format!("`{}` {reason}", printable::value(input)),
+        )),
+    }
+}
+
+/// Parses `at` for an event that can also name its recovery point.
+pub(crate) fn parse_time_limit(
+    input: Option<&str>,
+    point: PointSelector,
+    now: Timestamp,
+) -> Result<Option<Timestamp>, Text> {
+    if input.is_some() && point != PointSelector::Latest {
+        let reason = text![
+            "cannot be combined with ",
+            field!(restore.recovery_point),
+            "; omit one of them"
+        ];
+        return Err(field_error(field!(restore.at), reason));
+    }
+    parse_at(input, now)
+}
+
+/// Returns whether a recovery point has no data from after `at`.
+pub(crate) fn is_within_time_limit(point: &RecoveryPoint, at: Option<Timestamp>) -> bool {
+    let Some(at) = at else { return true };
+    let last_start = point
+        .selected_snapshots()
+        .values()
+        .map(|snapshot| snapshot.started)
+        .max();
+    is_at_or_before(at, point.slot.time(), last_start)
+}
+
+/// Returns " up to" and the time for use in a sentence, or an empty string if there is no limit.
+pub(crate) fn describe_time_limit(at: Option<Timestamp>) -> String {
+    match at {
+        Some(at) => format!(" up to {}", Slot::at(at)),
+        None => String::new(),
+    }
+}
+
+/// Warns if the requested time is in the future, as happens when an operator east of UTC enters a
+/// local time. A future time selects the newest point, which may already contain the damage.
+pub(crate) fn future_time_warning(at: Option<Timestamp>, now: Timestamp) -> Option<Warning> {
+    let at = at?;
+    if at.duration_since(now) <= MAX_CLOCK_SKEW {
+        return None;
+    }
+    let (at, now) = (Slot::at(at), Slot::at(now));
+    let message = text![
+        field!(recover.at),
+        " is {at}, which is in the future, so it selects the newest recovery point. It is now \
+         {now}. Both times are UTC: check the time zone"
+    ];
+    Some(Warning::new(WarningType::TimeInFuture, message))
+}
