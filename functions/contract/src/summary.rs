@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::advice::{Part, Remedy, Span, Text};
 use crate::humanize::count;
 use crate::recover::Recover;
-use crate::status::EtcdClusterStatus;
+use crate::status::{EtcdClusterStatus, Need};
 use crate::{restore, verify};
 
 /// A response's summary and suggested events. The events are separate fields, because JSON would
@@ -68,6 +68,12 @@ impl Summary {
                 summary = summary.with_advice(&step.what);
             }
             summary = summary.with_sentence("`etcd_clusters` has all steps.");
+        }
+        let (without_quorum, others): (Vec<_>, Vec<_>) = others
+            .iter()
+            .partition(|other| matches!(other.need, Need::Restore | Need::Outage));
+        for other in without_quorum {
+            summary = summary.with_sentence(&other.headline());
         }
         let needing_action = others
             .iter()

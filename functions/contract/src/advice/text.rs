@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
 use super::docs_url;
-use super::part::Part;
+use super::part::{Part, Remedy, Request};
 use super::precondition::Precondition;
 use crate::links::DocLink;
 
@@ -114,6 +114,21 @@ pub enum Piece {
 }
 
 impl Text {
+    /// Returns the requests that the text suggests.
+    pub fn requests(&self) -> impl Iterator<Item = &Request> {
+        self.parts().filter_map(|part| match part {
+            Part::Do(Remedy::Send(request)) => Some(&**request),
+            _ => None,
+        })
+    }
+
+    /// Returns whether following the advice requires a change to the stack's settings.
+    #[must_use]
+    pub fn requires_setting(&self) -> bool {
+        self.parts()
+            .any(|part| matches!(part, Part::Setting { .. }))
+    }
+
     /// Creates a message from a relative time, such as `30m ago`.
     #[must_use]
     pub fn age(rendered: &str) -> Self {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Event;
-use crate::advice::Steps;
+use crate::advice::{Steps, Text};
 use crate::error::Refusal;
 use crate::point::SetReport;
 use crate::warning::Warning;
@@ -62,6 +62,9 @@ pub struct RestoreResult {
     /// The reasons why the plan cannot be applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<Refusal>,
+    /// What to do next, if that is not simply to follow the steps. It contains at most one request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suggestion: Option<Text>,
     /// The operator's next steps, in order.
     #[serde(flatten)]
     pub next_steps: Steps,
@@ -202,8 +205,12 @@ impl Acceptance {
     /// Returns whether all three programs find exactly the expected volumes.
     #[must_use]
     pub fn is_ok(&self) -> bool {
-        [&self.protokube, &self.etcd_manager, &self.kops]
-            .into_iter()
-            .all(|result| result == Self::OK)
+        self.starts_etcd() && self.kops == Self::OK
+    }
+
+    /// Returns whether the nodes find the expected volumes, whatever kops makes of them.
+    #[must_use]
+    pub fn starts_etcd(&self) -> bool {
+        self.protokube == Self::OK && self.etcd_manager == Self::OK
     }
 }

@@ -9,7 +9,7 @@ use etcd_backup_contract::{field, links, text};
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::action::ButtonStyle;
+use super::action::{ButtonStyle, navigation_event};
 use super::confirmation;
 use super::formatting::render_text_with;
 use super::functions::ViewFunction;
@@ -94,7 +94,19 @@ impl ViewContext {
                 Mode::Plan => (ViewFunction::Plan, "Plan a manual restore"),
                 Mode::Apply if event.stage > Some(1) => (ViewFunction::Restore, "Next stage"),
                 Mode::Undo => (ViewFunction::Restore, "Undo"),
-                Mode::Apply | Mode::List => return None,
+                Mode::List => {
+                    let view = navigation_event(
+                        event.cluster.as_ref()?,
+                        event.etcd_cluster.as_ref()?,
+                        None,
+                    );
+                    return Some(self.open_button(
+                        &view,
+                        ButtonStyle::Link,
+                        "Show the etcd cluster",
+                    ));
+                }
+                Mode::Apply => return None,
             },
             Request::Backup(_) | Request::Export(_) | Request::Objects(_) => return None,
         };

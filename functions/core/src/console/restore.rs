@@ -1,17 +1,15 @@
 //! The views of a restore: planned, unfinished, done or undone.
 
 use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
-use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{
-    Acceptance, Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+    Acceptance, Event, Headline, MemberReport, NextAction, Outcome, RestoreResult, StepName,
+    StepReport, StepState, Tone,
 };
 use maud::{Markup, html};
-use serde_json::json;
 
 use super::action::{ButtonStyle, navigation_event, to_payload};
 use super::badge::Badge;
-use super::confirmation::{VERIFY_PROMPT, apply_prompt, next_stage_prompt, undo_prompt};
+use super::confirmation::{apply_prompt, next_stage_prompt, undo_prompt};
 use super::formatting::{count, format_list, format_time, render_text, render_text_with};
 use super::functions::ViewFunction;
 use super::notes::render_warnings;
@@ -58,9 +56,12 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
     let back = html! { (viewer.open_button(&view_event, ButtonStyle::Normal, &format!("Back to etcd {}", result.etcd_cluster))) (viewer.home_button()) };
     let body = html! {
         (banner)
-        (render_state(result))
+        (render_state(viewer, result))
         // Show warnings above the buttons, since they may be a reason not to proceed.
         (render_warnings(viewer, &result.warnings))
+        @if let NextAction::Suggestion(advice) = result.next_action() {
+            div class="box" { (viewer.render_advice(advice)) }
+        }
         @if !result.refusals.is_empty() { (render_refusals(viewer, result)) }
         (render_members(&result.members, result.outcome))
         @if !result.next_steps.is_empty() {
@@ -87,82 +88,20 @@ fn title(result: &RestoreResult) -> &'static str {
     }
 }
 
-/// The state of a restore in one line.
-struct RestoreHeadline {
-    badge: Badge,
-    text: String,
-}
-
-impl RestoreHeadline {
-    fn new(badge: Badge, text: impl Into<String>) -> Self {
-        Self {
-            badge,
-            text: text.into(),
-        }
-    }
-
-    /// Builds the headline, or returns `None` for an interrupted restore, whose view starts with
-    /// the error instead.
-    fn from_result(result: &RestoreResult) -> Option<Self> {
-        let is_accepted = result.acceptance.as_ref().is_none_or(Acceptance::is_ok);
-        Some(match result.outcome {
-            Outcome::Interrupted => return None,
-            Outcome::Planned if result.refusals.is_empty() => Self::new(
-                Badge::Verified,
-                "Ready to apply. Nothing has been changed yet",
-            ),
-            Outcome::Planned => Self::new(Badge::Partial, "The restore is blocked"),
-            Outcome::Applied | Outcome::Undone if !is_accepted => Self::new(
-                Badge::Untrusted,
-                "Done, but kops components will not accept the volumes as they are",
-            ),
-            Outcome::Applied => Self::for_apply(result),
-            Outcome::Undone => Self::for_undo(result),
-        })
-    }
-
-    fn for_apply(result: &RestoreResult) -> Self {
-        match (result.stage, result.of_stages) {
-            (None, _) => Self::new(
-                Badge::Verified,
-                "The inspection volumes were created. Delete them manually when you are done",
-            ),
-            (Some(stage), Some(stages)) if stage < stages => Self::new(
-                Badge::Pending,
-                format!("Stage {stage} of {stages} is done: ok so far"),
-            ),
-            (Some(_), _) => Self::new(Badge::Verified, "The members have their new volumes: ok"),
-        }
-    }
-
-    fn for_undo(result: &RestoreResult) -> Self {
-        let without_volume: Vec<&String> = result
-            .members
-            .iter()
-            .filter(|member| member.old_volume.is_none())
-            .map(|member| &member.member)
-            .collect();
-        if without_volume.is_empty() {
-            return Self::new(
-                Badge::Verified,
-                "The members have their old volumes again: ok",
-            );
-        }
-        let members = format_list(without_volume);
-        Self::new(
-            Badge::Partial,
-            format!("These members have no volume, as before the restore: {members}"),
-        )
-    }
-}
-
 /// Renders the restore's headline, and whether the kops components accept its volumes.
-fn render_state(result: &RestoreResult) -> Markup {
-    let Some(RestoreHeadline { badge, text }) = RestoreHeadline::from_result(result) else {
+fn render_state(viewer: &ViewContext, result: &RestoreResult) -> Markup {
+    // The view of an interrupted restore starts with the error instead.
+    if result.outcome == Outcome::Interrupted {
         return html! {};
+    }
+    let Headline { tone, text } = result.headline(viewer.now);
+    let badge = match tone {
+        Tone::Good => Badge::Verified,
+        Tone::Attention => Badge::Pending,
+        Tone::Bad => Badge::Partial,
     };
     html! {
-        span class={ "state " (badge.css_class()) } { (badge.icon()) span { (text) } }
+        span class={ "state " (badge.css_class()) } { (badge.icon()) span { (text.as_str()) } }
         @if result.refusals.is_empty() {
             @if let Some(acceptance) = &result.acceptance { (render_acceptance(acceptance, result.outcome)) }
         }
@@ -187,36 +126,15 @@ fn render_acceptance(acceptance: &Acceptance, outcome: Outcome) -> Markup {
 }
 
 fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
+    let style = match result.next_action() {
+        NextAction::Steps(_) => ButtonStyle::Primary,
+        _ => ButtonStyle::Normal,
+    };
     html! {
         h3 { "What blocks the restore" }
         ul class="notes" { @for refusal in &result.refusals { li { (render_text(&refusal.message)) } } }
         div class="actions" {
-            (viewer.retry_button("Plan again", ButtonStyle::Primary))
-            (remedy_buttons(viewer, result))
-        }
-    }
-}
-
-/// Renders buttons for the refusals that can be resolved in the dashboard. Others need a manually
-/// sent event, as their messages explain.
-fn remedy_buttons(viewer: &ViewContext, result: &RestoreResult) -> Markup {
-    let has_refusal = |kind: RefusalKind| {
-        result
-            .refusals
-            .iter()
-            .any(|refusal: &Refusal| refusal.kind == kind)
-    };
-    let replace = field!(restore.replace).as_str();
-    let mut replacing = viewer.event.clone();
-    replacing[replace] = json!(true);
-    let point = navigation_event(&result.cluster, &result.etcd_cluster, result.recovery_point);
-    html! {
-        @if has_refusal(RefusalKind::MemberClaimed) && viewer.event[replace] != json!(true) {
-            (viewer.call_button(ViewFunction::Plan, &replacing, ButtonStyle::Normal, "Plan to replace \
-                the existing volumes"))
-        }
-        @if has_refusal(RefusalKind::PositionUnknown) && result.recovery_point.is_some() {
-            (viewer.confirm_button(ViewFunction::Verify, &point, ButtonStyle::Normal, "Verify now", VERIFY_PROMPT))
+            (viewer.retry_button("Plan again", style))
         }
     }
 }

@@ -13,12 +13,15 @@ pub struct RestoreObservation {
     /// The etcd cluster's volumes: those that have its etcd tag, a `Name` that kops would give
     /// them, or a tag of this tool. Also the volumes of the cluster's other etcd clusters.
     pub volumes: Vec<Volume>,
-    /// The cluster's snapshots that have backup tags, or the snapshot specified in the event.
+    /// The cluster's snapshots that have backup tags, and any that the event names. If it names
+    /// another tool's snapshot, also those with kops tags.
     pub snapshots: Vec<Snapshot>,
     /// The cluster's control-plane nodes.
     pub nodes: Vec<ControlPlaneNode>,
     /// The EBS default encryption settings, or `None` if they could not be read.
     pub encryption: Option<EbsDefaultEncryption>,
+    /// The region in which the volumes will be created, if known.
+    pub region: Option<String>,
     /// Warnings about resources that could not be listed or parsed.
     pub warnings: Vec<Warning>,
 }

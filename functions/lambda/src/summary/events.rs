@@ -1,8 +1,8 @@
 //! Builds the events that a summary suggests, or extracts them from the response's advice.
 
-use etcd_backup_contract::advice::{Part, Remedy, Request, Text};
+use etcd_backup_contract::advice::{Part, Remedy, Request, Span, Text};
 use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::verify;
+use etcd_backup_contract::summary::Summary;
 use jiff::Timestamp;
 
 /// Returns the event that plans a restore of the given recovery point, or of `latest` by default.
@@ -24,33 +24,57 @@ pub(super) fn list_event(cluster: &str, etcd_cluster: &str) -> Event {
     }
 }
 
-/// Returns the first `verify` event suggested in `texts`.
-pub(super) fn suggested_verify<'a>(
-    texts: impl IntoIterator<Item = &'a Text>,
-) -> Option<verify::Event> {
-    suggested_requests(texts).find_map(|request| match request {
-        Request::Verify(event) => Some(event.clone()),
-        _ => None,
-    })
-}
-
 /// Returns the first restore event with the given mode suggested in `texts`.
 pub(super) fn suggested_restore<'a>(
     texts: impl IntoIterator<Item = &'a Text>,
     mode: Mode,
 ) -> Option<Event> {
-    suggested_requests(texts).find_map(|request| match request {
-        Request::Restore(event) if event.mode == Some(mode) => Some(event.clone()),
-        _ => None,
-    })
+    texts
+        .into_iter()
+        .flat_map(Text::requests)
+        .find_map(|request| match request {
+            Request::Restore(event) if event.mode == Some(mode) => Some(event.clone()),
+            _ => None,
+        })
 }
 
-fn suggested_requests<'a>(
-    texts: impl IntoIterator<Item = &'a Text>,
-) -> impl Iterator<Item = &'a Request> {
-    let parts = texts.into_iter().flat_map(Text::parts);
-    parts.filter_map(|part| match part {
-        Part::Do(Remedy::Send(request)) => Some(&**request),
-        _ => None,
-    })
+/// Appends advice, and moves its request into a field, from which it can be pasted.
+pub(super) fn with_suggestion(mut summary: Summary, advice: &Text) -> Summary {
+    let mut sentences = Text::default();
+    for span in advice.spans() {
+        match span {
+            Span::Part {
+                part: Part::Do(Remedy::Send(request)),
+                ..
+            } => {
+                sentences.push(attach(&mut summary, request));
+            }
+            Span::Part { part, .. } => sentences.push(part.clone()),
+            _ => sentences.push(span.as_str()),
+        }
+    }
+    summary.with_advice(&sentences)
+}
+
+/// Stores a request in the summary, and returns the words that refer to it.
+fn attach(summary: &mut Summary, request: &Request) -> String {
+    let key = match request {
+        Request::Verify(event) => {
+            summary.verify = Some(event.clone());
+            "verify"
+        }
+        Request::Restore(event) if event.mode == Some(Mode::Apply) => {
+            summary.then = Some(event.clone());
+            "then"
+        }
+        Request::Restore(event) => {
+            summary.plan = Some(event.clone());
+            "plan"
+        }
+        _ => return Remedy::send(request.clone()).to_string(),
+    };
+    format!(
+        "send the event under `{key}` to the `{}` function",
+        request.function()
+    )
 }

@@ -13,7 +13,6 @@ pub(super) mod status;
 pub(super) mod verify;
 
 use etcd_backup_contract::nothing::NothingResult;
-use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
@@ -43,28 +42,4 @@ fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
         }
     }
     summary
-}
-
-/// Extends the summary with how to recover the earlier data, if a warning reports that etcd's data
-/// was replaced. In that case the latest recovery point is valid, but may hold an empty etcd.
-fn with_replaced_data_advice<'a>(
-    summary: &Summary,
-    warnings: impl IntoIterator<Item = &'a Warning>,
-) -> Option<Summary> {
-    let mut warnings = warnings.into_iter();
-    let replaced = warnings.find(|warning| warning.kind == WarningType::DataReplaced)?;
-    if let Some(verify_event) = events::suggested_verify([&replaced.message]) {
-        let summary = summary.clone().with_sentence(
-            "Warning: etcd's data was replaced before this point, so it may be empty. To find the \
-             last earlier point, send the event under `verify` to the `verify` function, then try \
-             again.",
-        );
-        return Some(summary.with_verify(verify_event));
-    }
-    let plan_event = events::suggested_restore([&replaced.message], Mode::Plan)?;
-    let summary = summary.clone().with_sentence(
-        "Warning: etcd's data was replaced before this point, so it may be empty. To get the \
-         earlier data back, send the event under `plan` to the `plan` function.",
-    );
-    Some(summary.with_plan(plan_event))
 }

@@ -1,12 +1,50 @@
 //! The summary of a plan, an apply and an undo.
 
-use etcd_backup_contract::error::RefusalKind;
-use etcd_backup_contract::restore::{Acceptance, Event, Mode, Outcome, Response, RestoreResult};
+use etcd_backup_contract::advice::{Remedy, Request};
+use etcd_backup_contract::restore::{Event, Mode, NextAction, Outcome, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
-use etcd_backup_contract::warning::{WarningType, overwrite_caution};
+use etcd_backup_contract::warning::{UNVERIFIED_VOLUMES_CAUTION, WarningType};
+use etcd_backup_operations::aws::time;
 
-use super::events::{list_event, plan_event, suggested_verify};
-use super::{status, with_replaced_data_advice, with_urgent_warnings};
+use super::events::with_suggestion;
+use super::status;
+
+/// The gist of each warning that may be a reason not to apply a plan.
+const CAUTIONS: [(WarningType, &str); 9] = [
+    (WarningType::VolumesUnread, UNVERIFIED_VOLUMES_CAUTION),
+    (
+        WarningType::WritesLost,
+        "A surviving member probably has newer data, which `recover` can keep with etcd 3.",
+    ),
+    (
+        WarningType::TimeInFuture,
+        "`at` is in the future: check the time zone, which is UTC by default.",
+    ),
+    (
+        WarningType::NewerPointPassedOver,
+        "Newer snapshots were skipped.",
+    ),
+    (
+        WarningType::DataReplaced,
+        "Earlier points have different data.",
+    ),
+    (
+        WarningType::VolumeReplaced,
+        "kops has created blank volumes, on which etcd may have run.",
+    ),
+    (
+        WarningType::NoProgress,
+        "etcd has stopped writing, which a restore will not fix.",
+    ),
+    (
+        WarningType::VotersMissing,
+        "etcd is missing voters, so it may not elect a leader.",
+    ),
+    (
+        WarningType::ApplyWouldFail,
+        "EC2 would deny this restore, so do not stop any node yet.",
+    ),
+];
 
 /// Summarizes a restore response, given the event that produced it.
 pub(crate) fn summarize(response: &Response, event: &Event) -> Summary {
@@ -14,224 +52,67 @@ pub(crate) fn summarize(response: &Response, event: &Event) -> Summary {
         Response::Restore(result) => result,
         Response::List(list) => return status::summarize_list(list),
     };
-    let is_accepted = result.acceptance.as_ref().is_none_or(Acceptance::is_ok);
-    match result.outcome {
-        Outcome::Planned => summarize_plan(result, event),
-        _ if !is_accepted => Summary::new(format!(
-            "Done, but {} would not start correctly with these volumes. Do not start any node \
-             until you have fixed that. See `acceptance`.",
-            describe_etcd_cluster(result)
-        )),
-        Outcome::Applied | Outcome::Interrupted => summarize_apply(result),
-        Outcome::Undone => summarize_undo(result),
-    }
-}
-
-/// Formats the etcd cluster's name, such as `main of k8s.example.com`.
-fn describe_etcd_cluster(result: &RestoreResult) -> String {
-    format!("{} of {}", result.etcd_cluster, result.cluster)
-}
-
-fn describe_source(result: &RestoreResult) -> String {
-    match result.recovery_point {
-        Some(point) => point.to_string(),
-        None => "the named snapshots".to_owned(),
-    }
-}
-
-fn has_refusal(result: &RestoreResult, kind: RefusalKind) -> bool {
-    result.refusals.iter().any(|refusal| refusal.kind == kind)
-}
-
-fn has_warning(result: &RestoreResult, kind: WarningType) -> bool {
-    result.warnings.iter().any(|warning| warning.kind == kind)
-}
-
-/// Returns the main reason why a plan was refused. The refusal kinds listed in this function take
-/// priority, because the summary goes on to suggest an event that addresses them.
-fn refusal_reason(result: &RestoreResult) -> Option<&str> {
-    for (kind, reason) in [
-        (
-            RefusalKind::MemberRollback,
-            "one member must not be rolled back alone",
-        ),
-        (
-            RefusalKind::PositionUnknown,
-            "the members' log positions are unknown",
-        ),
-        (RefusalKind::MemberClaimed, "members still have volumes"),
-    ] {
-        if has_refusal(result, kind) {
-            return Some(reason);
+    let mut summary = Summary::new(format!("{}.", result.headline(time::now()).text.as_str()));
+    if result.outcome == Outcome::Planned {
+        for (kind, caution) in CAUTIONS {
+            if result.warnings.iter().any(|warning| warning.kind == kind) {
+                summary = summary.with_sentence(caution);
+            }
         }
-    }
-    let mut refusals = result.refusals.iter();
-    if let Some(other) = refusals.find(|refusal| refusal.kind != RefusalKind::VolumeAttached) {
-        return Some(&other.message);
-    }
-    has_refusal(result, RefusalKind::VolumeAttached).then_some("its volumes are attached")
-}
-
-fn summarize_plan(result: &RestoreResult, event: &Event) -> Summary {
-    let same_plan = Event {
-        mode: Some(Mode::Plan),
-        ..event.clone()
-    };
-    let (etcd, source) = (describe_etcd_cluster(result), describe_source(result));
-    if result.refusals.is_empty() && event.cut_over == Some(false) {
-        return Summary::new(format!(
-            "Ready: volumes for inspecting {etcd} can be created from {source}. Send the event \
-             under `apply` to the `restore` function. No node has to stop."
-        ))
-        .with_plan(same_plan);
-    }
-    if has_refusal(result, RefusalKind::RestoreInProgress) {
-        return Summary::new(format!(
-            "Refused: another restore of {etcd} is not finished. To see its next steps, send the \
-             event under `plan` to the `plan` function."
-        ))
-        .with_plan(list_event(&result.cluster, &result.etcd_cluster));
-    }
-
-    let verdict = match refusal_reason(result) {
-        None => format!("Ready: {etcd} can be restored to {source}, which loses all later writes."),
-        Some(reason) => {
-            format!("Cannot restore {etcd} to {source} yet: {reason}.")
-        }
-    };
-    let mut summary = Summary::new(match overwrite_caution(&result.warnings) {
-        Some(caution) => format!("{caution} {verdict}"),
-        None => verdict,
-    });
-
-    if let Some(summary) = with_replaced_data_advice(&summary, &result.warnings) {
-        return summary.with_sentence(if result.apply.is_some() {
-            "If you do want this point, follow `next_steps`."
-        } else {
-            "If you do want this point, follow `refusals`."
-        });
-    }
-    summary = with_urgent_warnings(summary, &result.warnings);
-    if has_warning(result, WarningType::WritesLost) {
-        summary = summary.with_sentence(
-            "A surviving member probably has newer data, which `recover` can keep with etcd 3.",
-        );
-    }
-    if let Some(newer) = suggested_verify(result.next_steps.iter().map(|step| &step.what)) {
-        summary = summary
-            .with_sentence(
-                "For a newer point, first send the event under `verify` to the `verify` function.",
-            )
-            .with_verify(newer);
-    }
-    match &result.apply {
-        Some(_) => summary
-            .with_sentence(
-                "Follow `next_steps` in order. They say when to send the event under `apply` to \
-                 the `restore` function.",
-            )
-            .with_plan(same_plan),
-        None => with_next_step(summary, result, same_plan),
-    }
-}
-
-/// Adds the next step for a refused plan. Never suggests an `allow_…` field, and advises stopping
-/// the nodes only if there is no other blocker.
-fn with_next_step(mut summary: Summary, result: &RestoreResult, same_plan: Event) -> Summary {
-    let mut refusals = result.refusals.iter();
-    if refusals.all(|refusal| refusal.kind == RefusalKind::VolumeAttached) {
-        return summary
-            .with_sentence(
-                "Follow `next_steps` in order. To plan again, send the event under `plan` to the \
-                 `plan` function.",
-            )
-            .with_plan(same_plan);
-    }
-    // A plan refused for any other reason has next steps only if the remaining members still have
-    // quorum, so that the lost members can rejoin them.
-    if let Some(step) = result.next_steps.first() {
-        summary = summary
-            .with_advice(&step.what)
-            .with_sentence("See `next_steps`.");
-    }
-
-    let is_managed_snapshot = same_plan.snapshot.is_some()
-        && result.recovery_point.is_some()
-        && same_plan.allow_foreign != Some(true)
-        && !has_refusal(result, RefusalKind::Foreign);
-    if is_managed_snapshot && has_refusal(result, RefusalKind::MemberRollback) {
-        let whole_point = plan_event(&result.cluster, &result.etcd_cluster, result.recovery_point);
-        let other_options = Event {
-            snapshot: None,
-            member: None,
-            zone: None,
-            ..same_plan
-        };
-        return summary
-            .with_sentence(
-                "To restore this snapshot with those of the other members, send the event under \
-                 `plan` to the `plan` function.",
-            )
-            .with_plan(whole_point.or(other_options));
-    }
-
-    if let Some(verify_event) =
-        suggested_verify(result.refusals.iter().map(|refusal| &refusal.message))
-    {
-        return summary
-            .with_sentence(
-                "Send the event under `verify` to the `verify` function, and then this response's \
-                 `plan` to the `plan` function.",
-            )
-            .with_verify(verify_event)
-            .with_plan(same_plan);
-    }
-
-    if same_plan.replace != Some(true) && has_refusal(result, RefusalKind::MemberClaimed) {
-        return summary
-            .with_sentence(
-                "To discard the data on the current volumes, send the event under `plan` to the \
-                 `plan` function.",
-            )
-            .with_plan(Event {
-                replace: Some(true),
-                ..same_plan
+        if is_planned_again(result) {
+            summary = summary.with_plan(Event {
+                mode: Some(Mode::Plan),
+                ..event.clone()
             });
+        }
     }
-    summary.with_sentence("See `refusals` for details.")
+    if result.undo.is_some() {
+        summary = summary.with_sentence("Save this response, which has the `undo` event.");
+    }
+    with_next_action(summary, result)
 }
 
-fn summarize_apply(result: &RestoreResult) -> Summary {
-    let (etcd, source) = (describe_etcd_cluster(result), describe_source(result));
-    // A restore has stages unless it only creates volumes for inspection.
-    let (Some(stage), Some(stages)) = (result.stage, result.of_stages) else {
-        return Summary::new(format!("The volumes for inspecting {etcd} are ready."));
-    };
-    let mut summary = Summary::new(if result.then.is_some() {
-        format!("Stage {stage} of {stages} of {etcd} is done.")
-    } else {
-        format!("Restored: the volumes of {etcd} are rolled back to {source}.")
-    });
-    summary =
-        summary.with_sentence("Save the event under `undo`, and follow `next_steps` in order.");
-    if result.then.is_some() {
-        summary =
-            summary.with_sentence("They say when to send the event under `then` to this function.");
+/// Returns whether the operator will need the same event again: to check policies, after stopping
+/// the nodes, or after verifying the point.
+fn is_planned_again(result: &RestoreResult) -> bool {
+    match result.next_action() {
+        NextAction::Steps(_) => true,
+        NextAction::Suggestion(advice) => {
+            result.apply.is_some()
+                || advice
+                    .requests()
+                    .any(|request| matches!(request, Request::Verify(_)))
+        }
+        NextAction::Decide(_) | NextAction::FixVolumes => false,
     }
-    summary
 }
 
-fn summarize_undo(result: &RestoreResult) -> Summary {
-    let etcd = describe_etcd_cluster(result);
-    let mut members = result.members.iter();
-    if members.all(|member| member.old_volume.is_some()) {
-        return Summary::new(format!(
-            "Undone: {etcd} has its old volumes again. Follow `next_steps`."
-        ));
+fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
+    match result.next_action() {
+        NextAction::Suggestion(advice) if advice.requests().next().is_none() => summary
+            .with_advice(advice)
+            .with_sentence("See `next_steps`."),
+        NextAction::Suggestion(advice) => with_suggestion(summary, advice),
+        NextAction::Steps(Some(Remedy::Apply)) => summary.with_sentence(
+            "Follow `next_steps` in order. They say when to send the event under `apply` to the \
+             `restore` function.",
+        ),
+        NextAction::Steps(Some(Remedy::NextStage)) => summary.with_sentence(
+            "Follow `next_steps` to start the nodes. Only when the first-stage members are \
+             healthy, send the event under `then` to the `restore` function.",
+        ),
+        NextAction::Steps(Some(_)) => summary.with_sentence(
+            "The restore would lose all later writes. Follow `next_steps` to stop the \
+             control-plane nodes. Then send the event under `plan` to the `plan` function.",
+        ),
+        NextAction::Steps(None) => summary.with_sentence("Follow `next_steps` in order."),
+        // Each option has its own event, and a summary names at most one.
+        NextAction::Decide(refusal) if refusal.message.requests().next().is_some() => {
+            summary.with_sentence("Decide between the options in `refusals`.")
+        }
+        NextAction::Decide(refusal) => summary
+            .with_sentence("Decide how to continue:")
+            .with_advice(&refusal.message),
+        NextAction::FixVolumes => summary.with_sentence("See `acceptance`."),
     }
-    Summary::new(format!(
-        "Undone: not every member of {etcd} has a volume, as before the restore. Before you start \
-         nodes or run kops, send the event under `plan` to the `plan` function."
-    ))
-    .with_plan(list_event(&result.cluster, &result.etcd_cluster))
 }

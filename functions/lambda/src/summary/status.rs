@@ -1,15 +1,16 @@
 //! Summarizes etcd cluster status and recovery point listings.
 
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::point::PointState;
-use etcd_backup_contract::restore::{ListResult, ListedPoint, Mode};
+use etcd_backup_contract::restore::{ListResult, ListedPoint, Mode, foreign_snapshot_caution};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
-use etcd_backup_contract::verify;
+use etcd_backup_contract::warning::{Warning, WarningType, earlier_data_advice};
+use etcd_backup_contract::{defaults, text, verify};
 use etcd_backup_core::model::raft::verdict::is_outdated;
 
-use super::events::{plan_event, suggested_restore};
-use super::with_replaced_data_advice;
+use super::events::{plan_event, suggested_restore, with_suggestion};
 
 pub(crate) fn summarize(status: &Status) -> Summary {
     match status.etcd_clusters.split_first() {
@@ -21,7 +22,7 @@ pub(crate) fn summarize(status: &Status) -> Summary {
 pub(super) fn summarize_list(list: &ListResult) -> Summary {
     let Some((most_urgent, others)) = list.etcd_clusters.split_first() else {
         let points = count(list.recovery_points.len(), "recovery point");
-        return Summary::new(format!("Listed {points}."));
+        return with_copies(Summary::new(format!("Listed {points}.")), list, None);
     };
     let summary = Summary::from_status(most_urgent, others);
     let details = most_urgent.next_steps.iter().map(|step| &step.details);
@@ -56,8 +57,8 @@ fn with_restore_advice(
         warning.cluster.as_ref() == Some(cluster)
             && warning.etcd_cluster.as_ref() == Some(etcd_cluster)
     });
-    if let Some(summary) = with_replaced_data_advice(&summary, cluster_warnings) {
-        return summary;
+    if let Some(advice) = earlier_data_advice(cluster_warnings) {
+        return with_suggestion(summary, &advice);
     }
 
     let mut recent_points = list.recovery_points.iter().filter(|point| {
@@ -83,14 +84,45 @@ fn with_restore_advice(
             });
     }
     let Some(newest) = newest else {
-        return summary;
+        return with_copies(summary, list, Some(cluster));
     };
+    // Without a verified point, `latest` may be an error. The plan for a named point says what to do.
+    let point = state.verified.is_none().then_some(*newest);
     summary
         .with_sentence(&format!(
             "The newest recovery point is {newest}. To plan a manual restore, send the event \
              under `plan` to the `plan` function."
         ))
-        .with_plan(plan_event(cluster, etcd_cluster, None))
+        .with_plan(plan_event(cluster, etcd_cluster, point))
+}
+
+/// Offers to restore from copies, for a cluster that has no usable recovery point.
+fn with_copies(summary: Summary, list: &ListResult, cluster: Option<&String>) -> Summary {
+    let not_found = list
+        .warnings
+        .iter()
+        .filter(|warning| warning.kind == WarningType::NotFound)
+        .filter(|warning| cluster.is_none() || warning.cluster.as_ref() == cluster)
+        .min_by_key(|warning| warning.etcd_cluster.as_deref() != Some(defaults::ETCD_CLUSTER));
+    let Some(Warning { message, .. }) = not_found else {
+        if cluster.is_none() {
+            return summary;
+        }
+        return summary.with_sentence("There is no usable recovery point.");
+    };
+    let Some(event) = suggested_restore([message], Mode::Plan) else {
+        return summary;
+    };
+    if message.requires_setting() {
+        return summary.with_sentence("Decide whether to restore another tool's snapshots.");
+    }
+    let advice = text![
+        "Only copies or untrusted snapshots were found. ",
+        foreign_snapshot_caution(),
+        ". To plan a restore from them, ",
+        Remedy::send(event)
+    ];
+    with_suggestion(summary, &advice)
 }
 
 /// Returns whether the recovery point is complete and valid, but has a missing or outdated verdict.

@@ -4,9 +4,10 @@ use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::verify::{Response, VerifyResult};
+use etcd_backup_contract::warning::{WarningType, earlier_data_advice};
 
-use super::events::{list_event, plan_event};
-use super::{summarize_no_op, with_replaced_data_advice};
+use super::events::{list_event, plan_event, with_suggestion};
+use super::summarize_no_op;
 
 pub(crate) fn summarize(response: &Response) -> Summary {
     match response {
@@ -39,6 +40,14 @@ fn summarize_point(point: &VerifyResult) -> Summary {
         Verdict::Ok => "Verified: etcd can start from these snapshots.",
     };
     let summary = Summary::new(verdict).with_sentence(&details);
+    // `plan` reads the verdict tags, and would only ask for this verification again.
+    if point
+        .warnings
+        .iter()
+        .any(|warning| warning.kind == WarningType::VerdictNotWritten)
+    {
+        return summary.with_sentence("A verdict was not saved, so `plan` cannot use it. Fix that, or decide on another point.");
+    }
     if worst == Verdict::Corrupt {
         return summary
             .with_sentence(
@@ -46,8 +55,8 @@ fn summarize_point(point: &VerifyResult) -> Summary {
             )
             .with_plan(list_event(cluster, etcd_cluster));
     }
-    if let Some(summary) = with_replaced_data_advice(&summary, &point.warnings) {
-        return summary;
+    if let Some(advice) = earlier_data_advice(&point.warnings) {
+        return with_suggestion(summary, &advice);
     }
     // Suggest a plan even if the members have no safe startup order. The plan is then refused, and
     // the refusal lists the remedies.

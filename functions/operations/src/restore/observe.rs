@@ -1,13 +1,14 @@
 //! Lists the snapshots, volumes and control-plane nodes that a restore needs.
 
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
+use etcd_backup_core::model::snapshot::Snapshot;
+use etcd_backup_core::model::snapshot::provenance::{Provenance, provenance};
 use etcd_backup_core::restore::{
-    ExplicitSnapshots, RestoreObservation, RestoreRequest, SourceSelector, UndoRequest,
-    target_etcd_cluster,
+    RestoreObservation, RestoreRequest, SourceSelector, UndoRequest, target_etcd_cluster,
 };
 use futures::future::try_join_all;
 
@@ -37,22 +38,39 @@ pub(crate) async fn for_restore(
         Some(apply) if !apply.is_later_stage() => EncryptionLookup::Required,
         _ => EncryptionLookup::Optional,
     };
-    match &request.selector {
-        SourceSelector::Point { etcd_cluster, .. } => {
-            Box::pin(for_point(ec2, etcd_cluster, encryption)).await
-        }
-        SourceSelector::Set(set) => for_set(ec2, set, encryption).await,
-        SourceSelector::Snapshot(id, _) => {
-            // Look up the snapshot first, because its tags may be needed to identify the etcd
-            // cluster.
-            let (snapshots, unreadable) = ec2.find_snapshot(id).await.map_err(listing_error)?;
-            let etcd_cluster = target_etcd_cluster(request, &snapshots, &settings.clusters)?;
-            let mut observed = observe_resources(ec2, &etcd_cluster, encryption).await?;
-            observed.warnings.extend(unreadable);
-            observed.snapshots = snapshots;
-            Ok(observed)
-        }
+    let ids: Vec<&SnapshotId> = match &request.selector {
+        SourceSelector::Point { .. } => Vec::new(),
+        SourceSelector::Set(set) => set.snapshots.values().collect(),
+        SourceSelector::Snapshot(id, _) => vec![id],
+    };
+    // Look up named snapshots first, because their tags may be needed to identify the etcd cluster.
+    let lookups = try_join_all(ids.into_iter().map(|id| ec2.find_snapshot(id)));
+    let (mut named, mut warnings) = (Vec::new(), Vec::new());
+    for (snapshots, unreadable) in lookups.await.map_err(listing_error)? {
+        named.extend(snapshots);
+        warnings.extend(unreadable);
     }
+    let etcd_cluster = target_etcd_cluster(request, &named, &settings.clusters)?;
+    let mut observed = Box::pin(for_point(ec2, &etcd_cluster, encryption)).await?;
+    if named
+        .iter()
+        .any(|snapshot| provenance(snapshot) == Provenance::Foreign)
+    {
+        let others = ec2.snapshots_with_kops_tags(&etcd_cluster.cluster).await;
+        let (others, _unreadable) = others.map_err(listing_error)?;
+        named.extend(others);
+    }
+    observed.warnings.extend(warnings);
+    observed.snapshots = merge(named, observed.snapshots);
+    Ok(observed)
+}
+
+/// Merges two listings, which may overlap.
+fn merge(mut snapshots: Vec<Snapshot>, more: Vec<Snapshot>) -> Vec<Snapshot> {
+    snapshots.extend(more);
+    snapshots.sort_by(|a, b| a.id.cmp(&b.id));
+    snapshots.dedup_by(|a, b| a.id == b.id);
+    snapshots
 }
 
 /// Observes what a readiness check needs.
@@ -88,30 +106,7 @@ async fn for_point(
     )?;
 
     observed.warnings.extend(unreadable);
-    observed.snapshots = tagged;
-    observed.snapshots.extend(legacy);
-    // A snapshot may be in both listings.
-    observed.snapshots.sort_by(|a, b| a.id.cmp(&b.id));
-    observed.snapshots.dedup_by(|a, b| a.id == b.id);
-    Ok(observed)
-}
-
-/// Observes an etcd cluster with the snapshots that the event names.
-async fn for_set(
-    ec2: &Ec2Client,
-    set: &ExplicitSnapshots,
-    encryption: EncryptionLookup,
-) -> Result<RestoreObservation, OperationError> {
-    let lookups = try_join_all(set.snapshots.values().map(|id| ec2.find_snapshot(id)));
-    let lookups = async { lookups.await.map_err(listing_error) };
-    let (found, mut observed) = tokio::try_join!(
-        lookups,
-        observe_resources(ec2, &set.etcd_cluster, encryption)
-    )?;
-    for (snapshots, unreadable) in found {
-        observed.snapshots.extend(snapshots);
-        observed.warnings.extend(unreadable);
-    }
+    observed.snapshots = merge(tagged, legacy);
     Ok(observed)
 }
 
@@ -204,6 +199,7 @@ async fn observe_resources(
     let (volumes, warnings) = volumes.map_err(listing_error)?;
     let mut observed = RestoreObservation {
         volumes,
+        region: ec2.region(),
         warnings,
         ..RestoreObservation::default()
     };

@@ -14,6 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::classified::{ClassifiedSnapshots, ForeignSnapshot};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::{tags, typos};
 use crate::model::inventory::unmigrated::migration_instructions;
 use crate::model::settings::ForeignSnapshots;
@@ -58,6 +59,9 @@ struct IgnoredSnapshot<'a> {
     reason: IgnoreReason,
     snapshot: &'a SnapshotId,
     started: Timestamp,
+    etcd_cluster: Option<&'a EtcdClusterId>,
+    member: Option<&'a Member>,
+    slot: Option<Slot>,
     untrusted: Option<&'a UntrustedSnapshot>,
     foreign: Option<&'a ForeignSnapshot>,
 }
@@ -182,6 +186,47 @@ pub fn remedy(snapshot: &Snapshot) -> Option<Text> {
     Some(IgnoredGroup::from(entry).remedy())
 }
 
+/// Returns each member's snapshot from the same backup as the ignored snapshot `id`.
+pub(crate) fn same_backup<'a>(
+    snapshots: &'a ClassifiedSnapshots,
+    id: &SnapshotId,
+) -> BTreeMap<&'a Member, &'a SnapshotId> {
+    let untrusted = snapshots.untrusted.iter().map(IgnoredSnapshot::from);
+    let foreign = snapshots.foreign.iter().map(IgnoredSnapshot::from);
+    let ignored: Vec<_> = untrusted.chain(foreign).collect();
+    match ignored.iter().find(|entry| entry.snapshot == id) {
+        Some(entry) => entry.same_backup(&ignored),
+        None => BTreeMap::new(),
+    }
+}
+
+impl<'a> IgnoredSnapshot<'a> {
+    /// Returns each member's closest snapshot from the same recovery point or, for another tool's
+    /// snapshots, from about the same time.
+    fn same_backup<'s>(
+        &'s self,
+        candidates: impl IntoIterator<Item = &'s Self>,
+    ) -> BTreeMap<&'a Member, &'a SnapshotId> {
+        let distance = |other: &Self| self.started.duration_since(other.started).abs();
+        let mut matching: Vec<&Self> = candidates
+            .into_iter()
+            .filter(|other| other.reason == self.reason && other.etcd_cluster == self.etcd_cluster)
+            .filter(|other| match self.slot {
+                Some(slot) => other.slot == Some(slot),
+                None => distance(other) < FOREIGN_BACKUP_WINDOW,
+            })
+            .collect();
+        matching.sort_by_key(|other| distance(other));
+        let mut members = BTreeMap::new();
+        for entry in iter::once(self).chain(matching) {
+            if let Some(member) = entry.member {
+                members.entry(member).or_insert(entry.snapshot);
+            }
+        }
+        members
+    }
+}
+
 impl<'a> From<&'a UntrustedSnapshot> for IgnoredSnapshot<'a> {
     fn from(untrusted: &'a UntrustedSnapshot) -> Self {
         // The keys are untrusted input, so only shell-safe ones may appear in a command.
@@ -202,6 +247,9 @@ impl<'a> From<&'a UntrustedSnapshot> for IgnoredSnapshot<'a> {
             reason,
             snapshot: &untrusted.snapshot,
             started: untrusted.started,
+            etcd_cluster: untrusted.etcd_cluster.as_ref(),
+            member: untrusted.member.as_ref(),
+            slot: untrusted.slot,
             untrusted: Some(untrusted),
             foreign: None,
         }
@@ -219,6 +267,9 @@ impl<'a> From<&'a ForeignSnapshot> for IgnoredSnapshot<'a> {
             reason,
             snapshot: &foreign.snapshot,
             started: foreign.started,
+            etcd_cluster: Some(&foreign.etcd_cluster),
+            member: foreign.member.as_ref(),
+            slot: foreign.slot,
             untrusted: None,
             foreign: Some(foreign),
         }
@@ -331,9 +382,7 @@ impl<'a> IgnoredGroup<'a> {
         }
     }
 
-    /// Builds the event that plans a restore of the latest snapshots, one per member. The snapshots
-    /// must belong to the same recovery point or, if another tool took them, must have started
-    /// within an hour of each other.
+    /// Builds the event that plans a restore of the latest snapshots, one per member.
     fn plan_event(&self) -> Event {
         let newest = self.newest();
         let event = Event {
@@ -345,43 +394,22 @@ impl<'a> IgnoredGroup<'a> {
             snapshot: Some(newest.snapshot.to_string()),
             ..event.clone()
         };
-        let Some(newest_foreign) = newest.foreign else {
+        let Some(etcd_cluster) = newest.etcd_cluster else {
             return single_snapshot;
         };
-        let members = self.snapshots_in_same_backup(newest_foreign);
+        let members = newest.same_backup(self.entries());
         if members.len() < 2 {
             return single_snapshot;
         }
         let snapshots = members
             .iter()
-            .map(|(member, foreign)| (member.to_string(), foreign.snapshot.to_string()));
+            .map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
         Event {
-            cluster: Some(newest_foreign.etcd_cluster.cluster.to_string()),
-            etcd_cluster: Some(newest_foreign.etcd_cluster.name.to_string()),
+            cluster: Some(etcd_cluster.cluster.to_string()),
+            etcd_cluster: Some(etcd_cluster.name.to_string()),
             snapshots: Some(snapshots.collect()),
             ..event
         }
-    }
-
-    /// Returns each member's latest snapshot from the same backup as `newest`.
-    fn snapshots_in_same_backup(
-        &self,
-        newest: &ForeignSnapshot,
-    ) -> BTreeMap<&'a Member, &'a ForeignSnapshot> {
-        let mut members: BTreeMap<&Member, &ForeignSnapshot> = BTreeMap::new();
-        for foreign in self.entries().filter_map(|entry| entry.foreign) {
-            let is_same_backup = match newest.slot {
-                Some(slot) => foreign.slot == Some(slot),
-                None => newest.started.duration_since(foreign.started) < FOREIGN_BACKUP_WINDOW,
-            };
-            if is_same_backup && let Some(member) = &foreign.member {
-                let member_latest = members.entry(member).or_insert(foreign);
-                if member_latest.started < foreign.started {
-                    *member_latest = foreign;
-                }
-            }
-        }
-        members
     }
 
     /// Builds the command that removes the kops tags from the latest recovery point's snapshots.

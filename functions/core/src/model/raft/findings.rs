@@ -42,11 +42,13 @@ fn complete_position(findings: &Findings) -> Option<RaftPosition> {
 
 /// Converts findings into the value of the snapshot's verdict tag.
 pub(crate) fn verdict_tag(findings: &Findings, now: Timestamp) -> VerdictTag {
+    let position = position(findings).ok();
     let verified = VerdictTag {
         full: findings.full,
         database_full: findings.database_full,
         early_version: findings.etcd_version.as_deref().and_then(early_version),
-        position: position(findings).ok(),
+        layout: findings.layout.filter(|_| position.is_some()),
+        position,
         ..VerdictTag::new(findings.verdict, now)
     };
     match &findings.reason {

@@ -10,7 +10,7 @@ use etcd_backup_contract::{printable, text};
 use super::volumes::{find_restored_volumes, old_volumes, undo_event};
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::model::kops::discovery::claiming_volumes;
+use crate::model::kops::discovery::{claiming_volumes, listed_members};
 use crate::model::raft::quorum;
 use crate::model::recovery::unfinished::UnfinishedRecovery;
 use crate::model::restore_tags::id::RestoreId;
@@ -135,10 +135,33 @@ impl InProgressRestore {
     #[must_use]
     pub fn next_events(&self, volumes: &[Volume], managed: &[ManagedSnapshot]) -> NextEvents {
         let created = find_restored_volumes(volumes, &self.etcd_cluster, &self.id);
+        let source = managed
+            .iter()
+            .find(|snapshot| self.source_snapshots().any(|id| *id == snapshot.id));
+        let second_stage = source.and_then(|source| {
+            Some(Event {
+                recovery_point: Some(source.slot.to_string()),
+                ..self.second_stage_event(&created, volumes)?
+            })
+        });
         NextEvents {
-            second_stage: self.second_stage_event(&created, volumes, managed),
+            second_stage,
             undo: undo_event(&self.etcd_cluster, &created, volumes),
         }
+    }
+
+    /// Builds the second-stage event for snapshots that are not a recovery point, such as copies.
+    pub(crate) fn second_stage_by_ids(&self, volumes: &[Volume]) -> Option<Event> {
+        let created = find_restored_volumes(volumes, &self.etcd_cluster, &self.id);
+        let mut zones = BTreeMap::new();
+        for (member, id) in &created {
+            let volume = volumes.iter().find(|volume| volume.id.as_str() == id)?;
+            zones.insert(member.clone(), volume.zone.to_string());
+        }
+        Some(Event {
+            zones: Some(zones),
+            ..self.second_stage_event(&created, volumes)?
+        })
     }
 
     /// Builds the event for the second stage. Returns `None` if the first stage is incomplete, or
@@ -147,24 +170,24 @@ impl InProgressRestore {
         &self,
         created: &BTreeMap<String, String>,
         volumes: &[Volume],
-        managed: &[ManagedSnapshot],
     ) -> Option<Event> {
         if !self.is_between_stages {
             return None;
         }
-        // Any source snapshot identifies the recovery point and all members.
-        let source_id = self.source_snapshots().next()?;
-        let snapshot = managed.iter().find(|snapshot| snapshot.id == *source_id)?;
+        let members = volumes
+            .iter()
+            .filter(|volume| created.values().any(|id| id == volume.id.as_str()))
+            .find_map(|volume| listed_members(&volume.tags, &self.etcd_cluster))?;
 
         let mut first_stage: BTreeMap<&Member, &Volume> = BTreeMap::new();
-        for member in snapshot.members.iter() {
+        for member in &members {
             if let Some(volume) = self.live_volume(member, created, volumes) {
                 first_stage.insert(member, volume);
             }
         }
         // If a first-stage volume is gone, the remaining first-stage members cannot form a quorum,
         // so the second-stage members must not join them.
-        if first_stage.len() < quorum(snapshot.members.len()) {
+        if first_stage.len() < quorum(members.len()) {
             return None;
         }
 
@@ -176,7 +199,7 @@ impl InProgressRestore {
             mode: Some(Mode::Apply),
             cluster: Some(self.etcd_cluster.cluster.to_string()),
             etcd_cluster: Some(self.etcd_cluster.name.to_string()),
-            recovery_point: Some(snapshot.slot.to_string()),
+
             snapshots: Some(self.snapshots_by_member(&first_stage)),
             retire: Some(volume_id_strings(&old_volumes(created, volumes))),
             stages: Some(stage_member_names(&stages)),

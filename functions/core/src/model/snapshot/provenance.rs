@@ -18,9 +18,10 @@ use super::backup_tags::{
 };
 use super::listed::Snapshot;
 use super::managed::ManagedSnapshot;
-use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 use crate::model::ec2::tags;
+use crate::model::ec2::tags::Membership;
 
 /// The volume ID that EC2 reports for copied snapshots.
 const COPY_VOLUME_ID: &str = "vol-ffffffff";
@@ -55,6 +56,8 @@ pub struct UntrustedSnapshot {
     pub started: Timestamp,
     /// The etcd cluster, according to the snapshot's tags.
     pub etcd_cluster: Option<EtcdClusterId>,
+    /// The member, according to the snapshot's tags.
+    pub member: Option<Member>,
     /// The slot, according to the snapshot's tags.
     pub slot: Option<Slot>,
     /// The check that the snapshot failed.
@@ -205,6 +208,9 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
         started: snapshot.started,
         etcd_cluster: ResourceIdentity::from_tags(&snapshot.tags)
             .and_then(ResourceIdentity::etcd_cluster),
+        member: ResourceIdentity::from_tags(&snapshot.tags)
+            .and_then(|names| Membership::parse(names.member?).ok())
+            .map(|membership| membership.member),
         slot: snapshot
             .tags
             .get(tags::RECOVERY_POINT)

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::restore::{Event, Mode};
 
 use super::restore_plan::RestorePlan;
-use crate::model::ec2::ids::Member;
 use crate::model::restores::events::{stage_member_names, volume_id_strings};
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::validated::{
@@ -83,7 +82,7 @@ fn selection_event(selector: &SourceSelector, selection: &RestoreSelection<'_>) 
         // The snapshot IDs are not set here, because they are added to every apply event later,
         // from the confirmed plan.
         SourceSelector::Set(set) => {
-            let mut event = set.etcd_cluster.event(Mode::Apply);
+            let mut event = selection.sources.etcd_cluster.event(Mode::Apply);
             if !set.zones.is_empty() {
                 event.zones = Some(to_string_map(&set.zones));
             }
@@ -131,7 +130,9 @@ pub(super) fn with_confirmed_plan(event: Event, confirmed: &ConfirmedPlan) -> Ev
     }
 }
 
-fn to_string_map(by_member: &BTreeMap<Member, impl ToString>) -> BTreeMap<String, String> {
+pub(super) fn to_string_map(
+    by_member: &BTreeMap<impl ToString, impl ToString>,
+) -> BTreeMap<String, String> {
     by_member
         .iter()
         .map(|(member, value)| (member.to_string(), value.to_string()))

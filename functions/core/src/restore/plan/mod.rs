@@ -2,6 +2,7 @@
 
 mod confirmation;
 mod context;
+mod correction;
 mod cutover;
 mod events;
 mod later_stage;
@@ -13,3 +14,5 @@ pub(crate) mod progress;
 pub(crate) mod restore_plan;
 mod resume;
 mod stages;
+mod suggestion;
+mod zones;

@@ -24,7 +24,7 @@ impl RestorePlan {
             ]));
         }
         let created = self.created_volumes();
-        for step in self.steps_before.iter().chain(&self.steps_after) {
+        for step in self.steps_before.iter().chain(&self.outline) {
             steps.push(step.render(&self.refusals, &created));
         }
         steps.into_iter().collect()

@@ -15,7 +15,8 @@ use super::phase::RestorePhase;
 use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
 use super::stages::{StagePlan, plan_stages};
-use super::{cutover, later_stage};
+use super::suggestion::suggest;
+use super::{cutover, later_stage, zones};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
@@ -31,8 +32,9 @@ use crate::model::volume_plan::warnings::{
 };
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
-use crate::restore::selection::select::select;
+use crate::restore::selection::select::{select, survivor_data_warning, target_etcd_cluster};
 use crate::restore::selection::selected::RestoreSelection;
+use crate::restore::steps::other_clusters::OtherEtcdClusters;
 use crate::restore::steps::sequence::operator_steps;
 
 /// Plans a restore. Returns an error only if nothing can be planned: the request is invalid, the
@@ -44,7 +46,7 @@ pub fn plan(
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
     check_legacy_apply_started(request, &observed.volumes)?;
-    let selection = select_snapshots(observed, request, settings)?;
+    let selection = select_snapshots(observed, request, settings, now)?;
     let sources = &selection.sources;
     let staging = plan_stages(request, &selection)?;
 
@@ -73,9 +75,7 @@ pub fn plan(
         &plans.restored,
     ));
 
-    let mut warnings = Vec::from_iter(context.members.as_ref().and_then(MembershipHealth::warning));
-    warnings.extend_from_slice(&observed.warnings);
-    warnings.extend_from_slice(&selection.warnings);
+    let mut warnings = selection_warnings(&context, observed, &selection);
     warnings.extend(size_warning);
     warnings.extend(staging.warning);
     if phase != RestorePhase::LaterStage {
@@ -87,6 +87,7 @@ pub fn plan(
         warnings.extend(discovery_warning(&sources.etcd_cluster, &forecast));
     }
 
+    let others = OtherEtcdClusters::find(observed, sources);
     let steps = operator_steps(
         observed,
         &request,
@@ -94,6 +95,7 @@ pub fn plan(
         &plans,
         &staging.stages,
         context.shared_nodes(),
+        &others,
     );
     let mut plan = RestorePlan {
         id: request.id.clone(),
@@ -118,6 +120,8 @@ pub fn plan(
         forecast,
         steps_before: steps.before,
         steps_after: steps.after,
+        outline: steps.outline,
+        suggestion: None,
     };
 
     // This can change `plan.retire`, so add the confirmed plan to the events only afterward.
@@ -130,7 +134,26 @@ pub fn plan(
     let confirmed = confirmed_plan(&plan);
     plan.apply = with_confirmed_plan(plan.apply, &confirmed);
     plan.next_stage = next_stage_event(&plan, &confirmed);
+    plan.suggestion = suggest(&plan, &context, &selection, &others);
     Ok(plan)
+}
+
+/// Returns the warnings about the members' current state and the selected snapshots.
+fn selection_warnings(
+    context: &RestoreContext<'_>,
+    observed: &RestoreObservation,
+    selection: &RestoreSelection<'_>,
+) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(context.members.as_ref().and_then(MembershipHealth::warning));
+    warnings.extend_from_slice(&observed.warnings);
+    warnings.extend_from_slice(&selection.warnings);
+    warnings.extend(survivor_data_warning(
+        context.request,
+        selection,
+        &observed.snapshots,
+        &observed.volumes,
+    ));
+    warnings
 }
 
 /// Selects the snapshots. If that fails, the error includes undo instructions, because the recovery
@@ -139,15 +162,16 @@ fn select_snapshots<'a>(
     observed: &'a RestoreObservation,
     request: &RestoreRequest,
     settings: &RestoreSettings,
+    now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
-    select(request, &observed.snapshots, settings).map_err(|refusal| {
-        let etcd_cluster = match &request.selector {
-            SourceSelector::Point { etcd_cluster, .. } => etcd_cluster,
-            SourceSelector::Set(set) => &set.etcd_cluster,
-            SourceSelector::Snapshot(..) => return refusal,
-        };
-        with_undo_advice(refusal, &observed.volumes, request, etcd_cluster)
-    })
+    select(request, &observed.snapshots, settings, now).map_err(
+        |refusal| match target_etcd_cluster(request, &observed.snapshots, &settings.clusters) {
+            Ok(etcd_cluster) => {
+                with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster)
+            }
+            Err(_) => refusal,
+        },
+    )
 }
 
 /// Adds a larger `size` to the request if `verify` found a volume full and the event gives no size.
@@ -189,13 +213,21 @@ fn volume_template<'a>(
         overrides: &request.overrides,
         settings,
         default_encryption: observed.encryption.as_ref(),
-        generation: KopsGeneration::detect(
-            &observed.volumes,
-            &observed.snapshots,
-            &etcd_cluster.cluster,
-        ),
+        generation: kops_generation(context),
         now: context.now,
     }
+}
+
+/// Detects the kops version that the new volumes' tags must suit. For snapshots named by ID, other
+/// snapshots are ignored, because the tags are part of the digests of released versions.
+fn kops_generation(context: &RestoreContext<'_>) -> KopsGeneration {
+    let cluster = &context.sources.etcd_cluster.cluster;
+    if matches!(context.request.selector, SourceSelector::Point { .. }) {
+        return KopsGeneration::detect(context.volumes, context.snapshots, cluster);
+    }
+    let sources = context.sources.members.iter();
+    let named: Vec<_> = sources.map(|source| source.snapshot.clone()).collect();
+    KopsGeneration::detect(context.volumes, &named, cluster)
 }
 
 /// Fails if the tags that an earlier attempt saved on an old volume have been modified, since
@@ -222,6 +254,7 @@ fn phase_refusals(
     match phase {
         RestorePhase::CreatingVolumes => {
             let mut refusals = selection.refusals.clone();
+            refusals.extend(zones::other_region_refusal(context));
             refusals.extend_from_slice(&staging.refusals);
             refusals.extend(cutover::refusals(context));
             refusals

@@ -66,6 +66,10 @@ pub struct RestorePlan {
     /// The operator's steps after the apply, in order. For a plan request, these are the steps that
     /// follow the restore's last stage.
     pub(crate) steps_after: Vec<PlannedStep>,
+    /// The short form of `steps_after` that a plan shows.
+    pub(crate) outline: Vec<PlannedStep>,
+    /// What the operator should do before or instead of following the steps.
+    pub(crate) suggestion: Option<Text>,
     /// The event that applies this plan.
     pub apply: Event,
     /// The event for the next stage, if there is one.

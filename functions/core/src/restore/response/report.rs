@@ -1,10 +1,11 @@
 //! Builds the response from a plan and the run's progress.
 
-use etcd_backup_contract::advice::Steps;
+use etcd_backup_contract::advice::{Remedy, Steps};
 use etcd_backup_contract::point::SetReport;
 use etcd_backup_contract::restore::{
-    Event, MemberReport, Outcome, RestoreResult, StepName, StepReport,
+    Event, MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport,
 };
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::steps::{restore_steps, undo_steps};
@@ -34,6 +35,7 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     }
     result.next_steps = plan.next_steps();
     result.refusals.clone_from(&plan.refusals);
+    result.suggestion.clone_from(&plan.suggestion);
     if plan.refusals.is_empty() {
         result.apply = Some(event_to_apply(plan).clone());
     }
@@ -84,6 +86,7 @@ fn event_to_apply(plan: &RestorePlan) -> &Event {
 pub fn report_applied(plan: &RestorePlan, progress: &ApplyProgress) -> RestoreResult {
     let mut result = report_apply(plan, progress, Outcome::Applied);
     result.next_steps = plan.steps_after(&progress.created);
+    result.suggestion.clone_from(&plan.suggestion);
     let has_waiting_member = plan
         .members
         .iter()
@@ -211,7 +214,17 @@ pub fn report_undo(
         .warnings
         .extend(acceptance_warning(&plan.etcd_cluster, progress));
     match outcome {
-        UndoOutcome::Finished => result.next_steps.clone_from(&plan.steps_after),
+        UndoOutcome::Finished => {
+            result.next_steps.clone_from(&plan.steps_after);
+            if result
+                .members
+                .iter()
+                .any(|member| member.old_volume.is_none())
+            {
+                let list = Remedy::send(plan.etcd_cluster.event(Mode::List));
+                result.suggestion = Some(text!["Before you start nodes or run kops, ", list]);
+            }
+        }
         UndoOutcome::Interrupted => {
             result.outcome = Outcome::Interrupted;
             let requested = volumes_by_member(&plan.requested);
@@ -269,6 +282,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         steps: Vec::new(),
         acceptance: None,
         refusals: Vec::new(),
+        suggestion: None,
         next_steps: Steps::default(),
         warnings: Vec::new(),
         apply: None,

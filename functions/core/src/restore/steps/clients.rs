@@ -22,7 +22,7 @@ pub(super) fn client_refresh_steps(selection: &RestoreSelection<'_>) -> Vec<Step
     if sources.etcd_cluster.name.as_str() == MAIN_ETCD_CLUSTER {
         steps.push(remove_leases_step(sources.etcdctl()));
     }
-    steps.push(restart_external_clients_step());
+    steps.push(restart_external_clients_step(sources.etcdctl()));
     steps
 }
 
@@ -60,11 +60,15 @@ fn remove_leases_step(etcdctl: EtcdctlVersion) -> Step {
     .with_details("Each running API server then writes its own address again")
 }
 
-fn restart_external_clients_step() -> Step {
-    Step::new("If clients outside the cluster also watch etcd, restart them").with_details(text![
-        "These clients also cache old revisions. If you cannot restart them, rebuild etcd with \
-         higher revisions from one member's snapshot instead: `etcdutl snapshot restore … \
-         --bump-revision 1000000000 --mark-compacted` (",
+fn restart_external_clients_step(etcdctl: EtcdctlVersion) -> Step {
+    let step = Step::new("If clients outside the cluster also watch etcd, restart them");
+    if etcdctl != EtcdctlVersion::Current {
+        return step;
+    }
+    // Verdicts do not record the patch version, on which `--bump-revision` depends.
+    step.with_details(text![
+        "These clients also cache old revisions. If you cannot restart them, a recent etcd can be \
+         rebuilt with higher revisions instead (",
         links::REBUILD_FROM_ONE_MEMBER,
         ")",
     ])

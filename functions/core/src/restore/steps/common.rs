@@ -20,7 +20,7 @@ pub(crate) fn check_store_step() -> Step {
         ")",
     ])
     .with_details(
-        "Otherwise etcd-manager moves the data on all volumes aside and starts an empty etcd",
+        "A missing marker or a pending command makes etcd-manager discard the data on all volumes",
     )
 }
 

@@ -3,6 +3,7 @@
 mod clients;
 pub(crate) mod common;
 pub(crate) mod nodes;
+pub(crate) mod other_clusters;
 mod placeholder;
 pub(crate) mod planned;
 mod resize;

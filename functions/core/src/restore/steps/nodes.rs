@@ -138,11 +138,7 @@ fn stop_groups_step(nodes: &[&ControlPlaneNode]) -> Option<Step> {
 }
 
 /// Builds a step from an instruction and the commands that start these nodes.
-fn start_step(instruction: Text, nodes: &[&ControlPlaneNode]) -> Step {
-    let mut instruction = text![
-        "First restore any other lost etcd cluster of this cluster. ",
-        instruction
-    ];
+fn start_step(mut instruction: Text, nodes: &[&ControlPlaneNode]) -> Step {
     let mut commands: Vec<Shell> = instances_by_group(nodes)
         .into_keys()
         .map(|group| resize_command(group, RUNNING_SIZE))
@@ -161,7 +157,7 @@ fn start_step(instruction: Text, nodes: &[&ControlPlaneNode]) -> Step {
     }
     Step::new(instruction).with_details(
         "If a control-plane node kept running with its old volume, replace the node: once \
-         etcd-manager has mounted a volume, it does not look for another",
+         it has mounted a volume, it does not look for another",
     )
 }
 

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Shell, Step, Text, Tool, join};
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::{links, text};
 
 use super::clients::client_refresh_steps;
 use super::common::{check_store_step, resume_kops_step};
 use super::nodes::AffectedNodes;
+use super::other_clusters::OtherEtcdClusters;
 use super::planned::PlannedStep;
 use super::resize::ResizedMembers;
 use super::stranded::StrandedVolumes;
@@ -18,9 +20,12 @@ use crate::model::ec2::volume::Volume;
 use crate::model::members::SharedNodes;
 use crate::model::members::replacement::{MemberReplacement, MemberResources};
 use crate::model::point::advice::verify_event;
+use crate::model::raft::verdict::common_layout;
+use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
-use crate::model::volume_plan::source::RestoreSources;
+use crate::model::volume_plan::point::RecoveryPoints;
+use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest};
@@ -31,6 +36,8 @@ pub(crate) struct OperatorSteps {
     /// The steps up to and including the apply.
     pub before: Vec<PlannedStep>,
     pub after: Vec<PlannedStep>,
+    /// The steps after the apply as a plan shows them.
+    pub outline: Vec<PlannedStep>,
 }
 
 /// Builds the operator's steps for a restore of these members.
@@ -41,6 +48,7 @@ pub(crate) fn operator_steps(
     plans: &MemberRestorePlans,
     stages: &Stages,
     shared_nodes: Option<SharedNodes<'_>>,
+    others: &OtherEtcdClusters,
 ) -> OperatorSteps {
     let zones: BTreeSet<&Zone> = plans
         .restored
@@ -48,9 +56,11 @@ pub(crate) fn operator_steps(
         .map(|member| &member.new.zone)
         .collect();
     if !request.cut_over {
+        let after = vec![PlannedStep::Rendered(inspect_step(zones))];
         return OperatorSteps {
             before: vec![PlannedStep::Apply],
-            after: vec![PlannedStep::Rendered(inspect_step(zones))],
+            outline: after.clone(),
+            after,
         };
     }
     let volumes = &observed.volumes;
@@ -78,6 +88,8 @@ pub(crate) fn operator_steps(
         shared_node_steps: shared_nodes
             .map(|shared| shared.steps_before_restore(only_zones))
             .unwrap_or_default(),
+        others,
+        layout: cluster_layout(observed, sources),
         stranded: StrandedVolumes::find(volumes, request, plans),
         changed_members: ChangedMembers::find(volumes, &request.id, sources),
         resized: ResizedMembers::find(&plans.restored, sources, volumes),
@@ -85,7 +97,17 @@ pub(crate) fn operator_steps(
     OperatorSteps {
         before: builder.steps_before_apply(),
         after: builder.steps_after_apply(),
+        outline: builder.outline(),
     }
+}
+
+/// Returns the program that will run the restored etcd. It is unknown unless the latest snapshots
+/// agree with the restored ones, because the cluster may have moved to etcd-manager in between.
+fn cluster_layout(observed: &RestoreObservation, sources: &RestoreSources<'_>) -> Option<Layout> {
+    let points = RecoveryPoints::new(&sources.etcd_cluster, &observed.snapshots);
+    let latest = points.newest_first.first()?.snapshots.iter();
+    let restored = sources.members.iter().map(RestoreSource::verification);
+    common_layout(restored.chain(latest.map(ManagedSnapshot::verification_for_display)))
 }
 
 /// The inputs for building the operator steps of a restore with a cutover.
@@ -100,6 +122,8 @@ struct CutoverStepBuilder<'a> {
     nodes: AffectedNodes<'a>,
     /// Steps needed for the other etcd clusters before the nodes can be stopped safely.
     shared_node_steps: Vec<Text>,
+    others: &'a OtherEtcdClusters,
+    layout: Option<Layout>,
     stranded: StrandedVolumes<'a>,
     changed_members: Option<ChangedMembers<'a>>,
     resized: Option<ResizedMembers>,
@@ -164,8 +188,32 @@ impl CutoverStepBuilder<'_> {
         ]))
     }
 
+    /// Returns the steps after the apply, with the routine ones that follow etcd's startup reduced
+    /// to a link. Their commands need the new volumes' IDs, and come with the apply's response.
+    fn outline(&self) -> Vec<PlannedStep> {
+        let sources = &self.selection.sources;
+        let is_routine = sources.members.len() == sources.expected.len()
+            && self.changed_members.is_none()
+            && self.resized.is_none();
+        if !is_routine {
+            return self.steps_after_apply();
+        }
+        let mut steps = self.etcd_startup_steps();
+        steps.push(PlannedStep::Rendered(Step::new(text![
+            "Finish with the steps that the apply returns: check etcd, replace all nodes, restart \
+             etcd's other clients, and update any Terraform state before you resume kops (",
+            links::RESTORE_STEPS,
+            ")"
+        ])));
+        steps
+    }
+
     fn steps_after_apply(&self) -> Vec<PlannedStep> {
         let mut steps = self.etcd_startup_steps();
+        steps.push(PlannedStep::Rendered(check_etcd_step(
+            &self.selection.sources,
+        )));
+        steps.extend(into_planned_steps(self.others.finish_step()));
         let joining_empty = &self.selection.sources.joining_empty;
         let clients = into_planned_steps(client_refresh_steps(self.selection));
         if joining_empty.is_empty() {
@@ -185,7 +233,7 @@ impl CutoverStepBuilder<'_> {
         steps
     }
 
-    /// Returns the steps from starting the nodes to checking etcd. In a later stage, the nodes are
+    /// Returns the steps that start all restored members. In a later stage, the nodes are
     /// already running.
     fn etcd_startup_steps(&self) -> Vec<PlannedStep> {
         let is_first_stage = !self.request.is_later_stage();
@@ -198,25 +246,22 @@ impl CutoverStepBuilder<'_> {
                     self.wait_for_detach_step(&self.all_attached()),
                 ));
             }
-            steps.extend(into_planned_steps([
-                check_store_step(),
-                save_newer_backup_step(),
-                self.start_nodes_step(),
-            ]));
+            if self.layout != Some(Layout::Protokube) {
+                steps.push(PlannedStep::Rendered(prepare_store_step()));
+            }
+            steps.push(PlannedStep::Rendered(self.start_nodes_step()));
             steps.extend(into_planned_steps(self.stranded.remove_members_step()));
         }
         if let Some(resized) = &self.resized {
             steps.push(PlannedStep::Grow(resized.clone()));
         }
         if is_first_stage {
-            steps.extend(into_planned_steps(second_stage_steps(
+            steps.extend(into_planned_steps(second_stage_step(
                 self.stages,
                 &self.selection.sources,
             )));
         }
-        steps.push(PlannedStep::Rendered(check_etcd_step(
-            &self.selection.sources,
-        )));
+
         steps
     }
 
@@ -228,13 +273,15 @@ impl CutoverStepBuilder<'_> {
             return step;
         }
         let stranded_zones = self.stranded.zones();
-        if !stranded_zones.is_empty() {
+        let mut step = if !stranded_zones.is_empty() {
             self.nodes.start_other_zones_step(&stranded_zones)
         } else if self.selection.sources.expected.len() > 1 {
             self.nodes.start_all_step()
         } else {
             self.nodes.start_single_step()
-        }
+        };
+        step.what = self.others.before_start().and(Some(step.what));
+        step
     }
 
     /// Returns the steps required before kops or Terraform runs again, followed by the step that
@@ -284,37 +331,30 @@ fn verify_newer_point_step(etcd_cluster: &EtcdClusterId, newer: Slot) -> Step {
     ])
 }
 
-/// Returns the steps that wait for the first stage and apply the second. Empty for a single-stage
-/// restore.
-fn second_stage_steps(stages: &Stages, sources: &RestoreSources<'_>) -> Vec<Step> {
+/// Returns the step that applies the second stage once the first is healthy, if there are two.
+fn second_stage_step(stages: &Stages, sources: &RestoreSources<'_>) -> Option<Step> {
     let [first, second, ..] = stages.0.as_slice() else {
-        return Vec::new();
+        return None;
     };
-    let first = join(first);
-    let second = join(second);
-    let wait = Step::new(text![
+    let (first, second) = (join(first), join(second));
+    let step = Step::new(text![
         "Wait until the first-stage members are healthy: {first}. Check that ",
         sources
             .etcdctl()
-            .health_instructions(&sources.etcd_cluster.name)
-    ])
-    .with_details(format!(
-        "The control-plane nodes of the other members ({second}) can already be running: they \
-         wait until their volumes are tagged. Do not add the tags manually: a member that starts \
-         too early can make another hang indefinitely with no error"
-    ));
-    let tag = Step::new(text![
-        "To tag the other members' volumes ({second}), ",
+            .health_instructions(&sources.etcd_cluster.name),
+        ". Only then, to tag the other members' volumes ({second}), ",
         Remedy::NextStage
-    ])
-    .with_details("This is refused until the first-stage volumes have been attached for a minute");
-    vec![wait, tag]
+    ]);
+    Some(step.with_details(
+        "This is refused until the first-stage volumes have been attached for a minute. Do not add \
+         the tags manually: a member that starts too early can make another hang with no error",
+    ))
 }
 
-/// Returns the step that saves a newer etcd-manager backup. For backups over an hour old,
+/// Returns the step that checks the store and saves a newer backup. For backups over an hour old,
 /// etcd-manager keeps only the first of each hour (`pkg/backupcontroller/cleanup.go`). The store's
 /// location is unknown here, so the command has placeholders.
-fn save_newer_backup_step() -> Step {
+fn prepare_store_step() -> Step {
     let copy = [
         "s3",
         "cp",
@@ -322,13 +362,15 @@ fn save_newer_backup_step() -> Step {
         "s3://STORE/BACKUP/",
         "s3://STORE/saved-BACKUP/",
     ];
-    Step::new(text![
-        "If you may want an etcd-manager backup that is newer than this point, copy it now, \
+    let mut step = check_store_step();
+    step.what.push(text![
+        ". If you may want a backup that is newer than this point, copy it now, \
          because etcd-manager may delete it on startup (",
         links::NEWER_STORE_BACKUP,
         "): ",
         Shell::new(Tool::Aws, copy)
-    ])
+    ]);
+    step
 }
 
 fn check_etcd_step(sources: &RestoreSources<'_>) -> Step {

@@ -25,6 +25,7 @@ mod required_tags;
 mod resize;
 mod responses;
 mod retirement;
+mod short_plans;
 mod single_snapshot;
 mod sources;
 mod stages;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Step, Steps, join};
+use etcd_backup_contract::text;
 
 use super::undo_plan::MemberUndoPlan;
 use crate::model::ec2::ids::Cluster;
@@ -32,7 +33,12 @@ pub(super) fn steps_after_undo(
         steps.push(terraform_step(members));
     } else {
         steps.push(check_store_step());
-        steps.push(AffectedNodes::all(observed, &[]).start_all_step());
+        let mut start = AffectedNodes::all(observed, &[]).start_all_step();
+        start.what = text![
+            "First restore any other lost etcd cluster of this cluster. ",
+            start.what
+        ];
+        steps.push(start);
         steps.push(terraform_step(members));
         steps.push(resume_kops_step(cluster, &BTreeSet::new()));
     }

@@ -75,6 +75,12 @@ impl Ec2Client {
         self.acquire(1).await
     }
 
+    /// Returns the region that the client calls.
+    #[must_use]
+    pub fn region(&self) -> Option<String> {
+        self.client.config().region().map(ToString::to_string)
+    }
+
     async fn acquire(&self, calls: u32) -> Permit {
         // The semaphore is never closed, so there always is a permit.
         Permit(

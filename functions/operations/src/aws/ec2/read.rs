@@ -346,6 +346,19 @@ impl Ec2Client {
         self.describe_snapshots(filters).await
     }
 
+    /// Lists the snapshots to which another tool has copied the tags of the cluster's etcd volumes.
+    pub async fn snapshots_with_kops_tags(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<WithWarnings<Vec<Snapshot>>, AwsError> {
+        let _permit = self.permit().await;
+        let filters = vec![
+            filter(&format!("tag:{}", tags::CLUSTER), [cluster.to_string()]),
+            tag_key_filter([etcd_key_pattern()]),
+        ];
+        self.describe_snapshots(filters).await
+    }
+
     /// Lists the resources that may belong to trials: their initial snapshots, backups of their
     /// clusters, and the volumes and snapshots derived from those.
     pub async fn trial_resources(

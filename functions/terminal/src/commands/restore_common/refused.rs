@@ -1,19 +1,19 @@
 //! Renders a refused plan. Without `--verbose` the output fits on one screen, so that the operator
 //! sees both the headline and the next command.
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
-use etcd_backup_contract::restore::RestoreResult;
+use etcd_backup_contract::restore::{NextAction, RestoreResult};
 use etcd_backup_contract::warning::{Warning, dedup_warnings};
-use etcd_backup_contract::{field, text};
 
 use super::sections::{
-    WITH_DETAILS, etcd_cluster_label, render_members, render_refusals, render_steps, target_suffix,
+    WITH_DETAILS, render_headline, render_members, render_refusals, render_steps,
 };
 use crate::command_line::CommandLine;
 use crate::failure::suggest_next_step;
-use crate::screen::{HeadlineTone, Screen, count};
+use crate::screen::{Screen, count};
 use crate::session::CliSession;
 
 /// The assumed terminal height, in lines.
@@ -63,6 +63,11 @@ impl<'a> RefusedPlan<'a> {
                 reasons.push(refusal.kind);
             }
         }
+        // A suggestion explains the refusals that it resolves, whose own commands resolve only one
+        // each. The refusal for an unfinished restore has the commands that end it.
+        if result.suggestion.is_some() {
+            reasons.retain(|kind| *kind == RefusalKind::RestoreInProgress);
+        }
         let current = session
             .related
             .current
@@ -79,7 +84,10 @@ impl<'a> RefusedPlan<'a> {
     }
 
     fn is_blocked_only_by_nodes(&self) -> bool {
-        self.reasons.is_empty()
+        self.result
+            .refusals
+            .iter()
+            .all(|refusal| refusal.kind == RefusalKind::VolumeAttached)
     }
 
     fn full_detail(&self) -> DetailLevel {
@@ -112,7 +120,7 @@ impl<'a> RefusedPlan<'a> {
     }
 
     fn render(&self, detail: DetailLevel) -> Screen {
-        let mut screen = Screen::new(HeadlineTone::Bad, self.headline());
+        let mut screen = render_headline(self.result);
         if detail.has_table {
             render_members(&mut screen, self.result);
         }
@@ -122,36 +130,32 @@ impl<'a> RefusedPlan<'a> {
         }
         render_refusals(&mut screen, &self.shown_refusals(detail), self.verbose);
 
-        if !self.is_blocked_only_by_nodes() {
-            self.add_alternative(&mut screen);
-        } else if detail.has_steps {
-            let next = Some(Remedy::plan_again());
-            render_steps(&mut screen, &self.result.next_steps, next, self.verbose);
-        } else {
-            screen.command(
-                "To see the whole plan, with the steps that stop the control-plane nodes",
-                self.current.clone().switch(flag::VERBOSE),
-            );
+        match self.result.next_action() {
+            NextAction::Suggestion(advice) => {
+                if self.verbose && self.is_blocked_only_by_nodes() {
+                    render_steps(&mut screen, &self.result.next_steps, None, WITH_DETAILS);
+                }
+                self.add_suggestion(&mut screen, advice);
+            }
+            NextAction::Steps(next) if detail.has_steps => {
+                render_steps(&mut screen, &self.result.next_steps, next, self.verbose);
+            }
+            NextAction::Steps(_) => {
+                screen.command(
+                    "To see the whole plan, with the steps that stop the control-plane nodes",
+                    self.current.clone().switch(flag::VERBOSE),
+                );
+            }
+            NextAction::Decide(_) | NextAction::FixVolumes => {
+                if let Some(alternative) = self.result.next_steps.first() {
+                    self.add_suggestion(&mut screen, &alternative.what);
+                }
+            }
         }
         if let Some(first) = self.result.refusals.first() {
             suggest_next_step(&mut screen, first.kind, &self.current);
         }
         screen
-    }
-
-    fn headline(&self) -> Text {
-        let reason = match self.reasons.first() {
-            None => " while its volumes are attached",
-            Some(RefusalKind::MemberClaimed) => " while its members have volumes",
-            Some(RefusalKind::RestoreInProgress) => " while another restore is unfinished",
-            Some(_) => " as requested",
-        };
-        let etcd = etcd_cluster_label(self.result);
-        text![
-            "Refused: {etcd} cannot be restored",
-            target_suffix(self.result),
-            "{reason}. Nothing was changed"
-        ]
     }
 
     fn shown_refusals(&self, detail: DetailLevel) -> Vec<Refusal> {
@@ -183,17 +187,17 @@ impl<'a> RefusedPlan<'a> {
         ))
     }
 
-    /// Appends the alternative to a restore. If there are blockers other than attached volumes, the
-    /// plan's steps explain how lost members can rejoin their peers instead.
-    fn add_alternative(&self, screen: &mut Screen) {
-        let Some(first_step) = self.result.next_steps.first() else {
+    /// Appends a suggestion. If it has no command, it is to replace lost members instead of
+    /// restoring, and the plan's steps explain how.
+    fn add_suggestion(&self, screen: &mut Screen, advice: &Text) {
+        screen.paragraph(advice);
+        if advice.requests().next().is_some() {
             return;
-        };
+        }
         if self.verbose {
             screen.steps("Instead", &self.result.next_steps, WITH_DETAILS);
             return;
         }
-        screen.paragraph(&first_step.what);
         screen.command(
             "To see what to do instead",
             CommandLine::status(Some(&self.result.cluster)).switch(flag::VERBOSE),

@@ -1,38 +1,31 @@
 //! Output sections shared by the restore screens.
 
-use etcd_backup_contract::advice::{Part, Remedy, Step, Text};
+use etcd_backup_contract::advice::{Part, Remedy, Step};
 use etcd_backup_contract::error::Refusal;
-use etcd_backup_contract::restore::{Outcome, RestoreResult};
+use etcd_backup_contract::restore::{Headline, Outcome, RestoreResult, Tone};
 use etcd_backup_contract::text;
 use etcd_backup_operations::aws::time;
 
-use crate::screen::{HeadlineTone, Screen, time_with_age};
+use crate::screen::{HeadlineTone, Screen};
 
 pub(super) const NEXT_STEPS: &str = "Next steps";
 /// The argument that makes [`Screen::steps`] include each step's details.
 pub(super) const WITH_DETAILS: bool = true;
 
-/// Formats the etcd cluster as `main of k8s.example.com`.
-pub(super) fn etcd_cluster_label(result: &RestoreResult) -> String {
-    format!("{} of {}", result.etcd_cluster, result.cluster)
-}
-
-/// Formats the restore target as ` to 2026-11-23 02:00 UTC (30m ago)`. Returns empty text if no
-/// recovery point is restored.
-pub(super) fn target_suffix(result: &RestoreResult) -> Text {
-    match result.recovery_point {
-        Some(point) => text![" to ", time_with_age(point, time::now())],
-        None => Text::default(),
-    }
+/// Starts a screen with the restore's headline.
+pub(super) fn render_headline(result: &RestoreResult) -> Screen {
+    let Headline { tone, text } = result.headline(time::now());
+    let tone = match tone {
+        Tone::Good => HeadlineTone::Good,
+        Tone::Attention => HeadlineTone::Attention,
+        Tone::Bad => HeadlineTone::Bad,
+    };
+    Screen::new(tone, text)
 }
 
 /// Renders the common start of a restore screen: the headline, member table and warnings.
-pub(super) fn render_overview(
-    tone: HeadlineTone,
-    headline: impl Into<Text>,
-    result: &RestoreResult,
-) -> Screen {
-    let mut screen = Screen::new(tone, headline);
+pub(super) fn render_overview(result: &RestoreResult) -> Screen {
+    let mut screen = render_headline(result);
     render_members(&mut screen, result);
     screen.warn(&result.warnings);
     screen

@@ -91,7 +91,7 @@ impl<'a> TrialRunner<'a> {
             .await?;
         self.run_step(
             "make the cluster's volume",
-            aws.create_volume(etcd.plan_event(), &first),
+            Box::pin(aws.create_volume(etcd.plan_event(), &first)),
         )
         .await?;
         let point = self

@@ -5,6 +5,7 @@ mod tag;
 #[cfg(test)]
 mod tests;
 
+use etcd_backup_contract::findings::Layout;
 pub use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::printable;
 use jiff::Timestamp;
@@ -40,6 +41,8 @@ pub struct VerdictTag {
     pub database_full: bool,
     /// The etcd version if it is 3.0, 3.1 or 3.2, which need different `etcdctl` commands.
     pub early_version: Option<&'static str>,
+    /// The program that ran etcd. Verdicts from before version 0.9 lack it.
+    pub layout: Option<Layout>,
     /// The member's position, if its etcd is restorable.
     pub position: Option<RaftPosition>,
     /// A one-line description of the problem.
@@ -56,6 +59,7 @@ impl VerdictTag {
             full: false,
             database_full: false,
             early_version: None,
+            layout: None,
             position: None,
             reason: None,
         }
@@ -81,4 +85,13 @@ impl VerdictTag {
     pub fn is_valid(&self) -> bool {
         !self.verdict.is_restorable() || self.position.is_some()
     }
+}
+
+/// Returns the layout that all of these verdicts record, or `None` if any is missing or differs.
+pub(crate) fn common_layout(
+    verdicts: impl IntoIterator<Item = Option<VerdictTag>>,
+) -> Option<Layout> {
+    let mut layouts = verdicts.into_iter().map(|verdict| verdict?.layout);
+    let first = layouts.next()??;
+    layouts.all(|layout| layout == Some(first)).then_some(first)
 }

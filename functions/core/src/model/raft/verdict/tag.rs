@@ -18,6 +18,7 @@
 //! - `voters=`: the count and a digest of the voting members' IDs.
 //! - `starts=no`: etcd-manager would not start etcd.
 //! - `etcd=3.2`: the version, only for etcd 3.0, 3.1 or 3.2.
+//! - `layout=`: the program that ran etcd, `etcd-manager` or `protokube`.
 //!
 //! The pairs from `revision=` to `starts=` form a [`RaftPosition`].
 //!
@@ -29,6 +30,7 @@
 
 use std::fmt::{self, Write as _};
 
+use etcd_backup_contract::findings::Layout;
 use jiff::Timestamp;
 
 use super::VerdictTag;
@@ -53,6 +55,8 @@ const NO: &str = "no";
 
 /// The key that holds the version for etcd 3.0 to 3.2.
 const VERSION_KEY: &str = "etcd";
+
+const LAYOUT_KEY: &str = "layout";
 
 /// The marker for a verdict written by a version that can read legacy etcd.
 const RULES_V2_MARKER: &str = "rules=2";
@@ -122,6 +126,7 @@ impl VerdictTag {
             full: lookup(FULL_KEY) == Some(YES),
             database_full: lookup(NO_SPACE_KEY) == Some(YES),
             early_version: lookup(VERSION_KEY).and_then(early_version),
+            layout: lookup(LAYOUT_KEY).and_then(parse_layout),
             position: parse_position(lookup),
             reason: reason
                 .map(str::trim)
@@ -161,6 +166,19 @@ fn parse_position<'a>(lookup: impl Fn(&str) -> Option<&'a str>) -> Option<RaftPo
         voters: lookup("voters").and_then(|voters| voters.parse().ok()),
         can_start: lookup(STARTS_KEY) != Some(NO),
     })
+}
+
+fn layout_name(layout: Layout) -> &'static str {
+    match layout {
+        Layout::Protokube => "protokube",
+        Layout::EtcdManager => "etcd-manager",
+    }
+}
+
+fn parse_layout(name: &str) -> Option<Layout> {
+    [Layout::Protokube, Layout::EtcdManager]
+        .into_iter()
+        .find(|layout| layout_name(*layout) == name)
 }
 
 /// Splits off the free-text reason, which runs to the end of the value even if it contains pairs
@@ -224,6 +242,13 @@ impl fmt::Display for VerdictTag {
             write_position(&mut text, position)?;
             if let Some(version) = self.early_version {
                 write!(text, " {VERSION_KEY}={version}")?;
+            }
+        }
+        if let Some(layout) = self.layout {
+            let pair = format!(" {LAYOUT_KEY}={}", layout_name(layout));
+            // The layout only shortens advice, so it must not make EC2 reject the verdict.
+            if text.len() + pair.len() <= MAX_VALUE_LEN {
+                text.push_str(&pair);
             }
         }
         if let Some(reason) = &self.reason {

@@ -131,6 +131,64 @@ fn full_volume_is_stored_as_separate_key() {
 }
 
 #[test]
+fn layout_round_trips_as_separate_key() {
+    let unknown = VerdictTag {
+        position: Some(sample_position()),
+        ..VerdictTag::new(Verdict::Degraded, verified_at())
+    }
+    .with_reason("one meta");
+    for (layout, pair) in [
+        (Layout::Protokube, " layout=protokube"),
+        (Layout::EtcdManager, " layout=etcd-manager"),
+    ] {
+        let known = VerdictTag {
+            layout: Some(layout),
+            ..unknown.clone()
+        };
+        let value = known.to_string();
+        assert_eq!(VerdictTag::parse(&value), Some(known));
+        assert_eq!(value.replace(pair, ""), unknown.to_string());
+        let from_later_version = value.replace(pair, " layout=other");
+        assert_eq!(
+            VerdictTag::parse(&from_later_version).as_ref(),
+            Some(&unknown)
+        );
+    }
+}
+
+#[test]
+fn layout_is_omitted_if_tag_would_be_too_long() {
+    let mut layouts = Vec::new();
+    for digits in 0..20 {
+        let position = RaftPosition {
+            commit: 10_u64.pow(digits),
+            revision: Some(i64::MAX),
+            index: Some(u64::MAX),
+            cluster: Some(u64::MAX),
+            member: Some(u64::MAX),
+            can_start: false,
+            ..sample_position()
+        };
+        let verdict = VerdictTag {
+            full: true,
+            database_full: true,
+            early_version: Some("3.2"),
+            layout: Some(Layout::EtcdManager),
+            position: Some(position),
+            ..VerdictTag::new(Verdict::Degraded, verified_at())
+        }
+        .with_reason("the volume is full");
+        let value = verdict.to_string();
+        assert!(value.len() <= MAX_VALUE_LEN, "{value}");
+        let parsed = VerdictTag::parse(&value).expect("a verdict");
+        assert_eq!(parsed.position, verdict.position);
+        layouts.push(parsed.layout);
+    }
+    layouts.dedup();
+    assert_eq!(layouts, [Some(Layout::EtcdManager), None]);
+}
+
+#[test]
 fn time_is_truncated_to_whole_seconds() {
     let at = "2026-11-23T02:01:07.987Z".parse().expect("a time");
     assert_eq!(

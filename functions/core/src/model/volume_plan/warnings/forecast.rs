@@ -41,10 +41,8 @@ pub(crate) fn discovery_warning(
     if forecast.is_ok() {
         return None;
     }
-    let starts_etcd =
-        forecast.protokube == Acceptance::OK && forecast.etcd_manager == Acceptance::OK;
     let reason = describe_problems(forecast);
-    let message = if starts_etcd {
+    let message = if forecast.starts_etcd() {
         format!(
             "after this restore, `kops update cluster` would fail or modify the volumes. Fix this \
              before you run it: {reason}"

@@ -1,0 +1,218 @@
+//! A restore's headline and next action, shared by the Lambda summary, the CLI and the dashboard.
+
+use jiff::Timestamp;
+
+use super::{Acceptance, Outcome, RestoreResult};
+use crate::advice::{Remedy, Text};
+use crate::error::{Refusal, RefusalKind};
+use crate::humanize::{members, time_with_age};
+use crate::{field, text};
+
+/// The state of a restore, in a sentence or two.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Headline {
+    /// How to highlight the text.
+    pub tone: Tone,
+    /// The text, without a final period.
+    pub text: Text,
+}
+
+/// Whether a headline is good news.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tone {
+    /// The request succeeded.
+    Good,
+    /// The request succeeded, but left work to do.
+    Attention,
+    /// The request was refused, or failed.
+    Bad,
+}
+
+/// The one thing that the operator should do next.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NextAction<'a> {
+    /// Follow this advice, which takes precedence over the steps.
+    Suggestion(&'a Text),
+    /// Follow the steps, up to this request if there is one.
+    Steps(Option<Remedy>),
+    /// Choose one of this refusal's options.
+    Decide(&'a Refusal),
+    /// Fix the volumes that the nodes would not find.
+    FixVolumes,
+}
+
+impl RestoreResult {
+    /// Returns what the operator should do next.
+    #[must_use]
+    pub fn next_action(&self) -> NextAction<'_> {
+        if self.has_broken_volumes() {
+            return NextAction::FixVolumes;
+        }
+        if let Some(suggestion) = &self.suggestion {
+            return NextAction::Suggestion(suggestion);
+        }
+        match self.main_refusal() {
+            Some(refusal) if refusal.kind != RefusalKind::VolumeAttached => {
+                NextAction::Decide(refusal)
+            }
+            _ => NextAction::Steps(self.next_request()),
+        }
+    }
+
+    /// Returns the request that the steps lead up to, if any.
+    #[must_use]
+    pub fn next_request(&self) -> Option<Remedy> {
+        if !self.refusals.is_empty() {
+            Some(Remedy::plan_again())
+        } else if self.outcome == Outcome::Planned {
+            Some(Remedy::Apply)
+        } else if self.then.is_some() && self.stage < self.of_stages {
+            Some(Remedy::NextStage)
+        } else {
+            None
+        }
+    }
+
+    /// Describes the state of the restore.
+    #[must_use]
+    pub fn headline(&self, now: Timestamp) -> Headline {
+        let etcd = format!("{} of {}", self.etcd_cluster, self.cluster);
+        let source = match self.recovery_point {
+            Some(point) => time_with_age(point, now),
+            None => "the named snapshots".into(),
+        };
+        let (tone, text) = match self.outcome {
+            Outcome::Interrupted => (
+                Tone::Bad,
+                text!["Failed: the operation on {etcd} did not finish"],
+            ),
+            _ if self.has_broken_volumes() => (
+                Tone::Bad,
+                text![
+                    "Done, but {etcd} would not start correctly with these volumes. Do not start \
+                     any node until you have fixed that"
+                ],
+            ),
+            Outcome::Planned => self.describe_plan(&etcd, source),
+            Outcome::Applied => self.describe_apply(&etcd, source),
+            Outcome::Undone => self.describe_undo(&etcd),
+        };
+        let is_accepted = self.acceptance.as_ref().is_none_or(Acceptance::is_ok);
+        if is_accepted || tone == Tone::Bad {
+            return Headline { tone, text };
+        }
+        let caveat = if self.starts_etcd() {
+            "etcd can start from the volumes, but read the warnings before you run kops"
+        } else {
+            "The nodes would not find the right volumes"
+        };
+        Headline {
+            tone: Tone::Attention,
+            text: text.and(Some(caveat)),
+        }
+    }
+
+    fn starts_etcd(&self) -> bool {
+        self.acceptance.as_ref().is_none_or(Acceptance::starts_etcd)
+    }
+
+    fn has_broken_volumes(&self) -> bool {
+        self.outcome != Outcome::Planned && !self.starts_etcd()
+    }
+
+    /// Returns the refusal to deal with first. Every rollback has to retire volumes and stop nodes,
+    /// which is pointless while anything else blocks it.
+    fn main_refusal(&self) -> Option<&Refusal> {
+        self.refusals
+            .iter()
+            .min_by_key(|refusal| match refusal.kind {
+                RefusalKind::VolumeAttached => 2,
+                RefusalKind::MemberClaimed => 1,
+                _ => 0,
+            })
+    }
+
+    fn describe_plan(&self, etcd: &str, source: Text) -> (Tone, Text) {
+        if let Some(refusal) = self.main_refusal() {
+            let reason = match refusal.kind {
+                RefusalKind::VolumeAttached => "while its volumes are attached",
+                RefusalKind::MemberClaimed => "while its members have volumes",
+                RefusalKind::RestoreInProgress => "while another restore is unfinished",
+                RefusalKind::PositionUnknown => "without a safe start order",
+                _ => "as requested",
+            };
+            let text = text![
+                "Refused: {etcd} cannot be restored to ",
+                source,
+                " {reason}. Nothing was changed"
+            ];
+            return (Tone::Bad, text);
+        }
+        // Inspection volumes are never handed to kops, so their plan has no acceptance check.
+        let text = if self.acceptance.is_none() {
+            text![
+                "Ready: inspection volumes for {etcd} can be restored to ",
+                source,
+                ". No node has to stop"
+            ]
+        } else {
+            text![
+                "Ready: {etcd} can be restored to ",
+                source,
+                ", which loses all later writes"
+            ]
+        };
+        (Tone::Good, text![text, ". Nothing has changed yet"])
+    }
+
+    fn describe_apply(&self, etcd: &str, source: Text) -> (Tone, Text) {
+        // Only a restore for inspection has no stages.
+        let (Some(stage), Some(stages)) = (self.stage, self.of_stages) else {
+            return (
+                Tone::Good,
+                text!["The volumes for inspecting {etcd} are ready"],
+            );
+        };
+        if stage < stages {
+            let text = text![
+                "Stage {stage} of {stages} is done: {etcd} is being restored to ",
+                source
+            ];
+            return (Tone::Attention, text);
+        }
+        (
+            Tone::Good,
+            text!["Restored: the volumes of {etcd} are back to ", source],
+        )
+    }
+
+    fn describe_undo(&self, etcd: &str) -> (Tone, Text) {
+        let without_volume: Vec<&String> = self
+            .members
+            .iter()
+            .filter(|member| member.old_volume.is_none())
+            .map(|member| &member.member)
+            .collect();
+        if without_volume.is_empty() {
+            return (
+                Tone::Good,
+                text!["Undone: {etcd} has its old volumes again"],
+            );
+        }
+        let names = members(without_volume);
+        let text =
+            text!["Undone: {etcd} is as it was before the restore, with no volume for {names}"];
+        (Tone::Attention, text)
+    }
+}
+
+/// Returns the sentence that must accompany a suggested event with `allow_foreign`.
+#[must_use]
+pub fn foreign_snapshot_caution() -> Text {
+    text![
+        "With ",
+        field!(restore.allow_foreign),
+        ", whoever created the snapshots controls what the cluster contains, so continue only if \
+         you trust them"
+    ]
+}

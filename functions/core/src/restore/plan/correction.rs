@@ -1,0 +1,174 @@
+//! Builds the one event that resolves all of a plan's routine refusals, so that the operator makes
+//! those decisions together.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::restore::{Event, Mode, foreign_snapshot_caution};
+use etcd_backup_contract::{field, text};
+
+use super::context::RestoreContext;
+use super::events::to_string_map;
+use super::restore_plan::RestorePlan;
+use super::zones::likely_zone;
+use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::ignored::same_backup;
+use crate::model::kops::discovery::live_member_volumes;
+use crate::restore::request::validated::SourceSelector;
+
+/// A new plan event, with a sentence for each decision in it.
+struct Correction<'a> {
+    context: &'a RestoreContext<'a>,
+    event: Event,
+    explanations: Vec<Text>,
+    resolved: Vec<RefusalKind>,
+}
+
+/// Returns the advice to send a corrected event. Returns `None` if there is nothing to correct, or
+/// if that event would still be refused once the nodes are stopped.
+pub(super) fn corrected_plan(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Text> {
+    let is_refused = |kind| plan.refusals.iter().any(|refusal| refusal.kind == kind);
+    if plan
+        .refusals
+        .iter()
+        .any(|refusal| refusal.message.requires_setting())
+    {
+        return None;
+    }
+    let mut correction = Correction {
+        context,
+        event: plan.apply.to_plan(),
+        explanations: Vec::new(),
+        resolved: vec![RefusalKind::VolumeAttached],
+    };
+    let mut needs_replace = is_refused(RefusalKind::MemberClaimed);
+    if is_refused(RefusalKind::MemberRollback) {
+        correction.add_other_members()?;
+        needs_replace = live_member_volumes(context.volumes, &plan.etcd_cluster)
+            .next()
+            .is_some();
+    } else if is_refused(RefusalKind::NotOurs) {
+        let sources = context.sources.members.iter();
+        correction.name_snapshots(
+            &sources
+                .map(|source| (source.member(), &source.snapshot.id))
+                .collect(),
+        )?;
+    }
+    if is_refused(RefusalKind::Foreign) {
+        correction.allow_foreign();
+    }
+    if needs_replace && !context.request.replace {
+        correction.replace();
+    }
+
+    let is_resolved = plan
+        .refusals
+        .iter()
+        .all(|refusal| correction.resolved.contains(&refusal.kind));
+    if !is_resolved || correction.explanations.is_empty() {
+        return None;
+    }
+    Some(text![
+        Text::join(correction.explanations, ". "),
+        ". To plan that restore, ",
+        Remedy::send(correction.event)
+    ])
+}
+
+impl Correction<'_> {
+    /// Extends a single snapshot to the whole backup that it belongs to.
+    fn add_other_members(&mut self) -> Option<()> {
+        let RestoreContext {
+            request,
+            sources,
+            snapshots,
+            ..
+        } = *self.context;
+        let SourceSelector::Snapshot(id, _) = &request.selector else {
+            return None;
+        };
+        if sources.covers_all_members() {
+            return None;
+        }
+        let members = join(&sources.expected);
+        self.explanations.push(text![
+            "One member must not be rolled back alone, so restore members {members} together"
+        ]);
+        self.resolved.push(RefusalKind::MemberRollback);
+        if let Some(managed) = sources.members.first()?.snapshot.to_managed() {
+            self.clear_selection();
+            self.event.recovery_point = Some(managed.slot.to_string());
+            return Some(());
+        }
+        let classified: ClassifiedSnapshots = snapshots.iter().collect();
+        let backup = same_backup(&classified, id);
+        if !backup.keys().copied().eq(&sources.expected) {
+            return None;
+        }
+        self.name_snapshots(&backup)
+    }
+
+    /// Selects each member's snapshot by ID, with a zone in this region.
+    fn name_snapshots(&mut self, snapshots: &BTreeMap<&Member, &SnapshotId>) -> Option<()> {
+        // `snapshots` cannot express an identity that the operator had to supply.
+        if self.event.member.is_some() {
+            return None;
+        }
+        let mut zones = BTreeMap::new();
+        for (member, id) in snapshots {
+            let snapshot = self
+                .context
+                .snapshots
+                .iter()
+                .find(|snapshot| snapshot.id == **id)?;
+            zones.insert(member, likely_zone(self.context, member, snapshot)?);
+        }
+        self.clear_selection();
+        self.event.snapshots = Some(to_string_map(snapshots));
+        self.event.zones = Some(to_string_map(&zones));
+        self.explanations.push(text![
+            "Check that ",
+            field!(restore.zones),
+            " matches the cluster spec, because a node can only attach volumes in its own zone"
+        ]);
+        self.resolved.push(RefusalKind::NotOurs);
+        Some(())
+    }
+
+    fn clear_selection(&mut self) {
+        let options = Event {
+            snapshot: None,
+            member: None,
+            zone: None,
+            ..self.event.clone()
+        };
+        self.event = self
+            .context
+            .sources
+            .etcd_cluster
+            .event(Mode::Plan)
+            .or(options);
+    }
+
+    fn allow_foreign(&mut self) {
+        self.event.allow_foreign = Some(true);
+        self.explanations.push(text![
+            "This tool cannot confirm that it took the snapshots. ",
+            foreign_snapshot_caution()
+        ]);
+        self.resolved.push(RefusalKind::Foreign);
+    }
+
+    fn replace(&mut self) {
+        self.event.replace = Some(true);
+        self.explanations.push(text![
+            "With ",
+            field!(restore.replace),
+            ", the restore retires the current volumes and discards their newer data"
+        ]);
+        self.resolved.push(RefusalKind::MemberClaimed);
+    }
+}
