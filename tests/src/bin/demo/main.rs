@@ -20,7 +20,7 @@ use jiff::{RoundMode, SignedDuration, TimestampRound, Unit};
 use scenarios::control_plane::{ControlPlane, SimulatedGroup};
 use scenarios::executions::STEP_TIMEOUT;
 use scenarios::{KopsCluster, LocalAccount, LocalAws, TestFunction, clock, events, wait};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::output::{DemoFunction, print_email};
 
@@ -62,31 +62,46 @@ async fn demo() {
         .start()
         .await;
 
-    back_up(&account, &hours).await;
+    let snapshot = back_up(&account, &hours).await;
+    verify(&account).await;
     check_readiness(&account, &cluster).await;
     recover(&account, &cluster).await;
-    restore(&account, &cluster).await;
+    restore(&account, &cluster, &snapshot).await;
 
-    println!("\n# The same program is also a command for the terminal.");
+    println!("\n# The optional CLI runs the same operations from a terminal.");
     println!("\n$ etcd-backup status");
     let status = cluster.cli().run("status").await;
     print!("{}", status.stdout);
-    assert!(status.code == 0, "it ended with {}", status.code);
+    assert!(status.code == 0, "`status` exited with {}", status.code);
 }
 
-async fn back_up(account: &LocalAccount, hours: &[String]) {
+/// Takes a backup at each hour, and returns a snapshot ID from the last one.
+async fn back_up(account: &LocalAccount, hours: &[String]) -> String {
     let backup = TestFunction::named("backup").env("RETENTION", "keep-last=1");
     let backup = DemoFunction::start("backup", backup, account).await;
-    println!("# A kops cluster on a local AWS. Its etcd has three members, each on an EBS volume.");
+    println!("# A kops cluster on simulated AWS has three etcd members, each with an EBS volume.");
     println!(
-        "# Every hour, EventBridge invokes the Lambda function backup. Here it keeps one old point."
+        "# Every hour, EventBridge invokes the `backup` function. This demo keeps one older backup."
     );
+    let mut response = Value::Null;
     for hour in hours {
         account.freeze_clock(hour).await;
-        let label = format!("(the schedule's event of {hour})");
-        backup.send_labeled(&label, events::scheduled(hour)).await;
+        let label = format!("(the scheduled event for {hour})");
+        response = backup.send_labeled(&label, events::scheduled(hour)).await;
     }
     account.reset_clock().await;
+    let snapshot = &response["recovery_points"][0]["members"][0]["snapshot"];
+    snapshot.as_str().expect("a snapshot ID").to_owned()
+}
+
+async fn verify(account: &LocalAccount) {
+    let verify = DemoFunction::start("verify", TestFunction::named("verify"), account).await;
+    println!(
+        "\n# The stack verifies each backup automatically. This demo invokes `verify` directly."
+    );
+    verify
+        .send(json!({"cluster": CLUSTER, "etcd_cluster": "main"}))
+        .await;
 }
 
 async fn check_readiness(account: &LocalAccount, cluster: &ControlPlane<'_>) {
@@ -107,9 +122,7 @@ async fn recover(account: &LocalAccount, cluster: &ControlPlane<'_>) {
         .send_labeled("(the event under `apply`)", planned["apply"].clone())
         .await;
 
-    println!(
-        "\n# Step Functions repeats the function, until it has replaced the nodes. You get a mail:"
-    );
+    println!("\n# Step Functions runs the recovery and replaces the nodes. You receive an email:");
     let result = account
         .wait_for_execution()
         .await
@@ -119,23 +132,20 @@ async fn recover(account: &LocalAccount, cluster: &ControlPlane<'_>) {
     assert!(result["failed"] == false, "the execution has failed");
 }
 
-async fn restore(account: &LocalAccount, cluster: &ControlPlane<'_>) {
-    let verify = DemoFunction::start("verify", TestFunction::named("verify"), account).await;
+async fn restore(account: &LocalAccount, cluster: &ControlPlane<'_>, snapshot: &str) {
     let plan = DemoFunction::start("plan", TestFunction::plan(), account).await;
     let restore = DemoFunction::start("restore", TestFunction::named("restore"), account).await;
-    let main = json!({"cluster": CLUSTER, "etcd_cluster": "main"});
 
     println!(
-        "\n# Now all three are deleted. This time you restore by hand, which needs no power over nodes."
+        "\n# Now all three volumes are deleted. This time you restore manually, from a snapshot ID."
     );
     cluster.destroy_volumes("main", &MEMBERS).await;
-    let listed = plan.send(json!({})).await;
-    verify
-        .send_labeled("(the event under `verify`)", listed["verify"].clone())
+    let one_member = plan.send(json!({"snapshot_id": snapshot})).await;
+    let planned = plan
+        .send_labeled("(the event under `plan`)", one_member["plan"].clone())
         .await;
-    let planned = plan.send(main).await;
 
-    println!("\n# You stop the control-plane nodes.");
+    println!("\n# You pause kops and stop the control-plane nodes.");
     let stopped = json!({"min": 0, "desired": 0, "hook_seconds": 0});
     cluster.change_groups("master-", stopped).await;
     let is_empty =

@@ -46,7 +46,7 @@ impl DemoFunction {
 }
 
 pub(crate) fn print_email(email: &Value) {
-    let text = |field: &str| email[field].as_str().expect("a mail has it");
+    let text = |field: &str| email[field].as_str().expect("the email has this field");
     println!("\n  Subject: {}", text("subject"));
     for paragraph in text("message").split("\n\n").take(EMAIL_PARAGRAPHS) {
         println!("  {paragraph}");
