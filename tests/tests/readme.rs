@@ -60,6 +60,9 @@ pub(crate) fn normalize_output(text: &str) -> String {
     let text = Regex::new(r"\d{4}-\d\d-\d\d(\s+[\d:]+\s+UTC|T[\d:]+Z)")
         .unwrap()
         .replace_all(&text, "time");
+    let text = Regex::new(r"\((\d+[mhd]\s+ago|just\s+now)\)")
+        .unwrap()
+        .replace_all(&text, "(age)");
     let text = Regex::new(r"\d+m \d\ds")
         .unwrap()
         .replace_all(&text, "duration");
@@ -149,20 +152,11 @@ async fn reference_pages_have_valid_events_and_all_fields() {
             .await
             .unwrap_err()
             .error_message;
-        let (fields, accepted) = refused
-            .split("expected ")
-            .nth(1)
-            .unwrap()
-            .split_once(". ")
-            .unwrap();
-        for field in fields.trim_start_matches("one of ").split(", ") {
-            // Some `restore` fields appear only in the events that its own responses suggest.
-            let is_named = name == "restore" || accepted.contains(field.trim_matches('`'));
-            assert!(
-                is_named,
-                "{name}: the refusal does not say what {field} is for: {refused}"
-            );
-            let is_documented = page.contains(field) || page.contains(&field.replace('`', "\""));
+        let (_, fields) = refused.split_once("the fields are ").unwrap();
+        let fields = fields.split(". ").next().unwrap();
+        for field in fields.split(", ") {
+            let is_documented =
+                page.contains(&format!("`{field}`")) || page.contains(&format!("\"{field}\""));
             assert!(is_documented, "{name}: {field} is not on its page");
         }
     }

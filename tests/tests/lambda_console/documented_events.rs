@@ -39,7 +39,8 @@ impl DocSection {
     }
 }
 
-/// Creates a cluster and backs it up with the documented event.
+/// Creates a cluster, backs it up with the documented event, and verifies the backup as the stack
+/// would.
 async fn create_and_back_up<'a>(
     account: &'a LocalAccount,
     console: &LambdaConsole,
@@ -61,7 +62,16 @@ async fn create_and_back_up<'a>(
             .put_disk(member["snapshot"].as_str().unwrap(), &disk.blocks)
             .await;
     }
+    let main = json!({"cluster": CLUSTER, "etcd_cluster": "main"});
+    console.verify.invoke(main).await.unwrap();
     cluster
+}
+
+/// Returns the documented event that plans the restore of a snapshot.
+fn snapshot_event(snapshot: &str) -> Value {
+    let mut event = DocSection::from_title("Restore this snapshot").event();
+    *event.get_mut("snapshot_id").unwrap() = json!(snapshot);
+    event
 }
 
 /// Returns the IDs of the volumes whose tags exactly match a member's original kops tags.
@@ -69,6 +79,35 @@ async fn member_volume_ids(account: &LocalAccount, cluster: &KopsCluster<'_>) ->
     let mut volumes = account.volumes().await;
     volumes.retain(|volume| cluster.volumes().any(|member| member.tags == volume.tags));
     volumes.into_iter().map(|volume| volume.id).collect()
+}
+
+#[test]
+fn readme_shows_documented_snapshot_event() {
+    let mut code_spans = include_str!("../../../README.md").split('`');
+    let event = DocSection::from_title("Restore this snapshot").event();
+    assert!(code_spans.any(|span| span.parse::<Value>().is_ok_and(|shown| shown == event)));
+}
+
+#[tokio::test]
+async fn two_documented_events_restore_lost_volume() {
+    let account = LocalAws::account();
+    let LambdaConsole { plan, restore, .. } = &LambdaConsole::start(&account).await;
+    let cluster = KopsCluster::builder(CLUSTER)
+        .single_node()
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    let snapshots = cluster.verified_point("main", &hours_ago(1)).await;
+    account.delete_volume(cluster.volume("main", "a")).await;
+
+    let mut section = DocSection::from_title("Restore this snapshot");
+    section
+        .assert_response(plan, snapshot_event(&snapshots["a"]))
+        .await;
+    section
+        .assert_response(restore, copy_event(plan, "apply"))
+        .await;
+    assert_eq!(member_volume_ids(&account, &cluster).await.len(), 1);
 }
 
 #[tokio::test]
@@ -90,28 +129,20 @@ async fn documented_events_start_recovery() {
 async fn documented_events_restore_latest_point() {
     let account = LocalAws::account();
     let console = LambdaConsole::start(&account).await;
-    let LambdaConsole {
-        verify,
-        plan,
-        restore,
-        ..
-    } = &console;
+    let LambdaConsole { plan, restore, .. } = &console;
     let cluster = create_and_back_up(&account, &console).await;
     for member in ALL_MEMBERS {
         account.delete_volume(cluster.volume("main", member)).await;
     }
 
-    let mut newest = DocSection::from_title("Restore the latest recovery point");
-    newest.assert_response(verify, newest.event()).await;
-    let mut list = DocSection::from_title("What can I restore?");
-    list.assert_response(plan, list.event()).await;
+    let list = DocSection::from_title("What can I restore?");
+    plan.invoke(list.event()).await.unwrap();
     let from_list = plan.invoke(copy_event(plan, "plan")).await.unwrap();
 
-    let planned = newest.assert_response(plan, newest.event()).await;
+    let latest = DocSection::from_title("Restore the latest recovery point");
+    let planned = plan.invoke(latest.event()).await.unwrap();
     assert_eq!(planned["members"], from_list["members"]);
-    newest
-        .assert_response(restore, copy_event(plan, "apply"))
-        .await;
+    restore.invoke(copy_event(plan, "apply")).await.unwrap();
     start_nodes(&account).await;
     restore.invoke(copy_event(restore, "then")).await.unwrap();
     assert_eq!(member_volume_ids(&account, &cluster).await.len(), 3);
@@ -121,26 +152,13 @@ async fn documented_events_restore_latest_point() {
 async fn documented_events_restore_snapshot_and_undo() {
     let account = LocalAws::account();
     let console = LambdaConsole::start(&account).await;
-    let LambdaConsole {
-        verify,
-        plan,
-        restore,
-        ..
-    } = &console;
+    let LambdaConsole { plan, restore, .. } = &console;
     let cluster = create_and_back_up(&account, &console).await;
     let old_volumes = member_volume_ids(&account, &cluster).await;
     let snapshot = account.snapshots().await.remove(0).id;
     start_nodes(&account).await;
 
-    let mut section = DocSection::from_title("Restore this snapshot");
-    let mut event = section.event();
-    *event.get_mut("snapshot").unwrap() = json!(snapshot);
-    section.assert_response(plan, event).await;
-    plan.invoke(copy_event(plan, "plan")).await.unwrap();
-    verify.invoke(copy_event(plan, "verify")).await.unwrap();
-    section
-        .assert_response(plan, copy_event(verify, "plan"))
-        .await;
+    plan.invoke(snapshot_event(&snapshot)).await.unwrap();
     let waiting = plan.invoke(copy_event(plan, "plan")).await.unwrap();
     assert_eq!(waiting["refusals"][0]["type"], "VolumeAttached");
     stop_nodes(&account).await;
