@@ -58,11 +58,7 @@ async fn dashboard_gets_html_and_other_callers_get_json() {
         .start()
         .await;
 
-    assert!(
-        render(&plan, &point)
-            .await
-            .contains("The restore is blocked")
-    );
+    assert!(render(&plan, &point).await.contains("cannot be restored"));
     assert_eq!(
         plan.invoke(point.clone()).await.unwrap()["outcome"],
         "planned"
@@ -187,7 +183,7 @@ async fn restore_can_be_undone_without_its_response() {
     assert!(
         render(&restore, &undo)
             .await
-            .contains("The members have their old volumes again")
+            .contains("has its old volumes again")
     );
     let after = account.volumes().await;
     assert!(
@@ -241,10 +237,7 @@ async fn interrupted_restore_resumes_from_dashboard() {
     assert_eq!(apply["id"], first["id"]);
     let done = render(&restore, &apply).await;
 
-    assert!(
-        done.contains("The members have their new volumes: ok"),
-        "{done}"
-    );
+    assert!(done.contains("Restored: the volumes of main"), "{done}");
     let volumes = account.volumes().await;
     assert_eq!(volumes.len(), 3, "one a member: {volumes:#?}");
 }

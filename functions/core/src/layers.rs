@@ -7,12 +7,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The model's modules in layer order. Each may import only those before it.
-const MODEL: [&str; 18] = [
+const MODEL: [&str; 19] = [
+    "event_input",
     "ec2",
     "raft",
     "snapshot",
-    "point",
     "restore_tags",
+    "point",
     "kops",
     "store",
     "survivor_rebuild",

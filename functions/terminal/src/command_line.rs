@@ -200,6 +200,17 @@ impl CommandLine {
         Some(format!("{}.json", parts.join("-").replace('/', "-")))
     }
 
+    /// Whether both commands plan the same kind of restore for the same etcd cluster, and so can
+    /// share a `--save` file. The earlier one may have left the names to a snapshot's tags.
+    pub(super) fn revises_plan(&self, earlier: &Self) -> bool {
+        let keeps = |name| !earlier.has_flag(name) || earlier.value(name) == self.value(name);
+        self.is_plan
+            && earlier.is_plan
+            && self.command == earlier.command
+            && keeps(field!(restore.cluster))
+            && keeps(field!(restore.etcd_cluster))
+    }
+
     /// Whether the flag is set, with any value.
     pub(super) fn has_flag(&self, name: FieldName) -> bool {
         self.flags.0.contains_key(name.as_str())

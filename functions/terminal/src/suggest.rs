@@ -146,7 +146,10 @@ impl Suggester<'_> {
 
     /// Builds the command for a request.
     fn request_command(&self, request: &Request) -> CommandLine {
-        let line = CommandLine::from_request(request.clone());
+        let mut line = CommandLine::from_request(request.clone());
+        if line.revises_plan(&self.related.current) {
+            line.save.clone_from(&self.related.current.save);
+        }
         if !matches!(request, Request::Objects(_)) {
             return line;
         }

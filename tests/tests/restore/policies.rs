@@ -318,16 +318,21 @@ async fn terraform_tag_makes_state_import_step_unconditional() {
         .create(&account)
         .await;
     cluster.verified_point("main", POINT).await;
-    let plan = start_restore(&account)
-        .await
+    let restore = start_restore(&account).await;
+    let plan = restore
         .invoke(main_event(json!({"replace": true})))
         .await
         .unwrap();
     assert!(
+        any_contains_all(&plan["next_steps"], &["Terraform state"]),
+        "{plan:#}"
+    );
+    let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
+    assert!(
         any_contains_all(
-            &plan["next_steps"],
+            &applied["next_steps"],
             &["Terraform still tracks the old volumes", "terraform import"]
         ),
-        "{plan:#}"
+        "{applied:#}"
     );
 }

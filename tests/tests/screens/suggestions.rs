@@ -162,8 +162,13 @@ async fn suggestions_work_through_deployed_stack() {
             && !policy_check.stdout.contains("--check-policies"),
         "{policy_check:?}"
     );
+    // The last suggestion is to verify the backup taken above, which the user declines.
     assert!(
-        user.run_last_suggestion()
+        policy_check.stdout.contains("\nThe newer point "),
+        "{policy_check:?}"
+    );
+    assert!(
+        user.run_shell(&user.find_suggestion("apply "))
             .await
             .stdout
             .starts_with("Stage 1 of 2 is done")

@@ -1,10 +1,13 @@
 //! The views of a restore: planned, unfinished, done or undone.
 
 use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{
     Acceptance, Event, Headline, MemberReport, NextAction, Outcome, RestoreResult, StepName,
     StepReport, StepState, Tone,
 };
+use etcd_backup_contract::warning::earlier_data_advice;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, navigation_event, to_payload};
@@ -135,8 +138,26 @@ fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
         ul class="notes" { @for refusal in &result.refusals { li { (render_text(&refusal.message)) } } }
         div class="actions" {
             (viewer.retry_button("Plan again", style))
+            (replace_button(viewer, result))
         }
     }
+}
+
+/// Lets the operator continue with this point although the suggestion is to restore earlier data.
+fn replace_button(viewer: &ViewContext, result: &RestoreResult) -> Markup {
+    let replace = field!(restore.replace).as_str();
+    let needs_replace = viewer.event[replace] != true
+        && result
+            .refusals
+            .iter()
+            .any(|refusal| refusal.kind == RefusalKind::MemberClaimed);
+    if !needs_replace || earlier_data_advice(&result.warnings).is_none() {
+        return html! {};
+    }
+    let mut event = viewer.event.clone();
+    event[replace] = true.into();
+    let label = "Plan to replace the existing volumes";
+    viewer.call_button(ViewFunction::Plan, &event, ButtonStyle::Normal, label)
 }
 
 /// Builds the buttons embedded in the checklist. A static HTML file has none.

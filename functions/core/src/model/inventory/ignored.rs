@@ -362,7 +362,11 @@ impl<'a> IgnoredGroup<'a> {
                 let explanation = untrusted
                     .map(|untrusted| text!["About {snapshot}: ", untrusted.issue.message(), ". "])
                     .unwrap_or_default();
-                text![explanation, "If you trust that snapshot anyway, ", plan]
+                text![
+                    explanation,
+                    "If you trust every snapshot of that backup anyway, ",
+                    plan
+                ]
             }
             IgnoreReason::Copy => text![
                 "For copies from another region, you must also specify zones in this region, such \

@@ -199,7 +199,6 @@ impl InProgressRestore {
             mode: Some(Mode::Apply),
             cluster: Some(self.etcd_cluster.cluster.to_string()),
             etcd_cluster: Some(self.etcd_cluster.name.to_string()),
-
             snapshots: Some(self.snapshots_by_member(&first_stage)),
             retire: Some(volume_id_strings(&old_volumes(created, volumes))),
             stages: Some(stage_member_names(&stages)),

@@ -146,7 +146,7 @@ fn terminated_node_is_omitted_from_stop_steps() {
         "{before}"
     );
     assert!(
-        plan.render_steps_after()[2].contains("masters-b --min-size 1"),
+        plan.render_steps_after()[1].contains("masters-b --min-size 1"),
         "{:?}",
         plan.render_steps_after()
     );

@@ -177,7 +177,7 @@ fn resize_adds_file_system_and_spec_steps() {
         plan.render_steps_after()[grow]
     );
     let same_size = plan_restore(&replace_request(), old_volumes(), snapshots());
-    assert_eq!(step_indexes(&same_size, steps)[1..], [None, Some(3), None]);
+    assert_eq!(step_indexes(&same_size, steps)[1..], [None, Some(2), None]);
 }
 
 /// The second stage's event has no `size`, because it creates no volumes.

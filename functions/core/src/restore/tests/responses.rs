@@ -355,8 +355,7 @@ fn operator_steps_name_instances_and_groups_in_order() {
         &[
             "Wait until the old volumes are `available`",
             "If etcd-manager runs this etcd cluster, check its store",
-            "If you may want an etcd-manager backup that is newer",
-            "First restore any other lost etcd cluster of this cluster. Start all control-plane \
+            "First restore any other etcd cluster that needs it. Start all control-plane \
              nodes together",
             "Check that members with equal revisions have equal hashes",
             "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force \
@@ -374,13 +373,20 @@ fn operator_steps_name_instances_and_groups_in_order() {
         "masters-b --min-size 1",
         "start-instances --instance-ids i-c`",
     ] {
-        assert!(after[3].contains(start), "{}", after[3]);
+        assert!(after[2].contains(start), "{}", after[2]);
     }
-    assert!(after[10].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
-    assert_eq!(
-        report_plan(&plan, &old_volumes()).next_steps.to_strings(),
-        [&before[..], &after[..]].concat()
+    assert!(
+        after[1].contains("newer than this point, copy it now"),
+        "{after:#?}"
     );
+    assert!(after[9].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
+    let mut planned = report_plan(&plan, &old_volumes()).next_steps.to_strings();
+    let last = planned.pop().expect("a step");
+    assert!(
+        last.starts_with("Finish with the steps that the apply returns"),
+        "{last}"
+    );
+    assert_eq!(planned, [&before[..], &after[..3]].concat());
     // After the apply, only the later steps remain, with the real volume IDs.
     let applied = report_applied(
         &plan,
@@ -392,11 +398,11 @@ fn operator_steps_name_instances_and_groups_in_order() {
     .next_steps
     .to_strings();
     assert!(
-        applied[8]
+        applied[7]
             .contains("terraform import aws_ebs_volume.b-etcd-main-k8s-example-com vol-new-b"),
         "{applied:?}"
     );
-    assert_eq!((&applied[..8], &applied[9..]), (&after[..8], &after[9..]));
+    assert_eq!((&applied[..7], &applied[8..]), (&after[..7], &after[8..]));
 }
 
 #[test]
@@ -463,7 +469,7 @@ fn no_known_nodes_prompts_manual_check() {
         &["Make sure that no control-plane node is running for these members"],
     );
     assert!(
-        plan.render_steps_after()[2].contains("Start all control-plane nodes"),
+        plan.render_steps_after()[1].contains("Start all control-plane nodes"),
         "{:?}",
         plan.render_steps_after()
     );

@@ -524,7 +524,7 @@ fn rollback_steps_report_revisions_and_refresh_clients() {
             message,
             "kops rolling-update cluster --name k8s.example.com --force --yes",
             "etcdctl del --prefix /registry/masterleases/",
-            "--bump-revision 1000000000 --mark-compacted",
+            "rebuilt with higher revisions",
         ] {
             assert!(steps.contains(text), "{text}: {steps}");
         }

@@ -6,7 +6,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::restore::{NextAction, RestoreResult};
-use etcd_backup_contract::warning::{Warning, dedup_warnings};
+use etcd_backup_contract::warning::{Warning, dedup_warnings, earlier_data_advice};
 
 use super::sections::{
     WITH_DETAILS, render_headline, render_members, render_refusals, render_steps,
@@ -64,8 +64,9 @@ impl<'a> RefusedPlan<'a> {
             }
         }
         // A suggestion explains the refusals that it resolves, whose own commands resolve only one
-        // each. The refusal for an unfinished restore has the commands that end it.
-        if result.suggestion.is_some() {
+        // each. The refusal for an unfinished restore has the commands that end it. Advice to
+        // restore earlier data resolves nothing for an operator who wants this point.
+        if result.suggestion.is_some() && earlier_data_advice(&result.warnings).is_none() {
             reasons.retain(|kind| *kind == RefusalKind::RestoreInProgress);
         }
         let current = session

@@ -59,8 +59,6 @@ fn hint_text(snapshots: &[Snapshot]) -> String {
 
 #[test]
 fn hint_reports_count_latest_snapshot_and_remedy() {
-    let plan =
-        |id: &str| format!(r#"{{"mode": "plan", "snapshot": "{id}", "allow_foreign": true}}"#);
     let snapshots_json = |suffix: &str| {
         let member_json =
             |member: &str| format!(r#""{member}": "snap-{member}-2026-11-23T02:00:00Z{suffix}""#);
@@ -81,7 +79,7 @@ fn hint_reports_count_latest_snapshot_and_remedy() {
         (
             snapshots_with(|listed| listed.with_tag(tags::TRIGGER, "manual")),
             "Untrusted: 6",
-            plan(snapshot),
+            snapshots_json(""),
         ),
         (
             snapshots_with(Snapshot::into_copy),
