@@ -146,6 +146,13 @@ explained! {
         /// volume too), or Auto Scaling could not launch new ones.
         NodesNotReplaceable = "NodesNotReplaceable" =>
             "Fix the reported cause, or [restore manually](../restore.md#the-steps)",
+        /// `replace_member` needs etcd-manager, a single lost member, and an etcd that is not being
+        /// upgraded, restored or resized.
+        MemberNotReplaceable = "MemberNotReplaceable" =>
+            "Fix the reported cause, or follow the manual steps in the response",
+        /// `replace_member` cannot confirm that every etcd cluster keeps quorum without the member's
+        /// node.
+        QuorumAtRisk = "QuorumAtRisk" => "Repair the other members first",
         /// A member's volume and host are both impaired. `recover` would stop the healthy nodes,
         /// then stall waiting for the impaired node to terminate.
         ZoneImpaired = "ZoneImpaired" =>

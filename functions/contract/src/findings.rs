@@ -70,6 +70,9 @@ pub struct Findings {
     /// Whether any etcd alarm is set.
     #[serde(skip)]
     pub has_alarm: bool,
+    /// Whether etcd lists a non-voting member.
+    #[serde(skip)]
+    pub has_learner: bool,
     /// The index of the Raft snapshot from which etcd would start, or 0.
     #[serde(skip)]
     pub snapshot_index: u64,

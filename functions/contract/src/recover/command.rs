@@ -17,6 +17,9 @@ pub struct Recover {
     /// The etcd clusters, separated by commas.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub etcd_cluster: Option<String>,
+    /// The lost member to replace, instead of recovering the control plane.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace_member: Option<String>,
     /// The point in time to roll back to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
@@ -47,6 +50,7 @@ impl fmt::Display for Recover {
         let Self {
             cluster,
             etcd_cluster,
+            replace_member,
             at,
             initialization_rate,
             replace,
@@ -61,6 +65,9 @@ impl fmt::Display for Recover {
         }
         if let Some(etcd_cluster) = etcd_cluster {
             write!(f, " --etcd-cluster {etcd_cluster}")?;
+        }
+        if let Some(member) = replace_member {
+            write!(f, " --replace-member {member}")?;
         }
         if let Some(at) = at {
             write!(f, " --at {at}")?;

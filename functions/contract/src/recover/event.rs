@@ -9,6 +9,9 @@ event! {
         cluster: String = Described("the only cluster"),
         /// The etcd clusters to restore, separated by commas.
         etcd_cluster: String = Described("all that are lost; with `replace`, `main`"),
+        /// Replaces this lost member with a blank one while etcd has quorum, instead of recovering
+        /// the control plane. It combines only with `cluster`, `etcd_cluster` and `dry_run`.
+        replace_member: String,
         /// Uses the latest recovery point at or before this time, such as `2026-12-25 19:00` or
         /// `2h ago`. The default time zone is UTC.
         at: String = Described("a survivor's data, or else the latest point"),
@@ -48,6 +51,7 @@ impl From<Recover> for Event {
         Self {
             cluster: flags.cluster,
             etcd_cluster: flags.etcd_cluster,
+            replace_member: flags.replace_member,
             at: flags.at.map(|at| at.to_string()),
             replace: flags.replace.then_some(true),
             again: flags.again.then_some(true),

@@ -3,11 +3,13 @@
 mod command;
 mod event;
 mod messages;
+mod replacement;
 mod replanning;
 mod response;
 
 pub use command::Recover;
 pub use event::Event;
+pub use replacement::{MemberReplacement, ReplacedVolume};
 pub use response::{
     Change, EtcdClusterReport, Execution, GroupReport, Mail, Nodes, Outcome, Response, Way,
 };

@@ -2,6 +2,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::MemberReplacement;
 use super::event::Event;
 use crate::advice::{Steps, Text};
 use crate::error::{Refusal, RefusalKind};
@@ -39,6 +40,10 @@ pub struct Response {
     pub loses_since: Option<Timestamp>,
     /// A report for each of the kops cluster's etcd clusters.
     pub etcd_clusters: Vec<EtcdClusterReport>,
+    /// The member that is replaced, for a request with `replace_member`. `etcd_clusters` and
+    /// `groups` are then empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<MemberReplacement>,
     /// The Auto Scaling groups whose instances are replaced.
     pub groups: Vec<GroupReport>,
     /// Whether the planned run would stop the groups' instances. If not, it only restores the group
@@ -140,7 +145,8 @@ names! {
         Refused = "refused",
         /// The run stopped before finishing. `next_steps` explains how to continue.
         Stopped = "stopped",
-        /// etcd is running with the data from the recovery point or the survivors.
+        /// etcd is running with the data from the recovery point or the survivors, or the replaced
+        /// member has joined and caught up.
         Recovered = "recovered",
         /// etcd runs on its old volumes again.
         Undone = "undone",

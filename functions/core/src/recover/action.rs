@@ -12,7 +12,7 @@ use crate::model::recovery::record::GroupSize;
 use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::restore_tags::retirement::TagChange;
-use crate::model::volume_plan::new_volume::NewVolume;
+use crate::model::volume_plan::new_volume::{Blank, NewVolume};
 
 /// The next action of a recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub struct NextAction {
     pub action: RecoveryAction,
 }
 
-/// The phases of a recovery, in order.
+/// The phases of a recovery and then those of a member replacement, each in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum RecoveryPhase {
     /// Temporary snapshots of the survivors are taken. The plan is not confirmed yet.
@@ -45,9 +45,29 @@ pub enum RecoveryPhase {
     Join,
     /// The temporary snapshots are deleted.
     CleanUp,
+    /// The first phase of a member replacement: temporary snapshots are taken for its plan.
+    InspectMembers,
+    /// The replacement's checks are repeated before the volumes change.
+    CheckQuorum,
+    /// The broken volumes are retired, and blank ones are created.
+    CreateBlank,
+    /// The replacement's checks are repeated before the node is terminated.
+    RecheckQuorum,
+    /// The lost member's node is terminated.
+    TerminateNode,
+    /// A node attaches the blank volumes.
+    Attach,
+    /// etcd-manager adds the member again.
+    Rejoin,
 }
 
 impl RecoveryPhase {
+    /// Returns whether a member replacement in this phase has changes ahead of it.
+    #[must_use]
+    pub fn precedes_member_change(self) -> bool {
+        (Self::CheckQuorum..=Self::TerminateNode).contains(&self)
+    }
+
     /// Returns the phase's user-facing title.
     #[must_use]
     pub fn title(self, direction: Way) -> &'static str {
@@ -61,6 +81,13 @@ impl RecoveryPhase {
             (Self::Start, _) => "Start new nodes and wait for etcd quorum",
             (Self::Join, _) => "Let the other members join",
             (Self::CleanUp, _) => "Delete temporary snapshots",
+            (Self::InspectMembers, _) => "Snapshot each member",
+            (Self::CheckQuorum, _) => "Check quorum and the stores",
+            (Self::CreateBlank, _) => "Give the member a blank volume",
+            (Self::RecheckQuorum, _) => "Check quorum and the stores again",
+            (Self::TerminateNode, _) => "Terminate the member's node",
+            (Self::Attach, _) => "Wait for a node to attach the volume",
+            (Self::Rejoin, _) => "Wait for the member to join",
         }
     }
 }
@@ -114,6 +141,8 @@ pub enum AwsCall {
     WriteRecord(RecordTags),
     /// Creates a volume.
     CreateVolume(Box<NewVolume>),
+    /// Creates an empty volume that already has a member's tags.
+    CreateBlankVolume(Box<NewVolume<Blank>>),
     /// Writes tags on a volume, and then removes others.
     Retag(TagChange),
     /// Creates a snapshot. A duplicate is harmless.

@@ -28,6 +28,9 @@ mod proposal;
 mod report;
 mod run;
 
+// The repair of one member, which uses the same observations, actions and executor.
+pub mod replacement;
+
 // Logic specific to the Lambda function, which spreads a recovery over several invocations.
 pub mod function;
 

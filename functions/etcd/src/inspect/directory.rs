@@ -9,7 +9,7 @@ use crate::files::{FileSystem, ReadOnlyFile};
 use crate::inspection::{InspectionDepth, VolumeInspection};
 use crate::log::{self, RaftFiles};
 use crate::problems::VolumeProblems;
-use crate::store::{self, DbMetadata};
+use crate::store::{self, ConfState, DbMetadata};
 use crate::version::{EtcdVersion, V3_7};
 use crate::wal::WalReplay;
 use crate::{etcd_2, runtime_checks, startup};
@@ -166,7 +166,11 @@ impl DataDirInspection {
             (Some(store), Some(replay), Some(identity)) => voters(store, replay, identity.member),
             _ => None,
         };
+        let has_learner = store
+            .zip(identity)
+            .is_some_and(|(store, identity)| has_learner(store, identity.member));
         let findings = Findings {
+            has_learner,
             verdict,
             reason,
             etcd_version,
@@ -210,10 +214,7 @@ impl DataDirInspection {
 /// A restore with etcd 3.4.16 leaves the old cluster's members in `members`, and there is no
 /// `confState`. Only the Raft files show that those members have no vote.
 pub(super) fn voters(store: &DbMetadata, replay: &WalReplay, member: u64) -> Option<Vec<u64>> {
-    if is_before_3_7(store)
-        && let Some(Ok(raft)) = &store.conf_state
-        && raft.voters().contains(&member)
-    {
+    if let Some(raft) = current_conf_state(store, member) {
         return Some(raft.voters().to_vec());
     }
     let voters: Vec<u64> = store
@@ -227,6 +228,19 @@ pub(super) fn voters(store: &DbMetadata, replay: &WalReplay, member: u64) -> Opt
         Some(voters)
     } else {
         None
+    }
+}
+
+/// Returns `confState` if it is the list to believe. See [`voters`].
+fn current_conf_state(store: &DbMetadata, member: u64) -> Option<&ConfState> {
+    let raft = store.conf_state.as_ref()?.as_ref().ok()?;
+    (is_before_3_7(store) && raft.voters().contains(&member)).then_some(raft)
+}
+
+fn has_learner(store: &DbMetadata, member: u64) -> bool {
+    match current_conf_state(store, member) {
+        Some(raft) => !raft.learners().is_empty(),
+        None => store.members.iter().any(|listed| listed.is_learner),
     }
 }
 

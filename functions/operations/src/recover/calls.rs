@@ -10,6 +10,7 @@ use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::model::recovery::storage::RecordTags;
 use etcd_backup_core::model::restore_tags::retirement::TagChange;
+use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, VolumeSource};
 use etcd_backup_core::recover::{AwsCall, CreateSnapshotParams};
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -17,6 +18,7 @@ use tokio::time::sleep;
 
 use super::recovery::RecoveryRunner;
 use super::retry::SHORT_DELAY;
+use crate::aws::ec2::Permit;
 use crate::aws::error::{AwsError, AwsErrorKind};
 
 /// Maximum attempts at an optional snapshot or a deletion. EC2 rejects a snapshot within 15 s of
@@ -73,18 +75,8 @@ impl RecoveryRunner<'_> {
             AwsCall::WriteRecord(RecordTags { snapshot, tags }) => {
                 ec2.dry_run_tag_snapshot(snapshot, tags, &permit).await
             }
-            AwsCall::CreateVolume(new) => match ec2.dry_run_create_volume(new, &permit).await {
-                // If the dry run is denied, repeat it without the custom tags, as the real call
-                // would.
-                Err(AwsError {
-                    kind: AwsErrorKind::Denied,
-                    ..
-                }) => {
-                    ec2.dry_run_create_volume(&new.without_custom_tags(), &permit)
-                        .await
-                }
-                response => response,
-            },
+            AwsCall::CreateVolume(new) => self.dry_run_create_volume(new, &permit).await,
+            AwsCall::CreateBlankVolume(new) => self.dry_run_create_volume(new, &permit).await,
             AwsCall::Retag(TagChange {
                 volume,
                 write,
@@ -103,6 +95,22 @@ impl RecoveryRunner<'_> {
             AwsCall::DeleteSnapshot(snapshot) => ec2.dry_run_delete_snapshot(snapshot).await,
             AwsCall::Resize { group, .. } => self.auto_scaling.dry_run_resize(group).await,
             AwsCall::Terminate(instance) => ec2.dry_run_terminate(instance).await,
+        }
+    }
+
+    /// Repeats a denied dry run without the custom tags, as the real call would.
+    async fn dry_run_create_volume(
+        &self,
+        new: &NewVolume<impl VolumeSource>,
+        permit: &Permit,
+    ) -> Result<(), AwsError> {
+        match self.ec2.dry_run_create_volume(new, permit).await {
+            Err(error) if error.kind == AwsErrorKind::Denied => {
+                self.ec2
+                    .dry_run_create_volume(&new.without_custom_tags(), permit)
+                    .await
+            }
+            response => response,
         }
     }
 
@@ -206,6 +214,9 @@ impl RecoveryRunner<'_> {
             AwsCall::CreateVolume(new) => {
                 let volume = ec2.create_volume_with_tag_fallback(new, &permit).await?;
                 return Ok(CreatedResource::Volume(volume));
+            }
+            AwsCall::CreateBlankVolume(new) => {
+                ec2.create_volume_with_tag_fallback(new, &permit).await?;
             }
             AwsCall::CreateSnapshot(new) => {
                 let created = with_tag_fallback(new, async |tags| {

@@ -21,7 +21,8 @@ pub enum RecoveryStartError {
 }
 
 impl RecoveryStartError {
-    pub(super) fn into_result(self) -> Result<Response, OperationError> {
+    /// Returns the response, if there is one.
+    pub fn into_result(self) -> Result<Response, OperationError> {
         match self {
             Self::EarlyResponse(response) => Ok(*response),
             Self::Failed(error) => Err(error),

@@ -11,6 +11,7 @@ mod observe;
 mod propose;
 mod reconcile;
 mod recovery;
+mod replacement;
 mod retry;
 mod retry_state;
 mod stores;

@@ -147,6 +147,12 @@ impl RecoveryRunner<'_> {
 
     /// Refreshes the state that may have changed, in one round of calls.
     pub(super) async fn refresh(&mut self, phase: RecoveryPhase) -> Result<(), AwsError> {
+        // A replacement's checks depend on which nodes are running. Read that first, because it can be
+        // slow, and the other listings should be as recent as possible.
+        if phase.precedes_member_change() {
+            (self.observed.status_checks, self.observed.inactive_nodes) =
+                Box::pin(self.ec2.status_checks_and_inactive_nodes()).await;
+        }
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;
         let (snapshots, volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
@@ -191,7 +197,9 @@ impl RecoveryRunner<'_> {
         &self,
         phase: RecoveryPhase,
     ) -> Result<ControlFilesByCluster, AwsError> {
-        if phase == RecoveryPhase::AssessSurvivors || phase > RecoveryPhase::Cutover {
+        let is_needed = (RecoveryPhase::Prepare..=RecoveryPhase::Cutover).contains(&phase)
+            || phase.precedes_member_change();
+        if !is_needed {
             return Ok(ControlFilesByCluster::new());
         }
         self.read_stores().await

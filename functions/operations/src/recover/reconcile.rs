@@ -228,9 +228,6 @@ fn poll_interval(phase: RecoveryPhase) -> Duration {
         | RecoveryPhase::Stop
         | RecoveryPhase::RestoreGroupSizes
         | RecoveryPhase::Cutover => SHORT_DELAY,
-        RecoveryPhase::Prepare
-        | RecoveryPhase::Start
-        | RecoveryPhase::Join
-        | RecoveryPhase::CleanUp => SLOW_POLL_INTERVAL,
+        _ => SLOW_POLL_INTERVAL,
     }
 }

@@ -308,7 +308,7 @@ impl<'a> MembershipHealth<'a> {
         self.filter_by_state(|state| matches!(state, MemberCondition::Working(None)))
     }
 
-    pub(super) fn unable_to_start(&self) -> BTreeSet<Member> {
+    pub(crate) fn unable_to_start(&self) -> BTreeSet<Member> {
         self.filter_by_state(|state| matches!(state, MemberCondition::CannotStart(_)))
     }
 

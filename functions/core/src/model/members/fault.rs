@@ -140,7 +140,7 @@ impl<'a> HealthSignals<'a> {
         })
     }
 
-    pub(super) fn is_on_running_node(self, volume: &Volume) -> bool {
+    pub(crate) fn is_on_running_node(self, volume: &Volume) -> bool {
         volume.is_attached() && self.attached_inactive_node(volume).is_none()
     }
 

@@ -1,6 +1,7 @@
 //! Builds `etcdctl` commands for a cluster's etcd version.
 
 use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::findings::EtcdId;
 use etcd_backup_contract::{links, text};
 
 use super::verdict::VerdictTag;
@@ -107,6 +108,10 @@ pub(crate) fn list_members() -> Shell {
 /// verdict tag is not used, because it may be forged or stale.
 pub(crate) fn remove_member(member: &Member) -> Shell {
     command(&["member", "remove", &format!("OLD_ID_OF_{member}")])
+}
+
+pub(crate) fn remove_member_id(id: EtcdId) -> Shell {
+    command(&["member", "remove", &String::from(id)])
 }
 
 pub(crate) fn disarm_alarms() -> Shell {

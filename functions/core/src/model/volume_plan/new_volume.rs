@@ -1,4 +1,4 @@
-//! Parameters for creating a volume from a snapshot.
+//! Parameters for creating a volume.
 
 use etcd_backup_contract::restore::VolumeSettings;
 
@@ -17,9 +17,9 @@ pub(crate) const RESTORE_TAG_KEYS: [&str; 4] = [
 /// The parameters of a `CreateVolume` call. They must be identical on every attempt for the same
 /// restore and member, or EC2 rejects the client token.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewVolume {
-    /// The source snapshot.
-    pub snapshot: SnapshotId,
+pub struct NewVolume<Source = SnapshotId> {
+    /// The source snapshot, or [`Blank`].
+    pub snapshot: Source,
     /// The availability zone to create the volume in.
     pub zone: Zone,
     /// The volume's type, size and performance settings.
@@ -30,7 +30,7 @@ pub struct NewVolume {
     pub client_token: String,
     /// The tags set at creation. Because of `Name` and `KubernetesCluster`, a kops run during the
     /// restore sees two volumes for the member and stops, instead of creating a blank volume. These
-    /// tags are not enough for protokube and etcd-manager to find the volume.
+    /// tags are not enough for protokube and etcd-manager to find the volume, unless it is blank.
     pub tags: Tags,
     /// The member's custom tags, such as cost allocation tags. They are also set at creation,
     /// because an organization policy may require that. Tags that IAM could confuse with kops tags,
@@ -41,7 +41,35 @@ pub struct NewVolume {
     pub required_tags: Tags,
 }
 
-impl NewVolume {
+/// The source of an empty volume. It is a separate type, so that no restore can create one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Blank;
+
+/// What a new volume is created from.
+pub trait VolumeSource: Clone {
+    /// Returns the snapshot, if there is one.
+    fn snapshot_id(&self) -> Option<&SnapshotId>;
+}
+
+impl VolumeSource for SnapshotId {
+    fn snapshot_id(&self) -> Option<&SnapshotId> {
+        Some(self)
+    }
+}
+
+impl VolumeSource for Blank {
+    fn snapshot_id(&self) -> Option<&SnapshotId> {
+        None
+    }
+}
+
+impl<Source: VolumeSource> NewVolume<Source> {
+    /// Returns whether the call has to ask for encryption, which a snapshot passes on by itself.
+    #[must_use]
+    pub fn requests_encryption(&self) -> bool {
+        self.kms_key.is_some() || (self.snapshot.snapshot_id().is_none() && self.settings.encrypted)
+    }
+
     /// Returns all tags to set at creation.
     #[must_use]
     pub fn all_tags(&self) -> Tags {

@@ -70,7 +70,8 @@ impl VolumeTemplate<'_> {
             etcd_cluster: self.etcd_cluster.clone(),
             member: source.member().clone(),
         };
-        let mut final_tags = member_tags(source, self.etcd_cluster);
+        let mut final_tags =
+            member_tags(source.volume_tags(), &member_ref, source.etcd_value.clone());
         let new = self.new_volume(source, &member_ref, &final_tags)?;
         final_tags.extend(self.generation.tags(self.etcd_cluster));
         let mut planned_volume = PlannedVolume {
@@ -196,14 +197,18 @@ fn volume_name(member_ref: &MemberRef) -> Result<String, Refusal> {
 
 /// Returns the tags that every kops version puts on the member's volume, plus those inherited from
 /// the old volume. The remaining tags depend on the [`KopsGeneration`].
-fn member_tags(source: &RestoreSource<'_>, etcd_cluster: &EtcdClusterId) -> Tags {
-    let mut member_tags = source.volume_tags();
+pub(crate) fn member_tags(old_tags: Tags, member_ref: &MemberRef, etcd_value: String) -> Tags {
+    let MemberRef {
+        etcd_cluster,
+        member,
+    } = member_ref;
+    let mut member_tags = old_tags;
     member_tags.retain(|key, _| is_inherited(key));
-    let name = etcd_cluster.volume_name(source.member().as_str());
+    let name = etcd_cluster.volume_name(member.as_str());
     member_tags.extend([
         (tags::NAME.to_owned(), name),
         (tags::CLUSTER.to_owned(), etcd_cluster.cluster.to_string()),
-        (etcd_cluster.etcd_key(), source.etcd_value.clone()),
+        (etcd_cluster.etcd_key(), etcd_value),
         (tags::ROLE_MASTER.to_owned(), tags::ROLE_VALUE.to_owned()),
     ]);
     member_tags

@@ -14,6 +14,7 @@ use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::survivor_rebuild::AncestryQuery;
 use crate::recover::observed::ObservedCluster;
+use crate::recover::replacement::ReplacementPlan;
 
 /// The cached subset of [`ObservedCluster`], where the fields are documented. A stack can be
 /// updated during an execution, so later versions must be able to deserialize this.
@@ -32,6 +33,9 @@ pub struct CachedReads {
     /// The recovery record's tags, cached because the next listing may not show the latest
     /// milestone yet.
     record: Option<RecordTags>,
+    /// The confirmed plan of a member replacement, which has no record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<ReplacementPlan>,
 }
 
 /// Serializable findings, including the fields that their public JSON omits.
@@ -43,6 +47,8 @@ struct CachedFindings {
     has_alarm: bool,
     snapshot_index: u64,
     layout: Option<Layout>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_learner: bool,
 }
 
 impl CachedReads {
@@ -85,6 +91,15 @@ impl CachedReads {
         }
     }
 
+    /// Adds the plan of a member replacement.
+    #[must_use]
+    pub fn with_replacement(self, plan: ReplacementPlan) -> Self {
+        Self {
+            replacement: Some(plan),
+            ..self
+        }
+    }
+
     /// Merges the cached state into a fresh observation.
     pub fn merge_into(self, observed: &mut ObservedCluster) {
         observed.findings = self
@@ -119,6 +134,7 @@ impl From<&Findings> for CachedFindings {
             has_alarm: findings.has_alarm,
             snapshot_index: findings.snapshot_index,
             layout: findings.layout,
+            has_learner: findings.has_learner,
         }
     }
 }
@@ -130,6 +146,7 @@ impl From<CachedFindings> for Findings {
             has_alarm: cached.has_alarm,
             snapshot_index: cached.snapshot_index,
             layout: cached.layout,
+            has_learner: cached.has_learner,
             ..cached.public
         }
     }

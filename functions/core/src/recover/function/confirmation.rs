@@ -11,6 +11,7 @@ use crate::model::recovery::record::RecoveryRecord;
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::observed::ObservedCluster;
 use crate::recover::proposal::outcome::RecoveryProposal;
+use crate::recover::replacement::ReplacementPlan;
 
 /// How long a plan stays valid.
 const MAX_PLAN_AGE: SignedDuration = SignedDuration::from_hours(1);
@@ -49,6 +50,20 @@ impl PlanConfirmation {
             digest: digest(&id, &flags, proposal, observed),
             id,
             flags,
+        }
+    }
+
+    /// Creates the confirmation for a member replacement.
+    #[must_use]
+    pub fn for_replacement(plan: &ReplacementPlan, flags: Recover, id: RestoreId) -> Self {
+        let mut digest = DigestBuilder::new();
+        digest.write_text(&id);
+        digest.write_text(&flags);
+        digest.write_text(&serde_json::json!(plan));
+        Self {
+            id,
+            flags,
+            digest: digest.finish(),
         }
     }
 

@@ -8,10 +8,11 @@ use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
 use crate::model::ec2::fields::with_field_name;
-use crate::model::ec2::ids::{Cluster, EtcdCluster};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::point::time_limit::parse_at;
 use crate::recover::proposal::request::{RecoveryRequest, parse_initialization_rate};
+use crate::recover::replacement::ReplacementRequest;
 
 /// The validated options of a `recover` event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -22,6 +23,8 @@ pub struct RecoverEventOptions {
     pub request: RecoveryRequest,
     /// Whether to skip checking etcd-manager's backup stores.
     pub skips_store_check: bool,
+    /// The member replacement to run instead of a recovery.
+    pub replacement: Option<ReplacementRequest>,
 }
 
 impl RecoverEventOptions {
@@ -68,6 +71,7 @@ impl RecoverEventOptions {
         check_undo(&request)?;
         Ok(Self {
             cluster,
+            replacement: parse_replacement(event, &request)?,
             request,
             skips_store_check,
         })
@@ -86,6 +90,10 @@ impl RecoverEventOptions {
         Recover {
             cluster: Some(cluster.to_string()),
             etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
+            replace_member: self
+                .replacement
+                .as_ref()
+                .map(|replacement| replacement.member.to_string()),
             at: request.at,
             initialization_rate: request.initialization_rate,
             replace: request.replace,
@@ -95,6 +103,44 @@ impl RecoverEventOptions {
             allow_launch_failures: request.allow_launch_failures,
         }
     }
+}
+
+fn parse_replacement(
+    event: &Event,
+    request: &RecoveryRequest,
+) -> Result<Option<ReplacementRequest>, Text> {
+    let Some(member) = &event.replace_member else {
+        return Ok(None);
+    };
+    let recovery_only = [
+        (field!(recover.at), request.at.is_some()),
+        (
+            field!(recover.initialization_rate),
+            request.initialization_rate.is_some(),
+        ),
+        (field!(recover.replace), request.replace),
+        (field!(recover.again), request.again),
+        (field!(recover.undo), request.undo),
+        (
+            field!(recover.skip_store_check),
+            event.skip_store_check == Some(true),
+        ),
+        (
+            field!(recover.allow_launch_failures),
+            request.allow_launch_failures,
+        ),
+    ];
+    if let Some((field, _)) = recovery_only.into_iter().find(|(_, is_given)| *is_given) {
+        return Err(field_error(
+            field,
+            text!["cannot be combined with ", field!(recover.replace_member)],
+        ));
+    }
+    Ok(Some(ReplacementRequest {
+        member: with_field_name(field!(recover.replace_member), Member::parse(member.trim()))?,
+        etcd_clusters: request.etcd_clusters.clone(),
+        dry_run: request.dry_run,
+    }))
 }
 
 fn check_undo(request: &RecoveryRequest) -> Result<(), Text> {

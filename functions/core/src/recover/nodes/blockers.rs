@@ -15,6 +15,8 @@ use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::{LaunchCapability, ScalingGroup};
 use crate::recover::action::AwsCall;
+use crate::recover::observed::ObservedCluster;
+use crate::recover::observed::instances::Instance;
 
 /// The Auto Scaling processes that a group needs to replace a terminated instance.
 const REPLACEMENT_PROCESSES: [&str; 4] = ["HealthCheck", "Launch", "ReplaceUnhealthy", "Terminate"];
@@ -30,7 +32,10 @@ impl ControlPlaneView<'_> {
             if let Some(reason) = self.check_foreign_attachment(volume) {
                 return Some(reason);
             }
-            if let Some(reason) = self.check_delete_on_termination(volume) {
+            if let Some(reason) = self
+                .alive_nodes()
+                .find_map(|node| check_delete_on_termination(node, volume))
+            {
                 return Some(reason);
             }
         }
@@ -49,28 +54,6 @@ impl ControlPlaneView<'_> {
         ])
     }
 
-    fn check_delete_on_termination(self, volume: &Volume) -> Option<Text> {
-        let id = &volume.id;
-        let (node, device) = self
-            .alive_nodes()
-            .find_map(|node| Some((&node.id, node.delete_on_termination.get(id)?)))?;
-        let mapping =
-            serde_json::json!([{"DeviceName": device, "Ebs": {"DeleteOnTermination": false}}])
-                .to_string();
-        let keep = [
-            "ec2",
-            "modify-instance-attribute",
-            "--instance-id",
-            node.as_str(),
-            "--block-device-mappings",
-            &mapping,
-        ];
-        Some(text![
-            "terminating {node} would delete {id}. To keep the volume: ",
-            Shell::new(Tool::Aws, keep)
-        ])
-    }
-
     /// Returns the reasons that new nodes would not start for one etcd cluster. `zones` lists each
     /// member's zone.
     pub(crate) fn start_blockers(self, zones: &[Zone]) -> Vec<Text> {
@@ -86,9 +69,8 @@ impl ControlPlaneView<'_> {
         }
         reasons.extend(self.check_node_capacity(zones));
         for group in self.groups() {
-            reasons.extend(check_suspended_processes(group));
+            reasons.extend(launch_blockers(self.observed, group));
             reasons.extend(check_warm_pool(group));
-            reasons.extend(self.check_launch_template(group));
         }
         reasons
     }
@@ -118,24 +100,6 @@ impl ControlPlaneView<'_> {
             .filter_map(|group| self.group_sizes(group))
             .map(|sizes| sizes.original.desired.max(1) as usize)
             .sum()
-    }
-
-    fn check_launch_template(self, group: &ScalingGroup) -> Option<Text> {
-        let name = &group.name;
-        match self.observed.launches.get(name)? {
-            LaunchCapability::Possible(_) => None,
-            LaunchCapability::TemplateMissing => Some(text![
-                "{name} cannot launch an instance: its launch template is gone. Recreate it with \
-                 kops, but only while every etcd member has its volume"
-            ]),
-            LaunchCapability::ImageMissing(image) => {
-                let image = printable::value(image);
-                Some(text![
-                    "{name} cannot launch an instance: its AMI {image} no longer exists. Set a \
-                     different AMI in its launch template"
-                ])
-            }
-        }
     }
 
     /// Describes each group that lacks a node because its launches fail, or may fail.
@@ -263,4 +227,53 @@ fn check_warm_pool(group: &ScalingGroup) -> Option<Text> {
          (the next kops update recreates it): ",
         Shell::new(Tool::Aws, delete)
     ])
+}
+
+/// Reports a volume that EC2 would delete together with the node.
+pub(crate) fn check_delete_on_termination(node: &Instance, volume: &Volume) -> Option<Text> {
+    let id = &volume.id;
+    let (node, device) = (&node.id, node.delete_on_termination.get(id)?);
+    let mapping =
+        serde_json::json!([{"DeviceName": device, "Ebs": {"DeleteOnTermination": false}}])
+            .to_string();
+    let keep = [
+        "ec2",
+        "modify-instance-attribute",
+        "--instance-id",
+        node.as_str(),
+        "--block-device-mappings",
+        &mapping,
+    ];
+    Some(text![
+        "terminating {node} would delete {id}. To keep the volume: ",
+        Shell::new(Tool::Aws, keep)
+    ])
+}
+
+/// Returns the reasons that the group would not replace a terminated instance.
+pub(crate) fn launch_blockers(
+    observed: &ObservedCluster,
+    group: &ScalingGroup,
+) -> impl Iterator<Item = Text> {
+    check_suspended_processes(group)
+        .into_iter()
+        .chain(check_launch_template(observed, group))
+}
+
+fn check_launch_template(observed: &ObservedCluster, group: &ScalingGroup) -> Option<Text> {
+    let name = &group.name;
+    match observed.launches.get(name)? {
+        LaunchCapability::Possible(_) => None,
+        LaunchCapability::TemplateMissing => Some(text![
+            "{name} cannot launch an instance: its launch template is gone. Recreate it with \
+             kops, but only while every etcd member has its volume"
+        ]),
+        LaunchCapability::ImageMissing(image) => {
+            let image = printable::value(image);
+            Some(text![
+                "{name} cannot launch an instance: its AMI {image} no longer exists. Set a \
+                 different AMI in its launch template"
+            ])
+        }
+    }
 }

@@ -7,4 +7,5 @@ mod control_plane;
 mod starting;
 mod stopping;
 
+pub(super) use blockers::{check_delete_on_termination, launch_blockers};
 pub(super) use control_plane::{ControlPlaneView, sizes_to_record};

@@ -23,7 +23,7 @@ mod risks;
 mod selection;
 mod target;
 mod targets;
-mod untagged;
+pub(super) mod untagged;
 
 // Final checks shared by all proposals.
 mod readiness;

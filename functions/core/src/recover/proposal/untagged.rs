@@ -15,6 +15,7 @@ use crate::model::members::data::latest_point_with_data;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::snapshot::backup_tags::decode_volume_tags;
+use crate::recover::observed::ObservedCluster;
 use crate::recover::points::PointCatalog;
 
 /// Returns a refusal for each member whose data volume still exists but has lost its tags.
@@ -30,7 +31,7 @@ pub(super) fn refusals(
         let has_data_volume = claiming.any(|volume| members.volumes_with_data.contains(&volume.id));
         if members.names().contains(member)
             && !has_data_volume
-            && let Some(refusal) = untagged_volume_refusal(points, snapshot)
+            && let Some(refusal) = untagged_volume_refusal(points.observed, snapshot)
             && !is_intentionally_untagged(points, members, snapshot)?
         {
             refusals.push(refusal);
@@ -79,11 +80,10 @@ fn is_intentionally_untagged(
 
 /// Returns a refusal if the snapshot's source volume still exists and has lost its tags without
 /// being retired. That volume has newer data than the snapshot.
-fn untagged_volume_refusal(
-    points: &PointCatalog<'_>,
+pub(in crate::recover) fn untagged_volume_refusal(
+    observed: &ObservedCluster,
     snapshot: &ManagedSnapshot,
 ) -> Option<Refusal> {
-    let observed = points.observed;
     let member_ref = &snapshot.member_ref;
     let volume = observed.volume(&snapshot.volume.id)?;
     if volume.is_retired()
@@ -104,7 +104,7 @@ fn untagged_volume_refusal(
         "{id} of {member_ref} is not lost: it has only lost its tags. If its data is bad, delete \
          it. Otherwise tag it again"
     ];
-    let live = observed.live_member_volumes(points.name());
+    let live = observed.live_member_volumes(&member_ref.etcd_cluster.name);
     if let Some(blank) = live
         .iter()
         .find(|live| live.member == member_ref.member.as_str())

@@ -29,6 +29,7 @@ pub fn empty_response(outcome: Outcome, cluster: &Cluster, direction: Way) -> Re
         id: None,
         began: None,
         ended: None,
+        replacement: None,
         loses_since: None,
         etcd_clusters: Vec::new(),
         groups: Vec::new(),

@@ -1,5 +1,7 @@
 //! Detects backup store contents that would make etcd-manager destroy the members' data.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{links, text};
@@ -18,14 +20,16 @@ pub(crate) fn refusals(observed: &ObservedCluster, record: &RecoveryRecord) -> V
     if protokube::runs_etcd(observed, record) {
         return Vec::new();
     }
-    let mut refusals = control_file_refusals(observed, record);
+    let mut refusals = control_file_refusals(observed, &observed.starting_etcd_clusters(record));
     refusals.extend(spec_refusals(observed, record));
     refusals
 }
 
 /// Returns the problems in each starting etcd cluster's store that do not depend on its data.
-fn control_file_refusals(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Refusal> {
-    let starting = observed.starting_etcd_clusters(record);
+pub(crate) fn control_file_refusals(
+    observed: &ObservedCluster,
+    starting: &BTreeSet<EtcdCluster>,
+) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     for (name, store) in observed
         .stores

@@ -5,5 +5,5 @@ mod checks;
 pub(super) mod protokube;
 mod versions;
 
-pub(super) use checks::refusals;
+pub(super) use checks::{control_file_refusals, refusals};
 pub(super) use versions::VersionChecker;

@@ -18,6 +18,7 @@ fn record_round_trips() {
 fn plan_digest(simulation: &mut RecoverySimulation, request: &RecoveryRequest) -> String {
     // The digest includes the flags as a command line, so set all of them.
     let flags = Recover {
+        replace_member: None,
         cluster: Some("k8s.example.com".to_owned()),
         etcd_cluster: Some("main".to_owned()),
         at: Some("2026-11-23T02:00:00Z".parse().unwrap()),

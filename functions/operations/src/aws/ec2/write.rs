@@ -11,7 +11,7 @@ use etcd_backup_core::backup::SlotSnapshot;
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags::Tags;
 use etcd_backup_core::model::inventory::new_snapshot::PlannedSnapshot;
-use etcd_backup_core::model::volume_plan::new_volume::NewVolume;
+use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, VolumeSource};
 
 use super::client::{Ec2Client, Permit};
 use super::convert;
@@ -146,7 +146,7 @@ impl Ec2Client {
     /// idempotent.
     pub async fn create_volume(
         &self,
-        new_volume: &NewVolume,
+        new_volume: &NewVolume<impl VolumeSource>,
         _permit: &Permit,
     ) -> Result<VolumeId, AwsError> {
         let response = self
@@ -162,7 +162,7 @@ impl Ec2Client {
     /// The volume matters more than its tags.
     pub async fn create_volume_with_tag_fallback(
         &self,
-        new_volume: &NewVolume,
+        new_volume: &NewVolume<impl VolumeSource>,
         permit: &Permit,
     ) -> Result<VolumeId, AwsError> {
         match self.create_volume(new_volume, permit).await {
@@ -180,7 +180,7 @@ impl Ec2Client {
     /// quotas.
     pub async fn dry_run_create_volume(
         &self,
-        new_volume: &NewVolume,
+        new_volume: &NewVolume<impl VolumeSource>,
         _permit: &Permit,
     ) -> Result<(), AwsError> {
         let result = self
@@ -191,7 +191,10 @@ impl Ec2Client {
         check_dry_run(result.map_err(|error| AwsError::from_sdk(CREATE_VOLUME, &error)))
     }
 
-    fn create_volume_request(&self, new_volume: &NewVolume) -> CreateVolumeFluentBuilder {
+    fn create_volume_request(
+        &self,
+        new_volume: &NewVolume<impl VolumeSource>,
+    ) -> CreateVolumeFluentBuilder {
         let settings = &new_volume.settings;
         let tags = Some(sdk_tags(&new_volume.all_tags()));
         let tags = TagSpecification::builder()
@@ -200,13 +203,13 @@ impl Ec2Client {
             .build();
         self.client
             .create_volume()
-            .snapshot_id(new_volume.snapshot.as_str())
+            .set_snapshot_id(new_volume.snapshot.snapshot_id().map(ToString::to_string))
             .availability_zone(new_volume.zone.as_str())
             .volume_type(VolumeType::from(settings.volume_type.as_str()))
             .size(saturating_i32(settings.size_gib))
             .set_iops(settings.iops.map(saturating_i32))
             .set_throughput(settings.throughput.map(saturating_i32))
-            .set_encrypted(new_volume.kms_key.as_ref().map(|_| true))
+            .set_encrypted(new_volume.requests_encryption().then_some(true))
             .set_kms_key_id(new_volume.kms_key.clone())
             .set_volume_initialization_rate(settings.initialization_rate.map(saturating_i32))
             .client_token(&new_volume.client_token)

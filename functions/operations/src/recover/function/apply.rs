@@ -2,7 +2,9 @@
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
-use etcd_backup_core::recover::{Outcome, RecoveryProposal, Response};
+use etcd_backup_core::model::restore_tags::id::RestoreId;
+use etcd_backup_core::recover::function::PlanConfirmation;
+use etcd_backup_core::recover::{Outcome, RecoveryProposal, Response, refused_response};
 
 use super::clients::RecoverService;
 use super::request::{ConfirmedRecovery, ExecutionCheckpoint, build_event};
@@ -35,11 +37,18 @@ impl RecoverService {
         confirmed: &ConfirmedRecovery,
         run: RunContext<'_>,
     ) -> Result<Response, RecoveryStartError> {
-        let direction = confirmed.args.request.direction();
         let mut recovery = self
             .new_recovery(&confirmed.cluster, &confirmed.args, run)
             .await;
 
+        if let Some(replacement) = confirmed.as_replacement() {
+            let PlanConfirmation { id, flags, .. } = &confirmed.confirmation;
+            if let Some(running) = self.find_running_execution(flags, None, run).await {
+                return running.map(as_started).map_err(RecoveryStartError::Failed);
+            }
+            let plan = recovery.confirm_replacement(replacement).await?;
+            return self.start_execution(confirmed, id.clone(), plan).await;
+        }
         let proposal = recovery.revalidate(confirmed).await;
         let recovery_id = match &proposal {
             Ok(proposal) => Some(proposal.record.id.clone()),
@@ -56,10 +65,20 @@ impl RecoverService {
         }
         let proposal = proposal?;
         recovery.check_auto_scaling_permissions(&proposal).await?;
+        self.start_execution(confirmed, proposal.record.id, proposal.response)
+            .await
+    }
 
+    /// Starts the execution that works on `recovery`, and turns the plan's response into its own.
+    async fn start_execution(
+        &self,
+        confirmed: &ConfirmedRecovery,
+        recovery: RestoreId,
+        plan: Response,
+    ) -> Result<Response, RecoveryStartError> {
         let name = confirmed.execution_name();
         let first = ExecutionCheckpoint {
-            recovery: proposal.record.id.clone(),
+            recovery,
             run_state: None,
             retry_state: RetryState::default(),
         };
@@ -75,7 +94,7 @@ impl RecoverService {
                 execution: Some(self.state_machine.execution(&name)),
                 unchecked: Vec::new(),
                 warnings: Vec::new(),
-                ..proposal.response
+                ..plan
             }),
             Err(error) if error.is_transient() => {
                 Err(RecoveryStartError::Failed(OperationError::external(text![
@@ -90,7 +109,12 @@ impl RecoverService {
                     error.message,
                     ". The CLI works without the state machine: `{command}`"
                 ];
-                Err(recovery.refuse(direction, Refusal::new(RefusalKind::NotPermitted, reason)))
+                let refusals = vec![Refusal::new(RefusalKind::NotPermitted, reason)];
+                Err(Response {
+                    replacement: plan.replacement,
+                    ..refused_response(&confirmed.cluster, plan.way, refusals)
+                }
+                .into())
             }
         }
     }

@@ -105,6 +105,13 @@ impl RecoverService {
         let observed = &recovery.observed;
         let execution = Some(self.state_machine.execution(name));
         let direction = confirmed.args.request.direction();
+        if let Some(replacement) = confirmed.as_replacement() {
+            let job = recovery.new_run_state(&step.recovery, direction).job;
+            return Ok(Response {
+                execution,
+                ..recovery.replacement_progress(replacement, &job, end_reason)
+            });
+        }
         let id = confirmed
             .confirmation
             .find_equivalent_recovery(observed)

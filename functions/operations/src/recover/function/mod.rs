@@ -7,6 +7,7 @@ mod clients;
 mod encoding;
 mod follow;
 mod plan;
+mod replacement;
 mod request;
 mod run;
 mod step;

@@ -40,6 +40,15 @@ impl RecoverService {
             None => self.infer_cluster(args, run).await?,
         };
         let direction = args.request.direction();
+        // Look for a running replacement first, because a plan's snapshots would delay its checks.
+        if args.replacement.is_some()
+            && !args.request.dry_run
+            && let Some(running) = self
+                .find_running_execution(&args.flags(&cluster), None, run)
+                .await
+        {
+            return running;
+        }
         let mut recovery = self.new_recovery(&cluster, args, run).await;
         let planned = timeout_at(
             run.deadline.stop_starting,
@@ -59,6 +68,9 @@ impl RecoverService {
                 vec![timeout_refusal(&args.flags(&cluster))],
             ),
         };
+        if args.replacement.is_some() {
+            return Ok(response);
+        }
         if !args.request.dry_run {
             let flags = args.flags(&cluster);
             if let Some(running) = self
@@ -138,6 +150,9 @@ impl RecoveryRunner<'_> {
         run: RunContext<'_>,
     ) -> Result<Response, RecoveryStartError> {
         let flags = args.flags(&self.observed.cluster);
+        if let Some(request) = &args.replacement {
+            return Box::pin(self.offer_replacement(request, flags, run)).await;
+        }
         let limit = SurvivorReadLimit::Lambda(&flags);
         let mut proposal = self.propose(&args.request, limit).await?;
         if args.request.dry_run {

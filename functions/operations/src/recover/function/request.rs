@@ -105,10 +105,21 @@ impl ConfirmedRecovery {
                 .to_owned(),
         };
         args.request.id = Some(confirmation.id.clone());
-        let cached_reads = require_field(
+        let cached_reads: CachedReads = require_field(
             field!(recover.known),
             event.known.as_deref().and_then(decode_token),
         )?;
+        // A replacement's plan is not rebuilt, so check here that it is the one that was shown.
+        if args.replacement.is_some() || cached_reads.replacement.is_some() {
+            let is_confirmed = |plan: &&_| {
+                let PlanConfirmation { id, flags, .. } = confirmation.clone();
+                PlanConfirmation::for_replacement(plan, flags, id) == confirmation
+            };
+            require_field(
+                field!(recover.plan),
+                cached_reads.replacement.as_ref().filter(is_confirmed),
+            )?;
+        }
         Ok(Self {
             cluster,
             args,

@@ -27,6 +27,9 @@ impl RecoverService {
         step: ExecutionCheckpoint,
         run: RunContext<'_>,
     ) -> Result<Response, OperationError> {
+        if let Some(replacement) = confirmed.as_replacement() {
+            return Box::pin(self.replacement_step(replacement, step, run)).await;
+        }
         let name = confirmed.execution_name();
         let direction = confirmed.args.request.direction();
         let mut recovery = self
@@ -86,7 +89,7 @@ impl RecoverService {
 
     /// Waits until the execution is aborted. Ignores errors, so that a Step Functions outage does
     /// not stop a recovery.
-    async fn wait_for_abort(&self, name: &str) {
+    pub(super) async fn wait_for_abort(&self, name: &str) {
         loop {
             if let Ok(details) = self.state_machine.describe(name).await
                 && matches!(details.state, SfnExecutionState::Aborted)

@@ -171,7 +171,7 @@ impl RecoveryFlow<'_> {
         Ok(proposal)
     }
 
-    async fn unknown_cluster_error(&self) -> RecoveryStartError {
+    pub(super) async fn unknown_cluster_error(&self) -> RecoveryStartError {
         let event = restore::Event {
             cluster: Some(self.recovery.observed.cluster.to_string()),
             ..restore::Event::default()

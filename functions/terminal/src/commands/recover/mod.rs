@@ -3,12 +3,13 @@
 mod confirmation;
 mod prompt;
 mod remote;
+mod replacement;
 mod screen;
 
 use clap::Args;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
-use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use etcd_backup_core::recover::{self, RecoveryRequest, Response, parse_initialization_rate};
 use etcd_backup_etcd::etcd_manager::StoreTemplate;
 use etcd_backup_operations::OperationError;
@@ -48,6 +49,7 @@ This requires the Recover=on stack parameter.
 
 Examples:
   etcd-backup recover                       # The volumes are lost
+  etcd-backup recover --replace-member b    # One member is lost
   etcd-backup recover --replace --at 19:00  # Roll etcd back
   etcd-backup recover --undo                # The recovery was a mistake")]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
@@ -70,6 +72,13 @@ pub(crate) struct RecoverCommand {
     /// quorum. The replaced volumes are kept, so that you can undo the recovery.
     #[arg(long)]
     replace: bool,
+    /// Replaces one lost member with a blank one, while etcd has quorum
+    ///
+    /// This terminates only that member's node, loses no data, and cannot be undone.
+    #[arg(long, value_name = "MEMBER", value_parser = trimmed(Member::parse))]
+    #[arg(conflicts_with_all = ["at", "replace", "initialization_rate", "again", "undo"])]
+    #[arg(conflicts_with_all = ["skip_store_check", "allow_launch_failures"])]
+    replace_member: Option<Member>,
     /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300 MiB/s.
     /// AWS charges a fee for it. A recovery that has already started keeps its original rate
     #[arg(long, value_name = "MIB/S", value_parser = trimmed(parse_initialization_rate), hide_short_help = true)]
@@ -145,6 +154,9 @@ impl RecoverCommand {
     async fn run_locally(&self, session: &mut CliSession) -> Result<Response, OperationError> {
         let flow = run_until_ctrl_c(Box::pin(self.prepare(session))).await;
         let flow = flow.ok_or_else(interrupted_read_error)??;
+        if let Some(member) = &self.replace_member {
+            return Box::pin(flow.replace_member(member, self.confirmation_mode())).await;
+        }
         Box::pin(flow.run(self.confirmation_mode())).await
     }
 
@@ -209,6 +221,7 @@ impl RecoverCommand {
         let mut flags = recover::Recover {
             cluster: self.cluster.as_ref().map(ToString::to_string),
             etcd_cluster: None,
+            replace_member: self.replace_member.as_ref().map(ToString::to_string),
             at: None,
             initialization_rate: self.initialization_rate,
             replace: self.replace,

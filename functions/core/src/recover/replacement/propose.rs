@@ -1,0 +1,224 @@
+//! Plans a replacement. Planning creates nothing except temporary snapshots.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_contract::advice::{Remedy, field_error, join};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::findings::Layout;
+use etcd_backup_contract::{field, text};
+use jiff::Timestamp;
+
+use super::checks::{
+    check_no_restore, check_stores, check_zones, not_replaceable, protokube_refusal,
+};
+use super::evidence::{Check, Evidence, Sampler};
+use super::loss::MemberHistory;
+use super::plan::{ReplacementPlan, ReplacementRequest, member_ref};
+use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
+use crate::model::raft::verdict::common_layout;
+use crate::model::snapshot::Snapshot;
+use crate::recover::action::{AwsCall, NextAction, RecoveryAction, RecoveryPhase, StepStatus};
+use crate::recover::observed::{ObservedCluster, RecoverySettings};
+use crate::recover::points::MAIN;
+use crate::recover::temp_snapshots;
+
+/// Runs the checks that need no temporary snapshots.
+pub fn check_cluster(
+    observed: &ObservedCluster,
+    request: &ReplacementRequest,
+) -> Result<(), Refusal> {
+    check_no_restore(observed)?;
+    let (cluster, member) = (&observed.cluster, &request.member);
+    let live = observed.live_etcd_clusters();
+    if !live.iter().any(|name| name.as_str() == MAIN) {
+        let message = text!["{MAIN} of {cluster} has no volumes, so there is no quorum to join"];
+        return Err(Refusal::new(RefusalKind::QuorumAtRisk, message));
+    }
+    if let Some(unknown) = request.etcd_clusters.difference(&live).next() {
+        let reason = format!("`{unknown}` has no volumes; specify one of {}", join(&live));
+        return Err(Refusal::invalid(field_error(
+            field!(recover.etcd_cluster),
+            reason,
+        )));
+    }
+    if candidates(observed, request).is_empty() {
+        let members: BTreeSet<Member> = live
+            .iter()
+            .flat_map(|name| observed.member_list(name).members)
+            .collect();
+        let reason = format!(
+            "there is no member `{member}`; {cluster} has {}",
+            join(members)
+        );
+        return Err(Refusal::invalid(field_error(
+            field!(recover.replace_member),
+            reason,
+        )));
+    }
+    check_zones(observed)?;
+    // Without etcd-manager there is no store, so the store's refusal would mislead.
+    let managed = observed.snapshots.iter().filter_map(Snapshot::to_managed);
+    let last_verified = managed
+        .filter(|snapshot| snapshot.position().is_some())
+        .max_by_key(|snapshot| snapshot.started);
+    if common_layout(last_verified.map(|snapshot| snapshot.verification_for_display()))
+        == Some(Layout::Protokube)
+    {
+        return Err(protokube_refusal());
+    }
+    check_stores(observed)
+}
+
+/// Returns the requested etcd clusters that have this member.
+fn candidates(observed: &ObservedCluster, request: &ReplacementRequest) -> BTreeSet<EtcdCluster> {
+    let mut names = observed.live_etcd_clusters();
+    names.retain(|name| {
+        let is_requested = request.etcd_clusters.is_empty() || request.etcd_clusters.contains(name);
+        is_requested && observed.member_list(name).members.contains(&request.member)
+    });
+    names
+}
+
+/// Decides the next action in taking and reading the snapshots that [`propose`] needs.
+#[must_use]
+pub fn next_planning_action(
+    observed: &ObservedCluster,
+    request: &ReplacementRequest,
+    settings: &RecoverySettings,
+    now: Timestamp,
+) -> NextAction {
+    NextAction {
+        phase: RecoveryPhase::InspectMembers,
+        action: gather_evidence(observed, request, settings, now)
+            .err()
+            .unwrap_or(RecoveryAction::Done),
+    }
+}
+
+fn gather_evidence<'a>(
+    observed: &'a ObservedCluster,
+    request: &'a ReplacementRequest,
+    settings: &'a RecoverySettings,
+    now: Timestamp,
+) -> StepStatus<Evidence<'a>> {
+    let names = observed.live_etcd_clusters();
+    let sampler = Sampler {
+        observed,
+        settings,
+        member: &request.member,
+        check: Check::Plan,
+        volumes: names
+            .iter()
+            .flat_map(|name| observed.member_volumes(name))
+            .collect(),
+        now,
+    };
+    let evidence = sampler.evidence()?;
+    for name in candidates(observed, request) {
+        let history = MemberHistory::new(observed, member_ref(observed, &name, &request.member));
+        temp_snapshots::read(observed, history.backups_to_read())?;
+    }
+    Ok(evidence)
+}
+
+/// Plans the replacement. Also returns the calls with which to check that AWS permits it.
+pub fn propose(
+    observed: &ObservedCluster,
+    request: &ReplacementRequest,
+    settings: &RecoverySettings,
+    now: Timestamp,
+) -> Result<(ReplacementPlan, Vec<AwsCall>), Refusal> {
+    check_cluster(observed, request)?;
+    let evidence = if request.dry_run {
+        None
+    } else {
+        Some(
+            gather_evidence(observed, request, settings, now).map_err(|_| {
+                let message = text![
+                    "volumes or temporary snapshots changed during planning; ",
+                    Remedy::again()
+                ];
+                Refusal::new(RefusalKind::PlanChanged, message)
+            })?,
+        )
+    };
+
+    let member = &request.member;
+    let mut lost = BTreeMap::new();
+    for name in candidates(observed, request) {
+        let history = MemberHistory::new(observed, member_ref(observed, &name, member));
+        if let Some(loss) = history.find_loss(evidence.as_ref(), now)? {
+            lost.insert(name, loss);
+        }
+    }
+    if lost.is_empty() {
+        let message = text![
+            "member {member} is not lost: it has its volumes, and etcd either runs on them or can start from them"
+        ];
+        return Err(Refusal::new(RefusalKind::NothingLost, message));
+    }
+    let mut peers = BTreeMap::new();
+    for name in observed.live_etcd_clusters() {
+        let volumes = peer_volumes(observed, &name, lost.contains_key(&name).then_some(member))?;
+        peers.insert(name, volumes);
+    }
+    let mut plan = ReplacementPlan {
+        member: member.clone(),
+        lost,
+        node: None,
+        peers,
+    };
+    plan.node = plan.find_node(observed)?;
+    if plan.node_to_terminate(observed).is_none() {
+        plan.node = None;
+    }
+    plan.check_node(observed)?;
+
+    let mut calls = plan.creations(observed, settings)?;
+    calls.extend(
+        plan.retirements(observed, now)?
+            .into_iter()
+            .map(AwsCall::Retag),
+    );
+    calls.extend(plan.node.clone().map(AwsCall::Terminate));
+    if let Some(evidence) = &evidence {
+        plan.check_etcd(observed, evidence)?;
+        // Without calls, the plan only waits for a member that may already be joining.
+        if !calls.is_empty() {
+            plan.check_membership(observed, evidence)?;
+        }
+    }
+    Ok((plan, calls))
+}
+
+/// Returns the etcd cluster's usable volumes, apart from those of the `lost` member. If there is
+/// such a member, every other one must have exactly one.
+fn peer_volumes(
+    observed: &ObservedCluster,
+    name: &EtcdCluster,
+    lost: Option<&Member>,
+) -> Result<BTreeSet<VolumeId>, Refusal> {
+    let mut list = observed.member_list(name);
+    list.volumes
+        .retain(|(member, volume)| Some(member) != lost && volume.state.can_be_snapshotted());
+    if let Some(lost) = lost {
+        for other in list.members.iter().filter(|other| *other != lost) {
+            let count = list
+                .volumes
+                .iter()
+                .filter(|(member, _)| member == other)
+                .count();
+            if count != 1 {
+                return Err(not_replaceable(text![
+                    "member {other} of {name} has {count} usable volumes, and etcd-manager replaces \
+                     a member only if all others are intact"
+                ]));
+            }
+        }
+    }
+    Ok(list
+        .volumes
+        .iter()
+        .map(|(_, volume)| volume.id.clone())
+        .collect())
+}

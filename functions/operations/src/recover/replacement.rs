@@ -1,0 +1,214 @@
+//! Plans and runs a member replacement, with a recovery's reconciliation loop.
+
+use std::cell::Cell;
+
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
+use etcd_backup_core::recover::replacement::{
+    self, Ending, ReplacementPlan, ReplacementRequest, SnapshotCleanup,
+};
+use etcd_backup_core::recover::{
+    ObservedCluster, Outcome, RecoveryAction, RecoveryJob, RecoverySettings, Response, Way,
+};
+use tokio::time::Instant;
+
+use super::error::{RecoveryInterruption, RecoveryStartError};
+use super::lifecycle::CredentialsExpired;
+use super::propose::not_permitted_refusal;
+use super::recovery::RecoveryRunner;
+use super::retry::retry_on_timeout;
+use crate::aws::error::{AwsError, AwsErrorKind};
+
+impl RecoveryRunner<'_> {
+    /// Plans a replacement, and returns it with the response that shows it. Responds with `waiting`
+    /// if its temporary snapshots are not ready by `until`.
+    pub async fn propose_replacement(
+        &mut self,
+        request: &ReplacementRequest,
+        until: Option<Instant>,
+    ) -> Result<(ReplacementPlan, Response), RecoveryStartError> {
+        let mut planned = Box::pin(self.plan_replacement(request, until)).await;
+        let is_waiting = matches!(&planned, Err(RecoveryStartError::EarlyResponse(response)) if response.outcome == Outcome::Waiting);
+        if !is_waiting && !request.dry_run {
+            self.clean_up_replacement(SnapshotCleanup::Plan(&request.member))
+                .await;
+        }
+        let warnings = &mut self.retry_state.warnings;
+        match &mut planned {
+            Ok((_, response)) => response.warnings.append(warnings),
+            Err(RecoveryStartError::EarlyResponse(response)) => response.warnings.append(warnings),
+            Err(RecoveryStartError::Failed(_)) => {}
+        }
+        planned
+    }
+
+    async fn plan_replacement(
+        &mut self,
+        request: &ReplacementRequest,
+        until: Option<Instant>,
+    ) -> Result<(ReplacementPlan, Response), RecoveryStartError> {
+        self.observe_for_replacement(request).await?;
+        replacement::check_cluster(&self.observed, request)
+            .map_err(|refusal| self.refuse_replacement(request, refusal))?;
+        if !request.dry_run {
+            let before = self.observed.volumes.clone();
+            self.inspect_members(request, until).await?;
+            // The loop lists only tagged volumes, but one that has lost its tags matters too.
+            let listed = &self.observed.volumes;
+            let unlisted = before
+                .iter()
+                .map(|volume| &volume.id)
+                .filter(|id| listed.iter().all(|volume| volume.id != **id));
+            let untagged = self.ec2.volumes_by_id(unlisted).await;
+            let untagged = untagged.map_err(|error| self.replacement_error(request, error))?;
+            self.observed.volumes.extend(untagged);
+        }
+        let (plan, calls) =
+            replacement::propose(&self.observed, request, &self.settings, self.ec2.now())
+                .map_err(|refusal| self.refuse_replacement(request, refusal))?;
+        retry_on_timeout(self.sink, async || self.dry_run_all(&calls).await)
+            .await
+            .map_err(|error| self.replacement_error(request, error))?;
+        let response = replacement::plan_response(&self.observed, request, &plan);
+        Ok((plan, response))
+    }
+
+    async fn inspect_members(
+        &mut self,
+        request: &ReplacementRequest,
+        until: Option<Instant>,
+    ) -> Result<(), RecoveryStartError> {
+        let is_pending = Cell::new(false);
+        let decide =
+            |observed: &ObservedCluster, _: &RecoveryJob, settings: &RecoverySettings, now| {
+                let mut next = replacement::next_planning_action(observed, request, settings, now);
+                if until.is_some_and(|until| Instant::now() >= until)
+                    && let RecoveryAction::Wait { reason, .. } = next.action
+                {
+                    is_pending.set(true);
+                    next.action = RecoveryAction::Stop {
+                        reason,
+                        temp_snapshots: Vec::new(),
+                    };
+                }
+                next
+            };
+        let mut job = self.new_run_state(&self.generate_id(), Way::Forward).job;
+        let Err(interruption) = Box::pin(self.reconcile(&decide, &mut job, &drop)).await else {
+            return Ok(());
+        };
+        let reason = interruption.into_text();
+        let ending = if is_pending.get() {
+            Ending::Waiting(reason)
+        } else {
+            let message = text!["the members could not be inspected: ", reason];
+            Ending::Refused(Refusal::new(RefusalKind::SnapshotNotCompleted, message))
+        };
+        Err(replacement::response(&self.observed, request, ending).into())
+    }
+
+    /// Checks that a confirmed plan still applies. The run repeats the checks that need snapshots.
+    pub async fn revalidate_replacement(
+        &mut self,
+        request: &ReplacementRequest,
+        plan: &ReplacementPlan,
+    ) -> Result<(), RecoveryStartError> {
+        self.observe_for_replacement(request).await?;
+        replacement::check_cluster(&self.observed, request)
+            .and_then(|()| plan.check_unchanged(&self.observed))
+            .map_err(|refusal| self.refuse_replacement(request, refusal))
+    }
+
+    /// Runs a confirmed replacement until the member has joined, or the run stops or is interrupted.
+    pub async fn replace_member(
+        &mut self,
+        request: &ReplacementRequest,
+        plan: &ReplacementPlan,
+        interruption: impl Future,
+    ) -> Response {
+        let mut job = self.new_run_state(&self.generate_id(), Way::Forward).job;
+        let reason = tokio::select! {
+            result = Box::pin(self.run_replacement(request, plan, &mut job)) => match result {
+                Ok(response) => return response,
+                Err(CredentialsExpired(reason)) => reason,
+            },
+            _ = interruption => "you interrupted it".into(),
+        };
+        replacement::response(&self.observed, request, Ending::Stopped(plan, reason))
+    }
+
+    pub(super) async fn run_replacement(
+        &mut self,
+        request: &ReplacementRequest,
+        plan: &ReplacementPlan,
+        job: &mut RecoveryJob,
+    ) -> Result<Response, CredentialsExpired> {
+        let decide =
+            |observed: &ObservedCluster, job: &RecoveryJob, settings: &RecoverySettings, now| {
+                replacement::next_action(plan, observed, job, settings, now)
+            };
+        let ending = match self.reconcile(&decide, job, &drop).await {
+            Ok(()) => Ending::Joined(plan),
+            Err(RecoveryInterruption::CredentialsExpired(reason)) => {
+                return Err(CredentialsExpired(reason));
+            }
+            Err(interruption) => Ending::Stopped(plan, interruption.into_text()),
+        };
+        Ok(self.end_replacement(request, job, ending).await)
+    }
+
+    /// Deletes the run's temporary snapshots, and builds its last response.
+    pub(super) async fn end_replacement(
+        &mut self,
+        request: &ReplacementRequest,
+        job: &RecoveryJob,
+        ending: Ending<'_>,
+    ) -> Response {
+        let cleanup = match ending {
+            Ending::Joined(_) => SnapshotCleanup::Member(&request.member),
+            _ => SnapshotCleanup::Run(&request.member, &job.id),
+        };
+        self.clean_up_replacement(cleanup).await;
+        let mut response = replacement::response(&self.observed, request, ending);
+        response.id = Some(job.id.to_string());
+        response.warnings.append(&mut self.retry_state.warnings);
+        response
+    }
+
+    async fn clean_up_replacement(&mut self, cleanup: SnapshotCleanup<'_>) {
+        let mut snapshots = replacement::temp_snapshots(&self.observed, cleanup, self.ec2.now());
+        // A stale listing may miss some that this run has created.
+        snapshots.append(&mut self.retry_state.temp_snapshots);
+        snapshots.sort();
+        snapshots.dedup();
+        self.delete_temp_snapshots(&snapshots).await;
+    }
+
+    async fn observe_for_replacement(
+        &mut self,
+        request: &ReplacementRequest,
+    ) -> Result<(), RecoveryStartError> {
+        let observed = self.observe().await;
+        observed.map_err(|error| self.replacement_error(request, error))
+    }
+
+    fn replacement_error(
+        &self,
+        request: &ReplacementRequest,
+        error: AwsError,
+    ) -> RecoveryStartError {
+        if error.is_transient() || error.kind == AwsErrorKind::CredentialsExpired {
+            return self.preflight_error(Way::Forward, error, None);
+        }
+        self.refuse_replacement(request, not_permitted_refusal(error))
+    }
+
+    /// Builds the result for a replacement that is refused before it starts.
+    pub fn refuse_replacement(
+        &self,
+        request: &ReplacementRequest,
+        refusal: Refusal,
+    ) -> RecoveryStartError {
+        replacement::response(&self.observed, request, Ending::Refused(refusal)).into()
+    }
+}
