@@ -148,8 +148,8 @@ Parameters:
     AllowedValues: ["on", "off"]
     Description: >-
       "on" deploys the "recover" Lambda function and a Step Functions state machine that drives it. After you confirm
-      the plan, they stop the control-plane nodes, restore etcd, and start new nodes. Anyone who can invoke the function
-      or start the state machine can do this. If you use etcd-manager, also set Store.
+      the plan, they replace a lost member, or stop the control-plane nodes, restore etcd, and start new nodes. Anyone
+      who can invoke the function or start the state machine can do this. If you use etcd-manager, also set Store.
   Store:
     Type: String
     Default: ""
@@ -1136,6 +1136,9 @@ Outputs:
   RecoverPolicyArn:
     Description: The IAM policy that "etcd-backup recover" requires. Attach it to your on-call role
     Value: !GetAtt Roles.Outputs.RecoverPolicyArn
+  ReplaceMemberPolicyArn:
+    Description: The additional IAM policy that "etcd-backup recover --replace-member" requires. Attach it to the same role
+    Value: !GetAtt Roles.Outputs.ReplaceMemberPolicyArn
   RestoreRoleArn:
     Description: >-
       The IAM role of the restore function. If the policy of a key in KmsKeyArns does not delegate access to IAM, allow

@@ -57,7 +57,7 @@ Resources:
               - {ErrorEquals: [Sandbox.Timedout, States.Timeout], MaxAttempts: 1}
               # The delays add up to 20 minutes.
               - {ErrorEquals: [States.ALL], IntervalSeconds: 2, BackoffRate: 2, MaxDelaySeconds: 60, MaxAttempts: 24}
-            Catch: [{ErrorEquals: [States.ALL], ResultPath: $.error, Next: Give up}]
+            Catch: [{ErrorEquals: [States.ALL], ResultPath: $.error, Next: "Is it a replacement?"}]
             Next: Is it still running?
 
           Is it still running?:
@@ -67,7 +67,28 @@ Resources:
 
           Take the next event: {Type: Pass, InputPath: $.response.then, Next: Work}
 
-          # The function has failed, so this state composes the email. States.Format allows no apostrophe in its text.
+          # The function has failed, so these states compose the email. States.Format allows no apostrophe in its text.
+          Is it a replacement?:
+            Type: Choice
+            Choices: [{Variable: $.replace_member, IsPresent: true, Next: Give up the replacement}]
+            Default: Give up
+
+          Give up the replacement:
+            Type: Pass
+            Parameters:
+              error.$: $.error
+              response:
+                mail:
+                  subject: The replacement of an etcd member has stopped
+                  message.$: !Sub >-
+                    States.Format('The replacement of member {} of {} stopped because the ${Prefix}-recover function
+                    keeps failing or cannot start. At most one node was terminated, and its Auto Scaling group launches
+                    another. Dashboard: ${Dashboard} Find the error in Step Functions execution {} and fix the cause.
+                    Then replace the member again, which skips the finished steps. For the command-line tool and the
+                    manual steps, see ${Docs}docs/repairs.md#one-of-three-members-is-lost', $.replace_member, $.cluster,
+                    $$.Execution.Id)
+            Next: Send the mail
+
           Give up:
             Type: Pass
             Parameters:
@@ -140,13 +161,15 @@ Resources:
           Arn: !Ref TopicArn
           RoleArn: !GetAtt RecoverCutShortRole.Arn
           DeadLetterConfig: {Arn: !Ref FailuresArn}
+          # The event has the execution's input only as a string, so one text covers recoveries and replacements.
           InputTransformer:
             InputPathsMap: {execution: $.detail.executionArn, status: $.detail.status}
             InputTemplate: !Sub |-
-              "An etcd recovery was interrupted (<status>). The control-plane nodes may be stopped, and will not restart until you act."
+              "An etcd recovery was interrupted (<status>). Unless it was replacing one member, the control-plane nodes may be stopped, and will not restart until you act."
               "Open the dashboard at ${Dashboard} to continue or undo the recovery."
               "The nodes are stopped if the EC2 console shows a desired capacity of 0 for their Auto Scaling groups."
               "The input of Step Functions execution <execution> names the cluster and says whether it was an undo. If it was, choose undo again. See ${Docs}docs/recover.md#if-it-stops for details and the command-line alternative."
+              "If the input has replace_member, at most one node was terminated, and there is nothing to undo. To continue, replace that member again."
 
   # These two roles do not share the function roles' path, so the service control policy does not trust them.
   RecoverStateMachineRole:

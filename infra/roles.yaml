@@ -333,7 +333,7 @@ Resources:
     Properties:
       Path: /etcd-volume-backup/
       Description: Lets the function recover stop and start the control-plane nodes of kops clusters, and restore their etcd
-      ManagedPolicyArns: [!Ref EveryFunction, !Ref RecoverPolicy]
+      ManagedPolicyArns: [!Ref EveryFunction, !Ref RecoverPolicy, !Ref ReplaceMemberPolicy]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
@@ -851,9 +851,31 @@ Resources:
                     - {Region: !Select [3, !Split [":", !Sub "${StoreKmsKeyArn}:::"]]}
             - !Ref AWS::NoValue
 
+  # What replace_member needs in addition to RecoverPolicy, which has no room left when KmsKeyArns is long.
+  ReplaceMemberPolicy:
+    Type: AWS::IAM::ManagedPolicy
+    Properties:
+      Description: Lets etcd-backup recover create a blank volume for a lost etcd member
+      PolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          # Nodes attach this volume at once, so it must have no source snapshot. This tool's tags would make it pass
+          # for a restored or retired volume. IAM cannot tell whether the member is lost, so the code checks that.
+          - Sid: CreateBlankEtcdVolumes
+            Effect: Allow
+            Action: ec2:CreateVolume
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+            Condition:
+              "Null": {ec2:ParentSnapshot: "true"}
+              StringLike: {aws:RequestTag/KubernetesCluster: !Ref Clusters}
+              ForAnyValue:StringLike: {aws:TagKeys: k8s.io/etcd/*}
+              ForAllValues:StringNotLike: {aws:TagKeys: etcd-backup/*}
+
 Outputs:
   RecoverPolicyArn:
     Value: !Ref RecoverPolicy
+  ReplaceMemberPolicyArn:
+    Value: !Ref ReplaceMemberPolicy
   BackupRoleArn:
     Value: !GetAtt BackupRole.Arn
   PlanRoleArn:

@@ -33,7 +33,7 @@ Resources:
         Version: "2012-10-17"
         Statement:
           # IAM also checks tags in a create call as ec2:CreateTags. The create calls are listed too, so that each is
-          # denied independently.
+          # denied independently. A member's blank volume has none of these tags, so kops can create one too.
           - Sid: WriteMarks
             Effect: Deny
             Action:
@@ -67,7 +67,7 @@ Resources:
             Condition:
               "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
-          # A temporary snapshot taken by `recover` is not a recovery point, but contains the same secrets.
+          # A temporary snapshot of a recovery or member replacement is not a recovery point, but contains the same secrets.
           - Sid: TouchProbes
             Effect: Deny
             Action: [ebs:*, ec2:*]

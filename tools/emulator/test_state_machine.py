@@ -37,6 +37,7 @@ class StateMachine(EmulatorTestCase):
         """The cases share one stack, because a deploy takes longer than all of them."""
         self.stack.functions.delete_function(FunctionName=self.outputs["RecoverFunctionName"])
         self.check_missing_function_fails()
+        self.check_failed_replacement_names_member()
 
         self.deploy_scripted_function()
         self.check_retries_until_finished()
@@ -53,6 +54,11 @@ class StateMachine(EmulatorTestCase):
         self.assertEqual((execution["status"], execution["error"]), ("FAILED", "FunctionFailed"))
         self.assertEqual(json.loads(execution["cause"])["Error"], "Lambda.ResourceNotFoundException")
         self.assert_next_email_contains(CLUSTER, execution["executionArn"], self.outputs["DashboardUrl"])
+
+    def check_failed_replacement_names_member(self) -> None:
+        execution = self.execute(replace_member="etcd-b")
+        self.assertEqual((execution["status"], execution["error"]), ("FAILED", "FunctionFailed"))
+        self.assert_next_email_contains("etcd-b", CLUSTER, execution["executionArn"], self.outputs["DashboardUrl"])
 
     def check_retries_until_finished(self) -> None:
         has_failed = self.folder / "has-failed"

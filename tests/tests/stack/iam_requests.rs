@@ -37,7 +37,7 @@ pub(crate) fn requests_for_call(
             &resource_tags("SnapshotId"),
             &TagMap::new(),
         )],
-        "CreateVolume" => create_volume_requests(call, &resource_tags("SnapshotId")),
+        "CreateVolume" => create_volume_requests(call, &lookup_tags),
         action @ ("CreateTags" | "DeleteTags") => {
             let is_snapshot = call
                 .param("ResourceId.1")
@@ -146,29 +146,32 @@ fn create_snapshot_requests(volume_tags: &TagMap, request_tags: &TagMap) -> Vec<
     ]
 }
 
-/// Returns the IAM requests for a `CreateVolume` call from a snapshot with the given tags.
-fn create_volume_requests(call: &RecordedCall, snapshot_tags: &TagMap) -> Vec<IamRequest> {
+/// Returns the IAM requests for a `CreateVolume` call, with or without a source snapshot.
+fn create_volume_requests(
+    call: &RecordedCall,
+    lookup_tags: impl Fn(&str) -> TagMap,
+) -> Vec<IamRequest> {
     let request_tags = call.tags();
-    let volume = iam_request(
-        VOLUME_ARN,
-        "ec2:CreateVolume",
-        &TagMap::new(),
-        &request_tags,
+    let volume = blank_volume_request(&request_tags);
+    let tagging = with_condition(
+        iam_request(VOLUME_ARN, "ec2:CreateTags", &TagMap::new(), &request_tags),
+        "ec2:CreateAction",
+        "CreateVolume",
     );
-    let parent = call
-        .param("SnapshotId")
-        .map(|id| format!("arn:aws:ec2:eu-central-1::snapshot/{id}"));
+    let Some(snapshot) = call.param("SnapshotId") else {
+        return vec![volume, tagging];
+    };
+    let parent = format!("arn:aws:ec2:eu-central-1::snapshot/{snapshot}");
     vec![
-        parent.map_or(volume.clone(), |parent| {
-            with_condition(volume, "ec2:ParentSnapshot", &parent)
-        }),
-        use_snapshot_request(ACCOUNT_ID, snapshot_tags),
-        with_condition(
-            iam_request(VOLUME_ARN, "ec2:CreateTags", &TagMap::new(), &request_tags),
-            "ec2:CreateAction",
-            "CreateVolume",
-        ),
+        with_condition(volume, "ec2:ParentSnapshot", &parent),
+        use_snapshot_request(ACCOUNT_ID, &lookup_tags(snapshot)),
+        tagging,
     ]
+}
+
+/// Builds a request to create a volume with these tags and no source snapshot.
+pub(super) fn blank_volume_request(request_tags: &TagMap) -> IamRequest {
+    iam_request(VOLUME_ARN, "ec2:CreateVolume", &TagMap::new(), request_tags)
 }
 
 /// A request to resize a group that has these tags.

@@ -16,6 +16,7 @@ mod objects_role;
 mod plan_role;
 mod recover_policy;
 mod recover_role;
+mod replace_member_policy;
 mod restore_role;
 mod roles;
 mod schedule;
