@@ -1,5 +1,5 @@
-// Recovers a control plane from its survivor through the dashboard.
-// Usage: `recovery.mjs URL FOLDER mistype|recover|pictures`
+// Recovers a control plane from its survivor, or replaces a lost member, through the dashboard.
+// Usage: `recovery.mjs URL FOLDER mistype|recover|replaceMember|pictures`
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { launch, open, picture, settled } from './browser.mjs'
@@ -85,6 +85,22 @@ async function recover() {
   await look(reopened, 'recovery-etcd-cluster')
 }
 
+async function replaceMember() {
+  const page = await open(browser, url, NARROW)
+  await shows(page, 'Member lost')
+  await look(page, 'replacement-offered')
+  await page.locator('#widget button.primary', { hasText: 'Replace member' }).click({ timeout: 30_000 })
+  await settled(page)
+  await until(page, 'Check again', 'Plan: replacement of member b')
+  await look(page, 'replacement-plan')
+  await nameField(page).fill('k8s.example.com')
+  await press(page, 'Start')
+  await until(page, 'Refresh', 'Finished: replacement of member b')
+  await look(page, 'replacement-ended')
+  await press(page, 'All etcd clusters')
+  await until(page, 'Refresh', 'Backed up')
+}
+
 async function pictures() {
   for (const theme of ['light', 'dark']) {
     await picture(await plan({ theme, width: 960 }), `${folder}/recovery-${theme}.png`, 520)
@@ -92,7 +108,7 @@ async function pictures() {
 }
 
 try {
-  await { mistype, recover, pictures }[task]()
+  await { mistype, recover, replaceMember, pictures }[task]()
 } finally {
   await browser.close()
 }

@@ -94,6 +94,8 @@ pub(super) fn suggest_next_step(screen: &mut Screen, kind: RefusalKind, current:
         | Kind::NothingLost
         | Kind::WritesAtRisk
         | Kind::ZoneImpaired
+        | Kind::MemberNotReplaceable
+        | Kind::QuorumAtRisk
         | Kind::AlreadyExported => {
             screen.fallback_command("To see the current status", CommandLine::status(cluster));
         }

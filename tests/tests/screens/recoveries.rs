@@ -1,6 +1,6 @@
 //! Tests the output of `recover`, running only the commands that the CLI suggests.
 
-use scenarios::control_plane::ControlPlane;
+use scenarios::control_plane::{ControlPlane, Joining};
 use serde_json::json;
 
 use super::*;
@@ -63,6 +63,24 @@ async fn recovery_after_total_loss() {
         2
     );
     user.run("recover --undo").await;
+    insta::assert_snapshot!(user.finish());
+}
+
+#[tokio::test]
+async fn lost_member_is_replaced() {
+    let account = LocalAws::account();
+    let (plane, _) = start_cluster(&account, &["main"]).await;
+    plane.enable_member_replacement(Joining::Automatic).await;
+    let mut user = Transcript::for_running_cluster(&account).await;
+    user.shell.run_json("verify").await;
+    // The checks wait between two rounds of snapshots, so time has to pass.
+    let lag = scenarios::clock::now().duration_since(NOW.parse().unwrap());
+    account.set_clock_lag(lag.as_secs()).await;
+    plane.destroy_volumes("main", &["b"]).await;
+    user.run("recover --replace-member a").await;
+    assert!(height(&user.run("recover --replace-member b").await.stdout) <= 24);
+    assert_eq!(user.run_last_suggestion().await.code, 0);
+    user.skip_suggestions("etcd-backup backup");
     insta::assert_snapshot!(user.finish());
 }
 

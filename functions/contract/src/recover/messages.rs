@@ -14,6 +14,26 @@ use crate::{field, text};
 const SHOW_AGE_AFTER_MINUTES: i64 = 2;
 
 impl Response {
+    /// Names the operation for use in mid-sentence, as in `replacement of member b`.
+    #[must_use]
+    pub fn operation_name(&self) -> String {
+        match (&self.replacement, self.way) {
+            (Some(replacement), _) => format!("replacement of member {}", replacement.member),
+            (None, Way::Forward) => "recovery".to_owned(),
+            (None, Way::Back) => "undo of the recovery".to_owned(),
+        }
+    }
+
+    /// Names the snapshots that a plan waits for.
+    #[must_use]
+    pub fn describe_awaited_snapshots(&self) -> &'static str {
+        if self.replacement.is_some() {
+            "two temporary snapshots of each member"
+        } else {
+            "a temporary snapshot of each surviving member"
+        }
+    }
+
     /// Summarizes a plan in one or two sentences.
     #[must_use]
     pub fn proposal_headline(&self, now: Timestamp) -> Text {
@@ -25,6 +45,9 @@ impl Response {
 
     fn describe_purpose(&self, now: Timestamp) -> Text {
         let cluster = &self.cluster;
+        if let Some(replacement) = &self.replacement {
+            return replacement.plan_headline(cluster);
+        }
         if let Some(began) = self.began {
             let operation = match self.way {
                 Way::Forward => "a recovery",
@@ -71,6 +94,9 @@ impl Response {
     /// Describes the plan's data loss and its effect on the nodes.
     #[must_use]
     pub fn consequences(&self, now: Timestamp) -> Text {
+        if let Some(replacement) = &self.replacement {
+            return Text::join(replacement.consequences(), " ");
+        }
         let mut sentences = Vec::new();
         sentences.extend(self.describe_data_loss(now));
         sentences.extend(self.describe_node_impact(now));
@@ -199,9 +225,12 @@ impl Response {
             .any(|etcd| rolls_back(etcd) && is_watched_by_workers(&etcd.etcd_cluster))
     }
 
-    /// Summarizes a recovery or undo that ran to completion.
+    /// Summarizes a recovery, undo or replacement that ran to completion.
     #[must_use]
     pub fn completion_headline(&self, now: Timestamp) -> Text {
+        if let Some(replacement) = &self.replacement {
+            return replacement.completion_headline(&self.cluster);
+        }
         let mut warnings = self.warnings.iter();
         let already_finished = warnings.any(|warning| warning.kind == WarningType::AlreadyEnded);
         let mut headline = Text::from(match self.outcome {

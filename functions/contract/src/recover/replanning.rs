@@ -35,8 +35,8 @@ fn rewrite_as_new_plan(part: &Part, flags: &Recover) -> Part {
             Recover::deserialize(Value::Object(merged)).map_or_else(|_| part.clone(), Part::from)
         }
         // Carry over `skip_store_check`: an operator who needed it once would be refused again
-        // without it.
-        Part::Do(Remedy::Recover(other)) => Part::from(Recover {
+        // without it. A member replacement does not accept that flag.
+        Part::Do(Remedy::Recover(other)) if other.replace_member.is_none() => Part::from(Recover {
             skip_store_check: flags.skip_store_check,
             ..*other.clone()
         }),

@@ -40,9 +40,7 @@ pub(crate) fn compose(
         paragraphs.push(text!["Details: ", reason]);
     }
     if matches!(response.outcome, Outcome::Recovered | Outcome::Undone) {
-        paragraphs.push(describe_new_data(response, now).into());
-        paragraphs.extend(describe_unconfirmed_members(response));
-        paragraphs.push(response.describe_downtime_and_health());
+        paragraphs.extend(describe_result(response, now));
     }
     for warning in &response.warnings {
         paragraphs.push(text!["Warning: ", &warning.message]);
@@ -66,6 +64,16 @@ pub(crate) fn compose(
         subject: subject.chars().take(MAX_SUBJECT_CHARS).collect(),
         message,
     }
+}
+
+fn describe_result(response: &Response, now: Timestamp) -> Vec<Text> {
+    if let Some(replacement) = &response.replacement {
+        return vec![replacement.describe_result()];
+    }
+    let mut paragraphs = vec![describe_new_data(response, now).into()];
+    paragraphs.extend(describe_unconfirmed_members(response));
+    paragraphs.push(response.describe_downtime_and_health());
+    paragraphs
 }
 
 /// Renders a paragraph with each command on its own line.
@@ -97,6 +105,13 @@ fn to_copyable(part: &Part) -> Option<CopyableCommand> {
 }
 
 fn subject_prefix(response: &Response) -> &'static str {
+    if response.replacement.is_some() {
+        return match response.outcome {
+            Outcome::Recovered => "etcd member replaced",
+            Outcome::Refused => "etcd member replacement NOT started",
+            _ => "etcd member replacement STOPPED",
+        };
+    }
     match (response.outcome, response.way) {
         (Outcome::Refused, Way::Forward) => "etcd recovery NOT started",
         (Outcome::Refused, Way::Back) => "Undo of etcd recovery NOT started",

@@ -1,4 +1,4 @@
-//! Summarizes the plan, start and result of a recovery.
+//! Summarizes the plan, start and result of a recovery or member replacement.
 
 use etcd_backup_contract::recover::{Outcome, Response, Way};
 use etcd_backup_contract::summary::{Summary, single_suggested_recovery};
@@ -9,15 +9,15 @@ use super::with_urgent_warnings;
 
 pub(crate) fn summarize(response: &Response, now: Timestamp) -> Summary {
     let cluster = &response.cluster;
-    let subject = match response.way {
-        Way::Forward => "Recovery",
-        Way::Back => "Undo of the recovery",
-    };
+    let mut subject = response.operation_name();
+    if let Some(first_letter) = subject.get_mut(..1) {
+        first_letter.make_ascii_uppercase();
+    }
     let summary = match response.outcome {
         Outcome::Planned => summarize_plan(response, now),
         Outcome::Waiting => Summary::new(format!(
-            "Waiting for a temporary snapshot of each surviving member of {cluster}. Send the \
-             same event again in a minute."
+            "Waiting for {} of {cluster}. Send the same event again in a minute.",
+            response.describe_awaited_snapshots()
         )),
         Outcome::Started => Summary::new(format!(
             "{subject} of {cluster} started. You can close this page; the result will be sent to \
@@ -55,10 +55,11 @@ fn summarize_plan(response: &Response, now: Timestamp) -> Summary {
     } else {
         "Ready:"
     };
-    let mut summary = Summary::new(lead)
-        .with_sentence(&response.proposal_headline(now))
-        .with_sentence(&describe_new_data(response, now))
-        .with_sentence(&response.consequences(now));
+    let mut summary = Summary::new(lead).with_sentence(&response.proposal_headline(now));
+    if response.replacement.is_none() {
+        summary = summary.with_sentence(&describe_new_data(response, now));
+    }
+    summary = summary.with_sentence(&response.consequences(now));
     summary = with_urgent_warnings(summary, &response.warnings);
     if let Some(groups) = response.describe_stopped_groups() {
         summary = summary.with_sentence(&format!("{groups}."));
@@ -91,9 +92,12 @@ pub(crate) fn describe_new_data(response: &Response, now: Timestamp) -> String {
 
 fn summarize_refusal(response: &Response) -> Summary {
     let cluster = &response.cluster;
-    let mut summary = Summary::new(match response.way {
-        Way::Forward => format!("Cannot recover {cluster}:"),
-        Way::Back => format!("Cannot undo the recovery of {cluster}:"),
+    let mut summary = Summary::new(match (&response.replacement, response.way) {
+        (Some(replacement), _) => {
+            format!("Cannot replace member {} of {cluster}:", replacement.member)
+        }
+        (None, Way::Forward) => format!("Cannot recover {cluster}:"),
+        (None, Way::Back) => format!("Cannot undo the recovery of {cluster}:"),
     });
     let messages: Vec<_> = response
         .refusals
@@ -104,6 +108,9 @@ fn summarize_refusal(response: &Response) -> Summary {
         summary = summary.with_advice(first);
     }
     summary = summary.with_sentence("Nothing was changed. See `refusals` for details.");
+    if !response.next_steps.is_empty() {
+        summary = summary.with_sentence("`next_steps` says what to do instead.");
+    }
     match single_suggested_recovery(&messages) {
         Some(recovery) => summary.with_recover(recovery.clone()),
         None => summary,

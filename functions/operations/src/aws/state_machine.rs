@@ -130,12 +130,14 @@ impl StateMachineClient {
         }
     }
 
-    /// The newest running execution of each cluster. `None` if they cannot be listed.
+    /// The newest running recovery of each cluster. `None` if executions cannot be listed.
+    /// Member replacements are left out, or an abandoned recovery would seem to be running.
     pub async fn running_by_cluster(&self) -> Option<BTreeMap<Cluster, Execution>> {
         let mut executions = BTreeMap::new();
         for (name, details) in self.running().await? {
             if let Ok(Event {
                 cluster: Some(cluster),
+                replace_member: None,
                 ..
             }) = serde_json::from_str(&details.input)
                 && let Ok(cluster) = Cluster::parse(&cluster)

@@ -32,6 +32,8 @@ impl ViewContext {
     pub(crate) fn plan_recovery_button(&self, flags: &Recover, style: ButtonStyle) -> Markup {
         let label = if flags.undo {
             UNDO_LABEL
+        } else if flags.replace_member.is_some() {
+            "Replace member"
         } else if flags.replace || flags.at.is_some() {
             "Roll back"
         } else {

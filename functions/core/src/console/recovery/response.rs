@@ -1,7 +1,9 @@
 //! The views returned by the `recover` function.
 
 use etcd_backup_contract::advice::{Fields, Text};
-use etcd_backup_contract::recover::{Change, Event, Execution, Outcome, Recover, Response, Way};
+use etcd_backup_contract::recover::{
+    Change, Event, Execution, MemberReplacement, Outcome, Recover, Response, Way,
+};
 use maud::{Markup, html};
 
 use super::consent::{form, needs_consent};
@@ -26,11 +28,8 @@ pub fn render_recovery(viewer: &ViewContext, response: &Response) -> String {
             ("Finished", render_finished(viewer, response))
         }
     };
-    let subject = match response.way {
-        Way::Forward => "recovery",
-        Way::Back => "undo of the recovery",
-    };
-    let title = html! { (state) ": " (subject) " of " (sanitize(&response.cluster)) };
+    let subject = response.operation_name();
+    let title = html! { (state) ": " (sanitize(&subject)) " of " (sanitize(&response.cluster)) };
     let body = html! {
         (body)
         @if let Some(execution) = &response.execution { (render_execution_link(execution)) }
@@ -58,6 +57,26 @@ pub fn render_recovery_error(viewer: &ViewContext, reason: &Text) -> String {
 }
 
 fn render_plan(viewer: &ViewContext, plan: &Response) -> Markup {
+    let consequences = html! {
+        @if let Some(replacement) = &plan.replacement {
+            @for paragraph in replacement.consequences() { p { (render_text(paragraph)) } }
+        } @else {
+            p { (viewer.render_message(&plan.consequences(viewer.now))) }
+            @if let Some(groups) = plan.describe_stopped_groups() { p { (sanitize(&groups)) } }
+        }
+    };
+    html! {
+        p { strong { (render_text(plan.proposal_headline(viewer.now))) } }
+        @if plan.replacement.is_none() { (render_data_sources(viewer, plan)) }
+        (notice(Badge::Untrusted, "Before you start", &consequences))
+        // Show warnings above the button, since they may be a reason not to start.
+        (render_warnings(viewer, &plan.warnings))
+        @if let Some(apply) = &plan.apply { (form(viewer, apply)) }
+        (render_temp_snapshots(plan))
+    }
+}
+
+fn render_data_sources(viewer: &ViewContext, plan: &Response) -> Markup {
     let has_new_volumes = plan.began.is_some() || plan.way == Way::Back;
     let volumes = if has_new_volumes {
         "Old volumes"
@@ -76,19 +95,7 @@ fn render_plan(viewer: &ViewContext, plan: &Response) -> Markup {
             }
         }
     };
-    let consequences = html! {
-        p { (viewer.render_message(&plan.consequences(viewer.now))) }
-        @if let Some(groups) = plan.describe_stopped_groups() { p { (sanitize(&groups)) } }
-    };
-    html! {
-        p { strong { (render_text(plan.proposal_headline(viewer.now))) } }
-        (table("etcd clusters", &["etcd", volumes, "Data source"], &rows))
-        (notice(Badge::Untrusted, "Before you start", &consequences))
-        // Show warnings above the button, since they may be a reason not to start.
-        (render_warnings(viewer, &plan.warnings))
-        @if let Some(apply) = &plan.apply { (form(viewer, apply)) }
-        (render_temp_snapshots(plan))
-    }
+    table("etcd clusters", &["etcd", volumes, "Data source"], &rows)
 }
 
 fn render_temp_snapshots(response: &Response) -> Markup {
@@ -105,7 +112,7 @@ fn render_temp_snapshots(response: &Response) -> Markup {
 
 fn render_waiting(viewer: &ViewContext, response: &Response) -> Markup {
     let body = html! {
-        p { "The plan needs a temporary snapshot of each surviving member. This usually takes a \
+        p { "The plan needs " (response.describe_awaited_snapshots()) ". This usually takes a \
              few minutes. Nothing starts until you confirm the plan." }
         div class="actions" { (viewer.retry_button("Check again", ButtonStyle::Primary)) }
     };
@@ -127,6 +134,7 @@ fn render_refused(viewer: &ViewContext, response: &Response) -> Markup {
         (render_nodes(response))
         (render_warnings(viewer, &response.warnings))
         @if let Some(button) = plan_again { div class="actions" { (button) } }
+        (render_next_steps(viewer, response))
         (render_temp_snapshots(response))
     }
 }
@@ -162,7 +170,11 @@ fn render_stopped(viewer: &ViewContext, response: &Response) -> Markup {
     html! {
         (notice(Badge::Corrupt, "Stopped before completion", &body))
         (render_warnings(viewer, &response.warnings))
-        (render_options(viewer, response))
+        @if response.replacement.is_some() {
+            (render_next_steps(viewer, response))
+        } @else {
+            (render_options(viewer, response))
+        }
     }
 }
 
@@ -173,11 +185,24 @@ fn render_options(viewer: &ViewContext, response: &Response) -> Markup {
     }
 }
 
+fn render_next_steps(viewer: &ViewContext, response: &Response) -> Markup {
+    let steps = response.next_steps.iter();
+    html! {
+        @if !response.next_steps.is_empty() {
+            h3 { "Next steps" }
+            (checklist(steps.map(|step| viewer.render_message(&step.full_text()))))
+        }
+    }
+}
+
 fn render_nodes(response: &Response) -> Markup {
     html! { @if let Some(nodes) = &response.nodes { p { (sanitize(&nodes.describe())) } } }
 }
 
 fn render_finished(viewer: &ViewContext, response: &Response) -> Markup {
+    if let Some(replacement) = &response.replacement {
+        return render_replaced_member(viewer, response, replacement);
+    }
     let has_started_etcd = response.outcome != Outcome::Withdrawn;
     let badge = if has_started_etcd && response.is_success() {
         Badge::Verified
@@ -188,7 +213,6 @@ fn render_finished(viewer: &ViewContext, response: &Response) -> Markup {
         (render_nodes(response))
         @if has_started_etcd { p { (render_text(response.describe_downtime_and_health())) } }
     };
-    let steps = response.next_steps.iter();
     let can_be_undone =
         response.outcome == Outcome::Recovered && response.names_without_old_quorum().is_empty();
     let undo = Recover {
@@ -200,11 +224,22 @@ fn render_finished(viewer: &ViewContext, response: &Response) -> Markup {
         (notice(badge, &response.completion_headline(viewer.now), &state))
         @if has_started_etcd { (render_health_table(viewer, response)) }
         (render_warnings(viewer, &response.warnings))
-        @if !response.next_steps.is_empty() {
-            h3 { "Next steps" }
-            (checklist(steps.map(|step| viewer.render_message(&step.full_text()))))
-        }
+        (render_next_steps(viewer, response))
         @if can_be_undone { div class="actions" { (viewer.plan_recovery_button(&undo, ButtonStyle::Normal)) } }
+    }
+}
+
+/// Renders a finished replacement. It has no undo, because etcd has removed the member's old ID.
+fn render_replaced_member(
+    viewer: &ViewContext,
+    response: &Response,
+    replacement: &MemberReplacement,
+) -> Markup {
+    let result = html! { p { (render_text(replacement.describe_result())) } };
+    html! {
+        (notice(Badge::Verified, &response.completion_headline(viewer.now), &result))
+        (render_warnings(viewer, &response.warnings))
+        (render_next_steps(viewer, response))
     }
 }
 

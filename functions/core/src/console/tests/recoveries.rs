@@ -8,7 +8,7 @@
 use etcd_backup_contract::advice::{Remedy, Step, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::point::Verdict;
-use etcd_backup_contract::recover::{Event, Outcome, Recover, Response};
+use etcd_backup_contract::recover::{Event, MemberReplacement, Outcome, Recover, Response};
 use etcd_backup_contract::{field, links, text};
 use serde_json::{Value, json};
 
@@ -44,6 +44,10 @@ fn rollback_event() -> Value {
 
 pub(super) fn apply_event() -> Value {
     json!({"cluster": CLUSTER, "replace": true, "id": ID, "plan": "digest", "known": "packed"})
+}
+
+fn replacement_event() -> Value {
+    json!({"cluster": CLUSTER, "replace_member": "b"})
 }
 
 fn follow_event() -> Value {
@@ -115,20 +119,26 @@ fn both_views(viewer: &ViewContext, account: &DashboardFixture) -> [String; 2] {
 }
 
 #[test]
-fn recover_is_offered_only_after_quorum_loss() {
+fn lost_member_offers_replacement_and_lost_quorum_offers_recovery() {
     let setup_link = links::ENABLE_RECOVER.path();
-    for (lost, plan) in [
-        (&["b"][..], None),
-        (&["b", "c"], Some(json!({"cluster": CLUSTER}))),
+    for (lost, replacement, plan) in [
+        (&["b"][..], Some(replacement_event()), None),
+        (&["b", "c"], None, Some(json!({"cluster": CLUSTER}))),
     ] {
         let account = backed_up_account().without_volumes(lost);
         for view in both_views(&viewer_with_recover(), &account) {
             assert_eq!(button_event(&view, "Recover"), plan);
+            assert_eq!(button_event(&view, "Replace member"), replacement);
             assert!(!view.contains(setup_link), "{view}");
         }
         for view in both_views(&viewer("light", &json!({})), &account) {
             assert!(!view.contains(&recover_arn()), "{view}");
-            assert_eq!(view.contains(setup_link), plan.is_some(), "{view}");
+            assert!(view.contains(setup_link), "{view}");
+            assert_eq!(
+                view.contains("--replace-member"),
+                replacement.is_some(),
+                "{view}"
+            );
         }
     }
 }
@@ -237,6 +247,25 @@ fn each_outcome_has_button_for_next_action() {
     ] {
         let view = render_recovery(&with_typed_name("", &payload), &response(outcome));
         assert_eq!(button_event(&view, label), Some(expected), "{outcome}");
+    }
+}
+
+#[test]
+fn ended_replacement_shows_next_steps_and_no_undo() {
+    for outcome in [Outcome::Refused, Outcome::Stopped, Outcome::Recovered] {
+        let ended = Response {
+            replacement: Some(MemberReplacement {
+                member: "b".to_owned(),
+                node: None,
+                volumes: Vec::new(),
+            }),
+            etcd_clusters: Vec::new(),
+            next_steps: [Step::new("A manual step")].into_iter().collect(),
+            ..response(outcome)
+        };
+        let view = render_recovery(&with_typed_name("", &follow_event()), &ended);
+        assert!(view.contains("A manual step"), "{view}");
+        assert!(!view.contains(&recover_arn()), "{view}");
     }
 }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use etcd_backup_contract::advice::Remedy;
-use etcd_backup_contract::recover::{Event, Outcome, Recover, Response};
+use etcd_backup_contract::recover::{Event, MemberReplacement, Outcome, Recover, Response};
 use etcd_backup_contract::text;
 use etcd_backup_operations::sink::ProgressUpdate;
 use etcd_backup_operations::{OperationError, OperationErrorKind, Sink};
@@ -76,6 +76,11 @@ async fn plan_and_confirm(
             outcome: Outcome::Refused,
             refusals: vec![refusal],
             etcd_clusters: Vec::new(),
+            replacement: plan.replacement.map(|planned| MemberReplacement {
+                member: planned.member,
+                node: None,
+                volumes: Vec::new(),
+            }),
             warnings: Vec::new(),
             apply: None,
             ..plan

@@ -7,11 +7,10 @@ use etcd_backup_core::model::ec2::ids::Member;
 use etcd_backup_core::recover::replacement::{ReplacementPlan, ReplacementRequest};
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::recover::RecoveryStartError;
+use tokio::signal::ctrl_c;
 
 use super::confirmation::RecoveryFlow;
-use super::prompt::{ConfirmationMode, print_advice};
-use crate::failure::interrupted_read_error;
-use crate::session::CliSession;
+use super::prompt::ConfirmationMode;
 use crate::workflows::ctrl_c::run_until_ctrl_c;
 
 impl RecoveryFlow<'_> {

@@ -52,6 +52,13 @@ pub(super) fn render_proposal(response: &Response, now: Timestamp) -> Screen {
 /// Appends each etcd cluster's data source, the data that will be lost, and the effect on the
 /// nodes.
 fn add_consequences(screen: &mut Screen, response: &Response, now: Timestamp) {
+    if let Some(replacement) = &response.replacement {
+        for paragraph in replacement.consequences() {
+            screen.paragraph(paragraph);
+        }
+        screen.warn(&response.warnings);
+        return;
+    }
     let row = |etcd: &EtcdClusterReport| {
         let lost = if etcd.change == Change::Restore {
             " LOST"
@@ -91,9 +98,7 @@ fn render_refusal(response: &Response, current: &CommandLine, now: Timestamp) ->
         screen.paragraph(text!["Also, ", message]);
     }
 
-    // A refusal lists etcd clusters only if the plan was valid but there was no terminal to confirm
-    // it.
-    if !response.etcd_clusters.is_empty() {
+    if lacks_only_confirmation(response) {
         add_consequences(&mut screen, response, now);
         screen.command(
             "Nothing was changed. To proceed without confirmation",
@@ -102,6 +107,18 @@ fn render_refusal(response: &Response, current: &CommandLine, now: Timestamp) ->
         return screen;
     }
     screen.warn(&response.warnings);
+    if !response.next_steps.is_empty() {
+        screen.steps(
+            "Nothing was changed. Next steps",
+            &response.next_steps,
+            true,
+        );
+        screen.fallback_command(
+            "To check the status",
+            CommandLine::status(Some(&response.cluster)),
+        );
+        return screen;
+    }
     match response.refusals.last().map(|refusal| refusal.kind) {
         Some(
             RefusalKind::NothingLost | RefusalKind::NothingToUndo | RefusalKind::MemberRollback,
@@ -125,12 +142,24 @@ fn render_refusal(response: &Response, current: &CommandLine, now: Timestamp) ->
     screen
 }
 
+/// Returns whether a refused plan was valid, but there was no terminal to confirm it.
+fn lacks_only_confirmation(response: &Response) -> bool {
+    let has_plan = match &response.replacement {
+        Some(replacement) => !replacement.volumes.is_empty(),
+        None => !response.etcd_clusters.is_empty(),
+    };
+    has_plan && response.is_refused_for(RefusalKind::NotConfirmed)
+}
+
 /// Renders the notice that the command has stopped following an execution that is still running.
 fn render_detached(response: &Response) -> Screen {
     let mut screen = Screen::new(
         HeadlineTone::Attention,
-        "The recovery continues in AWS, but this command is no longer following it. The result \
-         will be sent to the stack's alarm topic.",
+        format!(
+            "The {} continues in AWS, but this command is no longer following it. The result will \
+             be sent to the stack's alarm topic.",
+            response.operation_name()
+        ),
     );
     if let Some(execution) = &response.execution {
         screen.paragraph(format!("To watch or stop it: {}", execution.link));
@@ -146,6 +175,11 @@ fn render_stopped(response: &Response) -> Screen {
     let reason = response.stopped.clone().unwrap_or_default();
     let mut screen = Screen::new(HeadlineTone::Bad, text!["Stopped: ", reason]);
     screen.warn(&response.warnings);
+    // A replacement's steps are a sequence, whereas a recovery's are alternatives.
+    if response.replacement.is_some() {
+        screen.steps("Next steps", &response.next_steps, true);
+        return screen;
+    }
     for step in response.next_steps.iter() {
         screen.paragraph(&step.what);
     }
@@ -161,7 +195,9 @@ fn render_finished(response: &Response, verbose: bool, now: Timestamp) -> Screen
         HeadlineTone::Attention
     };
     let mut screen = Screen::new(tone, response.completion_headline(now));
-    if !is_withdrawn {
+    if let Some(replacement) = &response.replacement {
+        screen.paragraph(replacement.describe_result());
+    } else if !is_withdrawn {
         add_member_health(&mut screen, response, now);
     }
     screen.warn(&response.warnings);

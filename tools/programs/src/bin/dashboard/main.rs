@@ -1,9 +1,9 @@
 //! Runs the dashboard locally, with a browser, a page that imitates CloudWatch, the real function
 //! binaries and simulated AWS.
 //!
-//! `dashboard clicks FOLDER` clicks through a restore of lost volumes, its undo, and a recovery of
-//! real etcd members, and fails if any of them goes wrong. `dashboard pictures FOLDER` takes the
-//! manual's screenshots. Run both through the Makefile.
+//! `dashboard clicks FOLDER` clicks through a restore of lost volumes, its undo, a recovery of
+//! real etcd members and a member replacement, and fails if any of them goes wrong. `dashboard
+//! pictures FOLDER` takes the manual's screenshots. Run both through the Makefile.
 
 #![allow(
     clippy::print_stdout,
@@ -12,6 +12,7 @@
 )]
 
 mod recovery;
+mod replacement;
 mod restore;
 mod server;
 
@@ -60,7 +61,13 @@ async fn run() -> DashboardResult {
     let result = if takes_screenshots {
         lost_quorum.run_browser_task("pictures", directory).await
     } else {
-        lost_quorum.recover_in_browser(directory).await
+        // A replacement mostly waits between snapshots, so it runs beside the recovery.
+        let other_account = LocalAws::real_time_account();
+        tokio::try_join!(
+            Box::pin(lost_quorum.recover_in_browser(directory)),
+            Box::pin(replacement::replace_in_browser(&other_account, directory))
+        )
+        .map(drop)
     };
     account.close().await;
     result
