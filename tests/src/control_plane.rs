@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::bucket::TestBucket;
@@ -25,6 +25,16 @@ pub struct ControlPlane<'a> {
     /// The kops state bucket, which holds the backup stores.
     pub state: TestBucket,
     account: &'a LocalAccount,
+}
+
+/// When etcd-manager adds a member that has a blank volume.
+#[derive(Debug, Clone, Copy, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Joining {
+    /// As soon as the volume is attached and all other members are running.
+    Automatic,
+    /// Only after [`ControlPlane::remove_member`], as before etcd-manager v3.0.20260531.
+    AfterRemoval,
 }
 
 /// The state and history of an account's Auto Scaling groups.
@@ -240,6 +250,13 @@ impl ControlPlane<'_> {
         }
     }
 
+    /// Lets a member on a blank volume join with a new ID, and makes `main` advance between
+    /// snapshots while it has a quorum. Call this before the first backup, because it rewrites the
+    /// volumes. Real etcds restart, and must have been written to.
+    pub async fn enable_member_replacement(&self, joining: Joining) {
+        self.account.control.put("joining", &json!(joining)).await;
+    }
+
     /// Starts or ends an outage in a member's Availability Zone.
     pub async fn set_zone_down(&self, member: &str, is_down: bool) {
         self.change_groups(
@@ -354,7 +371,21 @@ impl ControlPlane<'_> {
     /// Starts writing keys under `prefix` through `member` in the background. Returns once the
     /// first write is acknowledged.
     pub async fn start_writing(&self, etcd: &str, member: &str, prefix: &str) {
-        let writer = json!({"name": etcd, "member": member, "prefix": prefix});
+        self.start_writing_every(Duration::ZERO, etcd, member, prefix)
+            .await;
+    }
+
+    /// Like [`start_writing`](Self::start_writing), but with a pause between writes.
+    pub async fn start_writing_every(
+        &self,
+        pause: Duration,
+        etcd: &str,
+        member: &str,
+        prefix: &str,
+    ) {
+        let pause = pause.as_secs_f64();
+        let writer =
+            json!({"name": etcd, "member": member, "prefix": prefix, "pause_seconds": pause});
         self.account.control.post("etcd/writer", &writer).await;
     }
 
@@ -364,7 +395,7 @@ impl ControlPlane<'_> {
         acknowledged.as_u64().expect("a number")
     }
 
-    /// Removes a member from a real etcd cluster.
+    /// Removes a member from etcd. Simulated members list its ID until its replacement joins.
     pub async fn remove_member(&self, etcd: &str, member: &str) {
         let target = json!({"name": etcd, "member": member});
         self.account.control.post("etcd/removed", &target).await;

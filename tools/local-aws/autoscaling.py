@@ -12,7 +12,8 @@ from account import Account
 from disks import DISKS
 from etcds import Etcds
 from groups import Group, Groups, Node
-from members import Members
+from members import Joining, Members
+from replication import ReplicatingMembers
 from rules import as_text
 
 NAMESPACE = "http://autoscaling.amazonaws.com/doc/2011-01-01/"
@@ -168,6 +169,16 @@ def put_members(owner: Account, request: dict[str, Any]) -> None:
     owner.groups = Groups(owner, ec2_backends[owner.id][request["region"]], members)
 
 
+def put_joining(owner: Account, joining: str) -> None:
+    groups = owner.groups
+    if isinstance(groups.members, Etcds):
+        groups.members.move_to_manager_layout()
+    else:
+        groups.members = ReplicatingMembers()
+    groups.members.joining = Joining(joining)
+    groups.move_on()
+
+
 def post_groups(owner: Account, group: dict[str, Any]) -> None:
     owner.groups.all[group["name"]] = Group(**group)
     owner.groups.move_on()
@@ -232,6 +243,7 @@ def post_lost(owner: Account, volume_id: str) -> None:
 
 ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("PUT", "members"): put_members,
+    ("PUT", "joining"): put_joining,
     ("POST", "groups"): post_groups,
     ("PATCH", "groups"): patch_groups,
     ("GET", "groups"): get_groups,

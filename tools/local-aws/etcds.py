@@ -2,7 +2,8 @@
 
 A mounted volume is a directory. `mke2fs -d` converts it to snapshot blocks, and `debugfs` extracts those for a restored
 volume, so root is not needed. There is no etcd-manager: etcd starts on a blank volume only while the cluster is new,
-which matches etcd-manager's behavior before the store has its marker.
+which matches etcd-manager's behavior before the store has its marker. If `joining` is set, a blank member is also
+added in place of its old ID.
 """
 
 import contextlib
@@ -18,6 +19,7 @@ import threading
 import time
 import zlib
 from base64 import b64encode
+from collections import Counter
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -26,7 +28,9 @@ from moto.ebs.models import Block
 
 from members import BLOCK_SIZE, PAGE, Members, RunningMember, block
 
-DATA = "var/etcd/data"
+PROTOKUBE_DATA, MANAGER_DATA = "var/etcd/data", "data/token"
+# etcd-manager does not sync `state`, so this many snapshots of a new member show the file as empty.
+SNAPSHOTS_WITH_EMPTY_STATE = 2
 # Enough for etcd's two preallocated 64 MB WAL files, plus the space it needs at startup.
 IMAGE_BYTES = 512 << 20
 PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
@@ -51,6 +55,7 @@ class Etcds(Members):
         self.folder = Path(tempfile.mkdtemp(prefix="local-aws-etcds-"))
         self.processes: dict[str, tuple[RunningMember, subprocess.Popen[bytes]]] = {}
         self.ports: dict[tuple[str, str, str], tuple[int, int]] = {}
+        self.snapshot_counts: Counter[str] = Counter()
         INSTANCES.append(self)
 
     def close(self) -> None:
@@ -59,18 +64,51 @@ class Etcds(Members):
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def run(self, running: list[RunningMember]) -> None:
-        wanted = {
-            server.volume.id: server
-            for server in running
-            if f"{server.name}/{server.member}" not in self.silent and not server.is_lost
-        }
+        wanted = {server.volume.id: server for server in running if self.can_run(server)}
         for volume_id in self.processes.keys() - wanted.keys():
             _, process = self.processes.pop(volume_id)
             process.kill()
             process.wait()
         for volume_id in wanted.keys() - self.processes.keys():
-            if self.is_new or (self.mount_dir(wanted[volume_id].volume) / DATA).exists():
-                self.processes[volume_id] = wanted[volume_id], self.start(wanted[volume_id])
+            server = wanted[volume_id]
+            if self.is_new or self.data_dir(server.volume).exists():
+                self.processes[volume_id] = server, self.start(server)
+            elif self.may_join(server, self.working_members(server.name)):
+                # etcd may refuse a change for a few seconds. The account's next call tries again.
+                with contextlib.suppress(ValueError):
+                    self.join(server)
+
+    def join(self, server: RunningMember) -> None:
+        """Takes the next step in replacing a blank member: removes its old ID, adds a new one, or starts it."""
+        peers, url = self.working_members(server.name), self.url(server, server.member, 1)
+
+        def listed_by(peer: RunningMember) -> dict[str, Any] | None:
+            members = self.call(peer, "cluster/member/list", {}, seconds=0)["members"]
+            return next((entry for entry in members if entry["peerURLs"] == [url]), None)
+
+        entry = listed_by(peers[0])
+        if not entry:
+            self.call(peers[0], "cluster/member/add", {"peerURLs": [url]}, seconds=0)
+        # Only a member that has run has a name.
+        elif entry.get("name"):
+            self.call(peers[0], "cluster/member/remove", {"ID": entry["ID"]}, seconds=0)
+        elif all(listed_by(peer) == entry for peer in peers):
+            (self.mount_dir(server.volume) / "state").touch()
+            self.removed.discard((server.name, server.member))
+            self.processes[server.volume.id] = server, self.start(server, "--initial-cluster-state=existing")
+
+    def move_to_manager_layout(self) -> None:
+        """Stops all members, and moves their data to where etcd-manager keeps it."""
+        self.run([])
+        for mount in self.folder.iterdir():
+            if (mount / PROTOKUBE_DATA).exists():
+                os.renames(mount / PROTOKUBE_DATA, mount / MANAGER_DATA)
+
+    def data_dir(self, volume: Any) -> Path:
+        mount = self.mount_dir(volume)
+        if self.joining and not (mount / PROTOKUBE_DATA).exists():
+            return mount / MANAGER_DATA
+        return mount / PROTOKUBE_DATA
 
     def url(self, server: RunningMember, member: str, port_index: int) -> str:
         ports = self.ports.setdefault((*server.key, member), (next(PORTS), next(PORTS)))
@@ -79,13 +117,13 @@ class Etcds(Members):
     def peers(self, server: RunningMember) -> str:
         return ",".join(f"{name}={self.url(server, name, 1)}" for name in server.volume.member_of[2].split(","))
 
-    def start(self, server: RunningMember) -> subprocess.Popen[bytes]:
+    def start(self, server: RunningMember, *flags: str) -> subprocess.Popen[bytes]:
         client, peer = (self.url(server, server.member, port_index) for port_index in (0, 1))
         command = [
-            self.program, "--name", server.member, "--data-dir", str(self.mount_dir(server.volume) / DATA),
+            self.program, "--name", server.member, "--data-dir", str(self.data_dir(server.volume)),
             "--listen-client-urls", client, "--advertise-client-urls", client,
             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-            "--initial-cluster", self.peers(server), "--initial-cluster-token", server.name, *self.flags,
+            "--initial-cluster", self.peers(server), "--initial-cluster-token", server.name, *self.flags, *flags,
         ]  # fmt: skip
         with (self.folder / f"{server.volume.id}.log").open("ab") as log:
             return subprocess.Popen(command, stdout=log, stderr=log, env={})
@@ -99,12 +137,17 @@ class Etcds(Members):
                     image.truncate(IMAGE_BYTES)
                     for index, stored in blocks.items():
                         os.pwrite(image.fileno(), stored.block_data, index * BLOCK_SIZE)
-                    run("debugfs", "-R", f"rdump var {folder}", image.name)
+                    run("debugfs", "-R", f"rdump var data {folder}", image.name)
         return folder
 
     def capture(self, volume: Any) -> dict[int, Block]:
         """Returns a crash-consistent image of the volume. etcd is paused while the files are copied."""
-        process = self.processes.get(volume.id, (None, None))[1]
+        server, process = self.processes.get(volume.id, (None, None))
+        if server and self.joining:
+            self.write_heartbeat(server)
+        self.snapshot_counts[volume.id] += 1
+        if self.snapshot_counts[volume.id] > SNAPSHOTS_WITH_EMPTY_STATE:
+            (self.mount_dir(volume) / "state").unlink(missing_ok=True)
         with tempfile.NamedTemporaryFile(dir=self.folder) as image:
             image.truncate(IMAGE_BYTES)
             if process:
@@ -115,6 +158,13 @@ class Etcds(Members):
                 if process:
                     process.send_signal(signal.SIGCONT)
             return nonzero_blocks(image.fileno())
+
+    def write_heartbeat(self, server: RunningMember) -> None:
+        """Writes through a member of `main` if it has a quorum, as Kubernetes does all the time."""
+        working = self.working_members("main")
+        if server in working and len(working) > server.size // 2:
+            with contextlib.suppress(ValueError):
+                self.call(server, "kv/put", {"key": to_base64("heartbeat")}, seconds=0)
 
     def call(
         self, server: RunningMember, path: str, body: dict[str, Any], seconds: float = TIMEOUT_SECONDS
@@ -144,6 +194,9 @@ class Etcds(Members):
             (server for server, _ in self.processes.values() if server.name == name), key=lambda server: server.member
         )
 
+    def working_members(self, name: str) -> list[RunningMember]:
+        return [server for server, process in self.processes.values() if server.name == name and process.poll() is None]
+
     def put(self, name: str, key: str, value: str) -> None:
         self.call(self.cluster_members(name)[0], "kv/put", {"key": to_base64(key), "value": to_base64(value)})
 
@@ -153,7 +206,7 @@ class Etcds(Members):
         # From now on, the store has its marker.
         self.is_new = False
 
-    def keep_writing(self, name: str, member: str, prefix: str) -> None:
+    def keep_writing(self, name: str, member: str, prefix: str, pause_seconds: float) -> None:
         """Writes one key, then keeps writing in the background until `acknowledged` is called."""
         [server] = [server for server in self.cluster_members(name) if server.member == member]
 
@@ -162,7 +215,7 @@ class Etcds(Members):
 
         def write_until_stopped() -> int:
             acknowledged = 1
-            while not self.stop_writing.is_set():
+            while not self.stop_writing.wait(pause_seconds):
                 # An election drops the pending write, which is then retried.
                 with contextlib.suppress(ValueError):
                     write(acknowledged, seconds=0.5)
@@ -179,6 +232,7 @@ class Etcds(Members):
 
     def remove(self, name: str, member: str) -> None:
         """Removes a member from etcd, which refuses that until the others have been connected for five seconds."""
+        super().remove(name, member)
         other = next(server for server in self.cluster_members(name) if server.member != member)
         for _ in range(600):
             ids = {entry["name"]: entry["ID"] for entry in self.call(other, "cluster/member/list", {})["members"]}
@@ -205,7 +259,7 @@ class Etcds(Members):
             process.kill()
             process.wait()
         for server in members:
-            data = self.mount_dir(server.volume) / DATA
+            data = self.data_dir(server.volume)
             shutil.rmtree(data)
             run(
                 self.etcdctl, "snapshot", "restore", backup, "--name", server.member, "--data-dir", str(data),
@@ -217,7 +271,7 @@ class Etcds(Members):
     def damage(self, name: str, member: str) -> None:
         """Zeroes both database meta pages. etcd keeps running on the intact open file, but cannot restart."""
         [server] = [server for server in self.cluster_members(name) if server.member == member]
-        database = self.mount_dir(server.volume) / DATA / "member/snap/db"
+        database = self.data_dir(server.volume) / "member/snap/db"
         damaged = bytes(2 * PAGE) + database.read_bytes()[2 * PAGE :]
         database.unlink()
         database.write_bytes(damaged)

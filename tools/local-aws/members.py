@@ -5,6 +5,7 @@ import struct
 from base64 import b64encode
 from collections import defaultdict
 from dataclasses import dataclass
+from enum import StrEnum
 from hashlib import sha256
 from typing import Any
 
@@ -16,6 +17,13 @@ BLOCK_SIZE = 524_288
 WAL_HEADER = bytes.fromhex("04000000000000840804")
 ENTRY, HARD_STATE = 2, 3
 PAGE, REWRITTEN_RECORDS = 4096, 20
+
+
+class Joining(StrEnum):
+    """When etcd-manager adds a member that has a blank volume."""
+
+    AUTOMATIC = "automatic"
+    AFTER_REMOVAL = "after_removal"
 
 
 @dataclass
@@ -56,18 +64,36 @@ class Members:
 
     A cluster's initial members count as already running. A lagging member never catches up, so a point taken after an
     election may be inconsistent. A member on a blank volume gets a copy of another's disk, including its ID. Real etcd
-    (etcds.py) has neither limitation. Nothing here reads a store's spec, `state` or `pki/`."""
+    (etcds.py) and replication.py have neither limitation. Nothing here reads a store's spec, `state` or `pki/`."""
 
     def __init__(self) -> None:
         # Members whose etcd does not start, as `<etcd cluster>/<member>`.
         self.silent: list[str] = []
         self.formed: set[tuple[str, str]] = set()
         self.seen: dict[tuple[str, str], list[str]] = {}
+        # Set in the scenarios that replace a member.
+        self.joining: Joining | None = None
+        # The etcd clusters and names of the members that an operator has removed.
+        self.removed: set[tuple[str, str]] = set()
+
+    def can_run(self, member: RunningMember) -> bool:
+        if self.joining and getattr(member.volume, "forced_state", None) == "error":
+            return False
+        return f"{member.name}/{member.member}" not in self.silent and not member.is_lost
+
+    def may_join(self, member: RunningMember, peers: list[RunningMember]) -> bool:
+        """Whether etcd-manager would add this blank member, given its working peers."""
+        if not self.joining or len(peers) != member.size - 1:
+            return False
+        return self.joining == Joining.AUTOMATIC or (member.name, member.member) in self.removed
+
+    def remove(self, name: str, member: str) -> None:
+        self.removed.add((name, member))
 
     def run(self, running: list[RunningMember]) -> None:
         clusters = defaultdict(list)
         for member in running:
-            if f"{member.name}/{member.member}" not in self.silent and not member.is_lost:
+            if self.can_run(member):
                 clusters[member.key].append(member)
         for key in clusters.keys() | self.seen.keys():
             now = sorted(member.volume.id for member in clusters[key])
@@ -122,7 +148,7 @@ class WalTail:
         for _, record in last:
             self.append(record[1], {number: value for number, value in message(record[3]).items() if isinstance(value, int)})
 
-    def append(self, kind: int, fields: dict[int, int]) -> None:
+    def append(self, kind: int, fields: dict[int, Any]) -> None:
         data = b"".join(field(number, value) for number, value in fields.items())
         self.crc = crc32c(data, self.crc)
         record = field(1, kind) + field(2, self.crc) + field(3, data)
@@ -133,7 +159,7 @@ class WalTail:
         self.offset += len(frame)
         if kind == ENTRY:
             self.index = fields[3]
-        else:
+        elif kind == HARD_STATE:
             self.term, self.commit = fields[1], fields[3]
 
     def write(self, data: bytes) -> None:
@@ -152,6 +178,11 @@ class WalTail:
 @functools.lru_cache(maxsize=8)
 def last_wal_records(disk: tuple[tuple[int, bytes], ...]) -> list[tuple[int, dict[int, Any]]]:
     """Returns the last WAL records, each with its offset on the volume."""
+    return [(offset, message(record)) for offset, record in wal_frames(disk)[-REWRITTEN_RECORDS - 1 :]]
+
+
+def wal_frames(disk: tuple[tuple[int, bytes], ...]) -> list[tuple[int, bytes]]:
+    """Returns all encoded WAL records, each with its frame's offset on the volume."""
     blocks = dict(disk)
     first = next(index for index in sorted(blocks) if WAL_HEADER in blocks[index])
     count = next(count for count in range(len(blocks) + 1) if first + count not in blocks)
@@ -160,10 +191,7 @@ def last_wal_records(disk: tuple[tuple[int, bytes], ...]) -> list[tuple[int, dic
     while header := struct.unpack_from("<Q", data, offset)[0]:
         frames.append((offset, header & (2**56 - 1)))
         offset += 8 + frames[-1][1] + (header >> 56 & 7)
-    return [
-        (first * BLOCK_SIZE + offset, message(data[offset + 8 : offset + 8 + size]))
-        for offset, size in frames[-REWRITTEN_RECORDS - 1 :]
-    ]
+    return [(first * BLOCK_SIZE + offset, data[offset + 8 : offset + 8 + size]) for offset, size in frames]
 
 
 def crc32c(data: bytes, crc: int) -> int:

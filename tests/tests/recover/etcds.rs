@@ -36,6 +36,19 @@ pub(super) async fn start_real_cluster_with_binary<'a>(
     etcd: &[&str],
     flags: &[&str],
 ) -> (ControlPlane<'a>, TestShell) {
+    let plane = launch_real_cluster(variable, account, members, etcd, flags).await;
+    let shell = back_up_between_writes(&plane, etcd).await;
+    (plane, shell)
+}
+
+/// Starts real etcd clusters, and writes 30 keys to each.
+pub(super) async fn launch_real_cluster<'a>(
+    variable: &str,
+    account: &'a LocalAccount,
+    members: usize,
+    etcd: &[&str],
+    flags: &[&str],
+) -> ControlPlane<'a> {
     let program =
         PathBuf::from(std::env::var_os(variable).expect("`make test-etcd` names the program"));
     let version = std::process::Command::new(&program)
@@ -64,6 +77,11 @@ pub(super) async fn start_real_cluster_with_binary<'a>(
         plane.write(name, "before", 30).await;
         plane.etcd_state(name, &[]).await;
     }
+    plane
+}
+
+/// Creates a recovery point, and then writes 5 more keys to each etcd cluster.
+pub(super) async fn back_up_between_writes(plane: &ControlPlane<'_>, etcd: &[&str]) -> TestShell {
     let shell = plane.cli();
     // Keep writing while the members are snapshotted in turn, so that their logs differ.
     tokio::join!(
@@ -73,7 +91,7 @@ pub(super) async fn start_real_cluster_with_binary<'a>(
     for name in etcd {
         plane.write(name, "after", 5).await;
     }
-    (plane, shell)
+    shell
 }
 
 /// Asserts that every member accepts a write and has the same `hashkv`. `keys` holds the expected

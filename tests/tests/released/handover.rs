@@ -1,7 +1,8 @@
 //! A released binary (0.7 or later) starts an operation, and the current binary finishes or undoes
-//! it. `make test-released` runs these tests.
+//! it. It must also leave alone an operation that it does not know. `make test-released` runs these
+//! tests.
 
-use scenarios::control_plane::ControlPlane;
+use scenarios::control_plane::{ControlPlane, Joining};
 use scenarios::executions::{STEP_TIMEOUT, SimulatedExecution};
 
 use super::record::plan_rollback;
@@ -10,6 +11,10 @@ use super::restores::volumes_by_member;
 use super::*;
 use crate::recover::function::{
     SHORT_STEP_TIMEOUT, assert_finished, invoke_expecting, plan_recovery, step_until_terminated,
+    write_actions,
+};
+use crate::recover::replacement::{
+    assert_replaced, fail_volume, start_replaceable_cluster, start_replacement,
 };
 use crate::recover::survivors::{released_function, released_program};
 use crate::recover::{check_final_state_per_group, is_restored, live_volumes};
@@ -265,4 +270,77 @@ async fn recovery_is_undone_from_each_phase() {
             assert_eq!(live_volumes(&plane).await, old_volumes, "{phase:?}");
         }
     }
+}
+
+/// Asserts that the released binary changes no volume or node, and deletes none of these snapshots.
+async fn assert_release_leaves_replacement_alone(
+    account: &LocalAccount,
+    plane: &ControlPlane<'_>,
+    step: &Value,
+) {
+    let (volumes, groups) = (account.volumes().await, plane.groups().await.groups);
+    let snapshots = account.snapshots().await;
+    account.clear_calls().await;
+
+    let shell = plane.cli().with_binary(released_program());
+    for command in ["status", "recover --yes", "recover --undo --yes"] {
+        let output = shell.run(command).await;
+        assert!(output.code <= 1, "{command}: {output:?}");
+    }
+    let response = start_released_recover(plane)
+        .await
+        .invoke(step.clone())
+        .await;
+    assert_eq!(write_actions(account).await, [""; 0], "{response:?}");
+
+    let backup = released_function("backup")
+        .account(account)
+        .env("RETENTION", "keep-last=1");
+    if let Err(error) = backup.start().await.invoke(json!({"prune": true})).await {
+        assert_eq!(error.error_type, "BackupIncomplete", "{error:?}");
+    }
+    for snapshot in snapshots {
+        assert!(
+            account.snapshot(&snapshot.id).await.is_some(),
+            "{snapshot:?}"
+        );
+    }
+    assert_eq!(account.volumes().await, volumes);
+    assert_eq!(plane.groups().await.groups, groups);
+}
+
+#[tokio::test]
+#[ignore = "needs a released program"]
+async fn replacement_finishes_after_older_release_meets_it() {
+    let account = LocalAws::account();
+    let (plane, _) = start_replaceable_cluster(&account, Joining::AfterRemoval).await;
+    fail_volume(&account, &plane).await;
+    let function = plane.recover_function().start().await;
+    let mut execution = start_replacement(&account, &function).await;
+
+    for action in [
+        "CreateTags",
+        "DeleteTags",
+        "CreateVolume",
+        "TerminateInstances",
+    ] {
+        account.clear_calls().await;
+        // The delayed response makes a step end right after this change.
+        account
+            .on_next(action)
+            .delay_response(SHORT_STEP_TIMEOUT)
+            .await;
+        while account.calls(action).await.is_empty() {
+            assert_eq!(execution.step(&function, SHORT_STEP_TIMEOUT).await, None);
+        }
+        assert_release_leaves_replacement_alone(&account, &plane, &execution.event).await;
+    }
+
+    plane.remove_member("main", "b").await;
+    assert_finished(
+        &execution.finish(&function, STEP_TIMEOUT).await,
+        "recovered",
+        false,
+    );
+    assert_replaced(&account, &plane, &["main"]).await;
 }

@@ -81,7 +81,7 @@ fn last_suggested_event(response: &Value) -> Value {
     step["what"].as_array().unwrap().last().unwrap()["do"]["recover"].clone()
 }
 
-async fn write_actions(account: &LocalAccount) -> Vec<String> {
+pub(crate) async fn write_actions(account: &LocalAccount) -> Vec<String> {
     account
         .writes()
         .await
