@@ -206,7 +206,7 @@ class Etcds(Members):
         # From now on, the store has its marker.
         self.is_new = False
 
-    def keep_writing(self, name: str, member: str, prefix: str, pause_seconds: float) -> None:
+    def keep_writing(self, name: str, member: str, prefix: str, pause_seconds: float = 0) -> None:
         """Writes one key, then keeps writing in the background until `acknowledged` is called."""
         [server] = [server for server in self.cluster_members(name) if server.member == member]
 
