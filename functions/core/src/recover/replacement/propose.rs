@@ -48,7 +48,7 @@ pub fn check_cluster(
             .collect();
         let reason = format!(
             "there is no member `{member}`; {cluster} has {}",
-            join(members)
+            join(&members)
         );
         return Err(Refusal::invalid(field_error(
             field!(recover.replace_member),
@@ -198,12 +198,12 @@ fn peer_volumes(
     name: &EtcdCluster,
     lost: Option<&Member>,
 ) -> Result<BTreeSet<VolumeId>, Refusal> {
-    let mut list = observed.member_list(name);
-    list.volumes
+    let mut current = observed.member_list(name);
+    current.volumes
         .retain(|(member, volume)| Some(member) != lost && volume.state.can_be_snapshotted());
     if let Some(lost) = lost {
-        for other in list.members.iter().filter(|other| *other != lost) {
-            let count = list
+        for other in current.members.iter().filter(|other| *other != lost) {
+            let count = current
                 .volumes
                 .iter()
                 .filter(|(member, _)| member == other)
@@ -216,7 +216,7 @@ fn peer_volumes(
             }
         }
     }
-    Ok(list
+    Ok(current
         .volumes
         .iter()
         .map(|(_, volume)| volume.id.clone())
