@@ -9,6 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{AwsCall, CreateSnapshotParams, RecoveryAction, StepStatus, try_calls};
 use super::observed::{ObservedCluster, RecoverySettings};
+use super::replacement;
 use super::survivors::inspection;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::required_tags::compatible_custom_tags;
@@ -154,10 +155,12 @@ pub(super) fn is_temp_snapshot(snapshot: &Snapshot, description: &str) -> bool {
             .any(|key| tags::grants_node_access(key))
 }
 
-/// Returns the temporary snapshots of all the cluster's recoveries, including killed and aborted
-/// ones.
+/// Returns the temporary snapshots of all the cluster's recoveries and member replacements,
+/// including killed and aborted ones.
 pub(super) fn all(observed: &ObservedCluster) -> Vec<SnapshotId> {
     let mut temp_snapshots = inspection::all(observed);
+    temp_snapshots
+        .extend(replacement::all_temp_snapshots(observed).map(|snapshot| snapshot.id.clone()));
     for record in &observed.records() {
         for direction in Way::ALL {
             temp_snapshots.extend(for_recovery(observed, record, *direction));

@@ -98,7 +98,9 @@ impl ReplacementPlan {
             check_steady_state(observed, name, &intact)?;
 
             let is_lost = self.lost.contains_key(name);
-            if is_lost && intact.len() < peers.len() {
+            let has_second_loss =
+                intact.len() < peers.len() || intact.iter().any(|peer| peer.is_dead());
+            if is_lost && has_second_loss {
                 return Err(not_replaceable(text![
                     "another member of {name} is blank, damaged or unreadable too"
                 ]));
@@ -136,7 +138,10 @@ impl ReplacementPlan {
                 && Some(sample.later.wal_last_index) == log_end
                 && !sample.later.unstartable
                 && !sample.later.full;
-            sample.is_advancing() || is_idle
+            let is_voter = voters
+                .zip(sample.later.member_id)
+                .is_some_and(|(voters, id)| voters.contains(&id));
+            is_voter && (sample.is_advancing() || is_idle)
         };
         let serving = evidence
             .intact(&remaining)

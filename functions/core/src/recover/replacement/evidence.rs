@@ -83,7 +83,10 @@ pub fn temp_snapshots(
         .collect()
 }
 
-fn all_temp_snapshots(observed: &ObservedCluster) -> impl Iterator<Item = &Snapshot> {
+/// Returns the temporary snapshots of all plans and runs.
+pub(in crate::recover) fn all_temp_snapshots(
+    observed: &ObservedCluster,
+) -> impl Iterator<Item = &Snapshot> {
     let prefix = description_prefix();
     observed.snapshots.iter().filter(move |snapshot| {
         snapshot.description.starts_with(&prefix)
@@ -136,10 +139,26 @@ impl<'a> Sampler<'a> {
         })
     }
 
-    /// Starts the round after the one that gave this evidence, once it is due.
-    pub(super) fn start_next_round(&self, evidence: &Evidence<'a>) -> StepStatus {
-        self.take_round(self.latest_round() + 1, &evidence.latest_round)
-            .map(drop)
+    /// Starts the round after the one that gave this evidence, once it is due or the `deadline`
+    /// has come.
+    pub(super) fn start_next_round(
+        &self,
+        evidence: &Evidence<'a>,
+        deadline: Timestamp,
+    ) -> StepStatus {
+        let round = self.latest_round();
+        let is_due = evidence
+            .taken_at()
+            .is_none_or(|taken| self.now.duration_since(taken) >= ROUND_INTERVAL * round);
+        if is_due || self.now >= deadline {
+            self.take_round(round + 1, &evidence.latest_round)?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether this check has taken any snapshots.
+    pub(super) fn has_started(&self) -> bool {
+        self.in_round(1).next().is_some()
     }
 
     fn latest_round(&self) -> i32 {
@@ -171,8 +190,8 @@ impl<'a> Sampler<'a> {
                 calls.push(AwsCall::CreateSnapshot(request));
             }
         }
-        let interval = ROUND_INTERVAL * (round - 1);
-        if !calls.is_empty() && after.is_some_and(|after| self.now.duration_since(after) < interval)
+        if !calls.is_empty()
+            && after.is_some_and(|after| self.now.duration_since(after) < ROUND_INTERVAL)
         {
             return Err(RecoveryAction::wait(
                 "the next temporary snapshots are not due yet",

@@ -31,17 +31,20 @@ impl ReplacementRun<'_> {
         if missing.is_empty() {
             return Ok(());
         }
+        let deadline = self
+            .phase_start(RecoveryPhase::Rejoin)
+            .unwrap_or(sampler.now)
+            + MAX_JOIN_TIME;
         // Only snapshots from after the deadline show that the member has missed it.
-        if let (Some(since), Some(taken)) =
-            (self.phase_start(RecoveryPhase::Rejoin), evidence.taken_at())
-            && taken.duration_since(since) >= MAX_JOIN_TIME
-        {
+        if evidence.taken_at().is_some_and(|taken| taken >= deadline) {
             let reasons = missing
                 .into_iter()
                 .map(|name| self.describe_failure(name, &evidence));
             return Err(RecoveryAction::stop(Text::join(reasons, ". Also, ")));
         }
-        if let Err(calls @ RecoveryAction::Call { .. }) = sampler.start_next_round(&evidence) {
+        if let Err(calls @ RecoveryAction::Call { .. }) =
+            sampler.start_next_round(&evidence, deadline)
+        {
             return Err(calls);
         }
         let member = &plan.member;

@@ -1,6 +1,6 @@
 //! Decides whether a member is lost in one etcd cluster.
 
-use etcd_backup_contract::advice::join;
+use etcd_backup_contract::advice::{Remedy, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::findings::EtcdId;
 use etcd_backup_contract::point::Verdict;
@@ -93,8 +93,33 @@ impl<'a> MemberHistory<'a> {
         {
             return Err(refusal);
         }
+        if claiming.is_empty() {
+            self.check_name_is_unused()?;
+        }
         let old_id = lost_volume.and_then(|id| self.member_id_on(id));
         Ok(Some(LostMember { volume, old_id }))
+    }
+
+    /// Refuses if a volume still has the member's `Name`. That finds a volume which lost its other
+    /// tags before its first backup.
+    fn check_name_is_unused(&self) -> Result<(), Refusal> {
+        let member_ref = &self.member_ref;
+        let name = member_ref
+            .etcd_cluster
+            .volume_name(member_ref.member.as_str());
+        let named = self.observed.volumes.iter().find(|volume| {
+            volume.state.can_be_snapshotted()
+                && !volume.is_retired()
+                && tags::has_value(&volume.tags, tags::NAME, &name)
+        });
+        let Some(Volume { id, .. }) = named else {
+            return Ok(());
+        };
+        let message = text![
+            "{id} has the Name tag of {member_ref}, so it may only have lost its other tags. If \
+             its data is bad, remove that tag too. Otherwise tag it again"
+        ];
+        Err(Refusal::new(RefusalKind::NothingLost, message))
     }
 
     fn classify(
@@ -119,7 +144,13 @@ impl<'a> MemberHistory<'a> {
                 Some(sample) if sample.later.layout.is_none() && !has_held_data => {
                     return Ok(Some(MemberVolume::Blank(id)));
                 }
-                sample => sample.is_some_and(Sample::is_dead),
+                Some(sample) => sample.is_dead(),
+                None if volume.state == VolumeState::Creating => false,
+                None => {
+                    let message =
+                        text!["the temporary snapshots of {id} failed; ", Remedy::again()];
+                    return Err(Refusal::new(RefusalKind::SnapshotNotCompleted, message));
+                }
             }
         } else {
             let health = self.observed.assess_members(name);

@@ -15,6 +15,7 @@ mod propose;
 mod report;
 mod run;
 
+pub(super) use evidence::all_temp_snapshots;
 pub use evidence::{SnapshotCleanup, temp_snapshots};
 pub use plan::{ReplacementPlan, ReplacementRequest};
 pub use propose::{check_cluster, next_planning_action, propose};

@@ -33,6 +33,11 @@ pub(super) fn alive_nodes(observed: &ObservedCluster) -> impl Iterator<Item = &I
     })
 }
 
+fn is_terminating(observed: &ObservedCluster, id: &InstanceId) -> bool {
+    let mut nodes = observed.nodes.iter();
+    nodes.any(|node| node.id == *id && node.state != InstanceState::Alive)
+}
+
 impl ReplacementPlan {
     /// Returns the member's node, or `None` if it is gone and a group is about to launch another.
     pub(super) fn find_node(
@@ -44,8 +49,13 @@ impl ReplacementPlan {
         for (name, lost) in &self.lost {
             let (MemberVolume::Gone(id) | MemberVolume::Broken(id) | MemberVolume::Blank(id)) =
                 &lost.volume;
-            if let Some(volume) = observed.volume(id).filter(|volume| volume.is_attached()) {
-                candidates.extend(&volume.attached_to);
+            let holder = observed
+                .volume(id)
+                .and_then(|volume| volume.attached_to.first());
+            if let Some(node) = holder
+                && !is_terminating(observed, node)
+            {
+                candidates.insert(node);
                 continue;
             }
             let (recorded, _) = describe_volume(observed, &member_ref(observed, name, member), id)?;

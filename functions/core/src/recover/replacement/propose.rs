@@ -199,7 +199,8 @@ fn peer_volumes(
     lost: Option<&Member>,
 ) -> Result<BTreeSet<VolumeId>, Refusal> {
     let mut current = observed.member_list(name);
-    current.volumes
+    current
+        .volumes
         .retain(|(member, volume)| Some(member) != lost && volume.state.can_be_snapshotted());
     if let Some(lost) = lost {
         for other in current.members.iter().filter(|other| *other != lost) {

@@ -181,11 +181,9 @@ impl<'a> ReplacementRun<'a> {
 
     fn check_before_termination(self) -> StepStatus {
         let evidence = self.check_safety(Check::BeforeTermination(&self.job.id))?;
-        let is_first_change = self
-            .plan
-            .lost
-            .values()
-            .all(|lost| lost.volume.old().is_none());
+        // kops or another run may have created the volumes, even after the plan.
+        let earlier_check = self.sampler(Check::BeforeVolumes(&self.job.id), Vec::new());
+        let is_first_change = !earlier_check.has_started();
         if is_first_change {
             self.plan
                 .check_membership(self.observed, &evidence)
