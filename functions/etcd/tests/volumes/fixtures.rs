@@ -86,6 +86,8 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
         .map(parse_member)
         .collect();
     assert_eq!(sorted(&inspected.members), sorted(&members), "{name}");
+    let has_learner = members.iter().any(|member| member.is_learner);
+    assert_eq!(findings.has_learner, has_learner, "{name}");
     let ids: Vec<EtcdId> = sorted(&members)
         .iter()
         .filter(|member| !member.is_learner)

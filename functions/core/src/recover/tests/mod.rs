@@ -14,6 +14,7 @@ mod outages;
 mod proposals;
 mod protokube;
 mod released_formats;
+mod replacement;
 mod survivors;
 mod timeouts;
 mod unhealthy;

@@ -14,7 +14,7 @@ use crate::recover::{
 };
 
 /// Upper bound on a run's actions, to detect infinite loops.
-const MAX_ACTIONS: usize = 2000;
+pub(super) const MAX_ACTIONS: usize = 2000;
 
 type ActionSelector<'a> =
     &'a dyn Fn(&ObservedCluster, &RecoveryJob, &RecoverySettings, Timestamp) -> NextAction;
@@ -50,6 +50,7 @@ pub(super) fn undo_request() -> RecoveryRequest {
 }
 
 /// A run that the operator has confirmed.
+#[derive(Debug, Clone)]
 pub(super) struct SimulatedRun {
     pub job: RecoveryJob,
     /// Descriptions of the actions so far, with consecutive duplicates removed.
@@ -181,7 +182,11 @@ impl SimulatedRun {
         self.decide(sim, &recover::next_action)
     }
 
-    fn decide(&mut self, sim: &RecoverySimulation, decide: ActionSelector<'_>) -> RecoveryAction {
+    pub(super) fn decide(
+        &mut self,
+        sim: &RecoverySimulation,
+        decide: ActionSelector<'_>,
+    ) -> RecoveryAction {
         let next = decide(&sim.aws, &self.job, &settings(), sim.now);
         if self.job.phase() != Some(next.phase) {
             self.job.current = Some(recover::CurrentPhase {
@@ -202,7 +207,7 @@ impl SimulatedRun {
         }
     }
 
-    fn execute(&mut self, sim: &mut RecoverySimulation, action: &RecoveryAction) {
+    pub(super) fn execute(&mut self, sim: &mut RecoverySimulation, action: &RecoveryAction) {
         let entry = describe_action(action, sim);
         if self.log.last() != Some(&entry) {
             self.log.push(entry);
@@ -280,7 +285,7 @@ impl SimulatedRun {
     }
 
     /// Executes actions until the run finishes, stops or is refused, and returns that last action.
-    fn drive(
+    pub(super) fn drive(
         &mut self,
         sim: &mut RecoverySimulation,
         decide: ActionSelector<'_>,
@@ -332,6 +337,7 @@ fn describe_call(call: &AwsCall, sim: &RecoverySimulation) -> String {
             tags.keys().next().unwrap().split('/').nth(3).unwrap()
         ),
         AwsCall::CreateVolume(new) => format!("make {}", new.tags[tags::LINEAGE]),
+        AwsCall::CreateBlankVolume(new) => format!("make a blank volume in {}", new.zone),
         AwsCall::Retag(change) if change.write.contains_key(tags::RETIRED_AT) => {
             format!("save tags of {}", change.volume)
         }

@@ -18,6 +18,7 @@ impl RecoverySimulation {
                 anchor.tags.extend(tags.clone());
             }
             AwsCall::CreateVolume(new) => self.create_volume(new),
+            AwsCall::CreateBlankVolume(new) => self.create_blank_volume(new),
             AwsCall::Retag(TagChange {
                 volume,
                 write,
@@ -85,6 +86,32 @@ impl RecoverySimulation {
         self.aws
             .created
             .insert(new.snapshot.clone(), volume.id.clone());
+        self.aws.volumes.push(volume);
+    }
+
+    /// Creates a volume with an ID like `vol-empty1-main-b`, unless the client token has been used.
+    fn create_blank_volume(&mut self, new: &NewVolume<Blank>) {
+        let requests = &mut self.blank_volume_requests;
+        if let Some(earlier) = requests.insert(new.client_token.clone(), new.clone()) {
+            assert_eq!(earlier, *new, "EC2 rejects a reused client token");
+            return;
+        }
+        let (etcd, _) = tags::etcd_tags(&new.tags).next().unwrap();
+        let member = zone_member(&new.zone);
+        let id = format!("vol-empty{}-{etcd}-{member}", requests.len());
+        let volume = Volume {
+            state: VolumeState::Creating,
+            created: self.now,
+            tags: new.all_tags(),
+            volume_type: new.settings.volume_type.clone(),
+            size_gib: new.settings.size_gib,
+            iops: new.settings.iops,
+            throughput: new.settings.throughput,
+            encrypted: new.requests_encryption(),
+            kms_key: new.kms_key.clone(),
+            ..Volume::for_member(member).with_id(&id)
+        };
+        self.disks.insert(volume.id.clone(), blank_disk());
         self.aws.volumes.push(volume);
     }
 

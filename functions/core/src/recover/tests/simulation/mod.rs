@@ -1,6 +1,7 @@
 //! A kops cluster on a simulated AWS, in which a recovery's calls take effect and time passes.
 
 mod calls;
+pub(super) mod replacement;
 mod time;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use super::super::{
     InstanceState, LaunchCapability, ObservedCluster, RequiredRead, ScalingGroup,
     StoreControlFiles,
 };
-use super::life::{EtcdSimulator, visible_findings};
+use super::life::{EtcdSimulator, blank_disk, visible_findings};
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -32,7 +33,7 @@ use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::retirement::TagChange;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::model::store::contents::{StoreContents, StoreControlState, UnreadableStore};
-use crate::model::volume_plan::new_volume::NewVolume;
+use crate::model::volume_plan::new_volume::{Blank, NewVolume};
 use crate::recover::StoreSpec;
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
@@ -93,6 +94,8 @@ pub(super) struct RecoverySimulation {
     /// The full etcd simulation, with writes and membership changes. If `None`, only elections are
     /// simulated.
     pub etcds: Option<EtcdSimulator>,
+    /// The request that created each blank volume, by client token.
+    pub blank_volume_requests: BTreeMap<String, NewVolume<Blank>>,
     /// When each node that is shutting down will be terminated.
     termination_times: BTreeMap<InstanceId, Timestamp>,
     /// When the lifecycle hook expires for each node that is leaving its group.
@@ -149,6 +152,7 @@ impl RecoverySimulation {
             temp_snapshots_created: 0,
             members: members.to_vec(),
             etcds: None,
+            blank_volume_requests: BTreeMap::new(),
             termination_times: BTreeMap::new(),
             hook_deadlines: BTreeMap::new(),
             running: BTreeSet::new(),
