@@ -408,7 +408,8 @@ fn repair_steps<'s>(
         );
     }
     let nodes = SharedNodes::new(&state.health, on_same_nodes.map(|other| &other.health));
-    nodes.steps_or_wait(state.health.repair())
+    let (steps, prerequisite) = nodes.steps_or_wait(state.health.repair());
+    (nodes.with_replacement_offer(steps), prerequisite)
 }
 
 fn verify_first_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {

@@ -51,11 +51,7 @@ pub fn add_store_risks(status: &mut Status, stores: &ListedStores) {
     for state in &mut status.etcd_clusters {
         add_risks(state, &risks);
     }
-    // Give all needs at least as urgent as `Repair` the same sort key, because those etcd clusters
-    // are already in the order in which to repair them.
-    status
-        .etcd_clusters
-        .sort_by_key(|state| state.need.max(Need::Repair));
+    sort_by_urgency(&mut status.etcd_clusters);
     status.warnings.extend(risks);
     // The stores share a bucket, so report only the first error.
     if let Some((_, reason)) = unlisted.first() {
@@ -64,6 +60,27 @@ pub fn add_store_risks(status: &mut Status, stores: &ListedStores) {
         status.warnings.push(unchecked_stores_warning(text![
             "The listing failed for {names}: {reason}"
         ]));
+    }
+}
+
+/// Returns whether the remedy replaces a member. etcd still has quorum then, so an unsafe store is
+/// the greater danger, and the new member would trigger it.
+fn replaces_member(need: Need) -> bool {
+    matches!(need, Need::Rejoin | Need::Repair)
+}
+
+fn sort_by_urgency(states: &mut [EtcdClusterStatus]) {
+    // Give all urgent needs the same sort key, because those etcd clusters are already in the order
+    // in which to repair them.
+    states.sort_by_key(|state| state.need.max(Need::CorrectStore));
+    let Some(first) = states.first().filter(|first| replaces_member(first.need)) else {
+        return;
+    };
+    let unsafe_sibling = states
+        .iter()
+        .position(|state| state.cluster == first.cluster && state.need == Need::CorrectStore);
+    if let Some(index) = unsafe_sibling {
+        states[..=index].rotate_right(1);
     }
 }
 
@@ -92,6 +109,9 @@ fn add_risks(state: &mut EtcdClusterStatus, risks: &[Warning]) {
         if is_own || may_start_node {
             steps.push(Step::new(&risk.message));
             state.need = state.need.min(Need::CorrectStore);
+        }
+        if is_own && replaces_member(state.need) {
+            state.need = Need::CorrectStore;
         }
     }
     steps.extend(state.next_steps.iter().cloned());

@@ -12,9 +12,10 @@ use super::evidence::{
     detect_write_stall,
 };
 use super::fault::{HealthFault, HealthSignals};
-use super::lost::{MemberLoss, nodes_with_retired_volumes};
+use super::history::MembershipHistory;
+use super::lost::MemberLoss;
 use super::member_list::MemberList;
-use super::replacement::MemberResources;
+use super::replacement::{MemberResources, nodes_with_retired_volumes};
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -96,6 +97,8 @@ pub(crate) struct MembershipHealth<'a> {
     /// The volumes that hold their members' data, whether intact or damaged.
     pub volumes_with_data: Vec<VolumeId>,
     pub etcdctl: EtcdctlVersion,
+    /// Empty while all members are healthy, because only repairs need it.
+    pub(super) history: MembershipHistory,
     states: BTreeMap<Member, MemberCondition>,
     membership_change: Option<PartialMembershipChange>,
     write_stall: Option<WriteStall>,
@@ -165,6 +168,7 @@ impl<'a> MembershipHealth<'a> {
             etcdctl: EtcdctlVersion::from_verdicts(
                 snapshots.filter_map(ManagedSnapshot::verification_for_display),
             ),
+            history: MembershipHistory::default(),
             states,
             membership_change: None,
             write_stall: None,
@@ -196,6 +200,13 @@ impl<'a> MembershipHealth<'a> {
             members.write_stall = detect_write_stall(&evidence, points);
         }
         members.membership_change = membership_change;
+        if members.healthy().len() < members.states.len() {
+            members.history = MembershipHistory::from_points(
+                &members.member_list,
+                &members.volumes_with_data,
+                points,
+            );
+        }
         members
     }
 
@@ -464,22 +475,39 @@ impl<'a> MembershipHealth<'a> {
             finding: self.finding_kind(),
         };
         Some(MemberLoss {
-            resources: MemberResources::from_volumes(
-                self.signals.volumes,
-                &self.etcd_cluster,
-                &members,
-                is_unusable,
-            ),
+            resources: self.resources(&members, is_unusable),
             stranded_nodes: nodes_with_retired_volumes(
                 &self.etcd_cluster,
                 &members,
                 self.signals.volumes,
+                |volume| !volume.is_retired_for_blank(),
             ),
             etcdctl: self.etcdctl,
             has_quorum: !self.needs_recovery(),
             diagnosis,
             members,
         })
+    }
+
+    /// Like [`MemberResources::from_volumes`], but also uses the snapshots and Auto Scaling groups.
+    pub(super) fn resources(
+        &self,
+        members: &BTreeSet<Member>,
+        is_unusable: impl Fn(&Volume) -> bool,
+    ) -> MemberResources {
+        let mut resources = MemberResources::from_volumes(
+            self.signals.volumes,
+            &self.etcd_cluster,
+            members,
+            is_unusable,
+        );
+        resources.history = self.history.clone();
+        let with_node = self.filter_by_volume(|volume| {
+            self.signals
+                .has_all_nodes_for(&self.etcd_cluster.cluster, volume)
+        });
+        resources.has_all_nodes |= members.is_subset(&with_node);
+        resources
     }
 
     /// See [`MemberLoss::has_stranded_nodes`].

@@ -179,6 +179,11 @@ impl<'a> HealthSignals<'a> {
             .any(|group| !group.members.is_empty())
     }
 
+    /// Returns whether the volume's zone has a node, and no group needs to start one for it.
+    pub(super) fn has_all_nodes_for(self, cluster: &Cluster, volume: &Volume) -> bool {
+        self.has_node_for(cluster, volume) && self.empty_groups_for(cluster, volume).is_empty()
+    }
+
     /// Returns whether the volume is detached and no group could launch a node for it.
     pub(crate) fn lacks_group_and_node(self, cluster: &Cluster, volume: &Volume) -> bool {
         self.groups.is_some()
@@ -270,6 +275,13 @@ impl HealthFault {
                 self.cause,
                 FaultCause::Impaired(Impairment::Volume(_) | Impairment::VolumeAndHost(_))
             )
+    }
+
+    pub(super) fn suggests_zone_outage(&self) -> bool {
+        matches!(
+            self.cause,
+            FaultCause::Impaired(Impairment::VolumeAndHost(_))
+        )
     }
 
     pub(crate) fn report(&self) -> MemberTrouble {

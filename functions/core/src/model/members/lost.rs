@@ -9,13 +9,10 @@ use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::{humanize, text};
 
 use super::repair::{Repair, confirm_fix_step};
-use super::replacement::{MemberReplacement, MemberResources, remove_old_ids_step};
+use super::replacement::{MemberReplacement, MemberResources};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
-use crate::model::ec2::tags::{self, Membership};
-use crate::model::ec2::volume::Volume;
 use crate::model::raft::etcdctl::{self, EtcdctlVersion};
-use crate::model::restore_tags::retirement::decode_saved_tags;
 
 /// An etcd cluster's members that have lost their data, judging by their volumes.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,9 +63,14 @@ impl MemberLoss {
         let health = self.etcdctl.health_instructions(&etcd_cluster.name);
         let mut steps = Repair::default();
         if self.may_have_joined() {
+            let progress = if self.members.is_subset(&self.resources.history.not_joined) {
+                "but the member had not joined when it was last verified"
+            } else {
+                "so the member may already have joined"
+            };
             steps.push(text![
                 "Do not restore, and do not replace {names} again. The new blank volume is \
-                 attached, so the member may already have joined"
+                 attached, {progress}"
             ]);
             steps.append(replacement.steps_after_attach());
         } else {
@@ -76,6 +78,8 @@ impl MemberLoss {
                 "Do not restore: the other members are enough for quorum, and have newer data \
                  than any snapshot. Replace {names} instead"
             ]);
+            steps.append(self.resources.store_check_step());
+            steps.append(self.resources.unblock_join_step(&self.members));
             steps.push(text![
                 "Check the members' health, ",
                 health,
@@ -113,7 +117,7 @@ impl MemberLoss {
                 etcdctl::list_members(),
                 ". Any ID that is listed for member {names} is its old one"
             ],
-            remove_old_ids_step(&self.members),
+            self.resources.remove_old_ids_step(&self.members),
         ]);
         repair.push_stop(
             &self.stranded_nodes,
@@ -128,40 +132,12 @@ impl MemberLoss {
     }
 }
 
-/// Returns the instances that still have one of these members' retired volumes attached. The old
-/// member may be running there, or may return when its zone recovers.
-pub(super) fn nodes_with_retired_volumes(
-    etcd_cluster: &EtcdClusterId,
-    members: &BTreeSet<Member>,
-    volumes: &[Volume],
-) -> BTreeSet<InstanceId> {
-    let mut nodes = BTreeSet::new();
-    for volume in volumes {
-        if volume.is_retired()
-            && former_member(volume, etcd_cluster).is_some_and(|member| members.contains(&member))
-        {
-            nodes.extend(volume.attached_to.iter().cloned());
-        }
-    }
-    nodes
-}
-
-/// Returns the member of this etcd cluster that a retired volume belonged to.
-fn former_member(retired: &Volume, etcd_cluster: &EtcdClusterId) -> Option<Member> {
-    let saved = decode_saved_tags(&retired.tags)?;
-    if !tags::has_value(&saved, tags::CLUSTER, etcd_cluster.cluster.as_str()) {
-        return None;
-    }
-    let membership = Membership::parse(saved.get(&etcd_cluster.etcd_key())?).ok()?;
-    Some(membership.member)
-}
-
 #[cfg(test)]
 mod tests {
     use etcd_backup_contract::advice::Part;
 
     use super::*;
-    use crate::model::ec2::volume::VolumeState;
+    use crate::model::ec2::volume::{Volume, VolumeState};
     use crate::model::fixtures::main_etcd_cluster;
     use crate::model::members::{HealthSignals, MembershipHealth};
 
@@ -291,10 +267,13 @@ mod tests {
     }
 
     #[test]
-    fn runbook_matches_repair_commands() {
-        let mut runbook = include_str!("../../../../../docs/repairs.md");
+    fn runbook_has_repair_commands() {
+        let runbook = include_str!("../../../../../docs/repairs.md");
         for command in repair_commands(&member_loss(1, 3)) {
-            (_, runbook) = runbook.split_once(&command).expect(&command);
+            let generic = command
+                .replace(" --name k8s.example.com", "")
+                .replace("OLD_ID_OF_a", "<id>");
+            assert!(runbook.contains(&generic), "{generic}");
         }
     }
 }

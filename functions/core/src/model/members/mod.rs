@@ -5,6 +5,7 @@
 pub(crate) mod data;
 mod evidence;
 mod fault;
+mod history;
 mod member_list;
 
 // Repair steps that need no assessment.
@@ -17,6 +18,7 @@ mod assessment;
 
 // Remedies chosen by the assessment.
 mod finding;
+mod offer;
 mod outage;
 mod shared_nodes;
 mod steps;

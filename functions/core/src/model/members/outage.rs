@@ -8,13 +8,12 @@ use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{humanize, links, text};
 
 use super::assessment::{MembershipHealth, QuorumState};
-use super::fault::{FaultCause, HealthFault};
+use super::fault::HealthFault;
 use super::repair::{Repair, confirm_fix_step};
-use super::replacement::{MemberResources, TaggedVolume};
+use super::replacement::TaggedVolume;
 use super::steps::{describe_faults, impairment_remedies, is_unstartable, repair_files_step};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, Member};
-use crate::model::ec2::status_checks::Impairment;
 use crate::model::ec2::volume::Volume;
 
 impl MembershipHealth<'_> {
@@ -78,13 +77,7 @@ impl MembershipHealth<'_> {
 
     fn last_resort_advice(&self, faults: &[&HealthFault]) -> Text {
         // Do not suggest `recover` while a zone may be down, because it would refuse to run.
-        let zone_may_be_down = faults.iter().any(|fault| {
-            matches!(
-                fault.cause,
-                FaultCause::Impaired(Impairment::VolumeAndHost(_))
-            )
-        });
-        if zone_may_be_down {
+        if faults.iter().any(|fault| fault.suggests_zone_outage()) {
             return text![
                 "If you cannot wait for the zone, restore etcd without it (",
                 links::ZONE_LOST,
@@ -161,19 +154,15 @@ impl MembershipHealth<'_> {
                     .min_by_key(|member| running.contains(*member))
                     .cloned(),
             );
-            let resources = MemberResources::from_volumes(
-                self.signals.volumes,
-                &self.etcd_cluster,
-                &first,
-                |_| true,
-            );
+            let resources = self.resources(&first, |_| true);
             (first, resources)
         };
         let names = humanize::members(&members);
-        let mut steps = Repair::from([
-            text!["Replace the members one at a time. These steps replace {names}"],
-            self.health_check_step(),
-        ]);
+        let mut steps = Repair::from([text![
+            "Replace the members one at a time. These steps replace {names}"
+        ]]);
+        steps.append(resources.store_check_step());
+        steps.push(self.health_check_step());
         steps.append(self.replacement_steps(&members, &resources));
         steps
     }

@@ -3,15 +3,18 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool};
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::{humanize, links, text};
 use serde_json::{Value, json};
 
+use super::history::MembershipHistory;
 use super::repair::Repair;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::etcdctl::{self, EtcdctlVersion};
+use crate::model::restore_tags::retirement::decode_saved_tags;
 
 /// The inputs for the steps that replace members on blank volumes.
 pub(crate) struct MemberReplacement<'a> {
@@ -23,56 +26,62 @@ pub(crate) struct MemberReplacement<'a> {
 
 impl MemberReplacement<'_> {
     pub(crate) fn steps(&self) -> Repair {
-        let names = humanize::members(self.members);
         let is_multiple = self.members.len() > 1;
-        let mut steps = Repair::from([text![
-            "Note the old ID of {names}: ",
-            etcdctl::list_members()
-        ]]);
+        let mut steps = Repair::from([self.note_ids_step()]);
         // etcd rejects a new member while any existing member is disconnected
         // (`server/etcdserver/server.go`, `mayAddMember`). etcd-manager always enables this check
         // with `ETCD_STRICT_RECONFIG_CHECK` (`pkg/etcd/etcdprocess.go`), and replaces no member
         // while two are empty.
         if is_multiple {
-            steps.push(remove_old_ids_step(self.members));
+            steps.push(self.resources.remove_old_ids_step(self.members));
         }
         steps.append(self.resources.untag_step());
-        steps.push(self.kops_update_step());
+        steps.append(self.kops_update_step());
         steps.append(self.resources.terminate_steps());
         if is_multiple {
-            steps.push(text![
-                "Wait while etcd-manager adds the new members one at a time. ",
-                legacy_etcd_note()
-            ]);
+            let wait = text!["Wait until the new members have joined, one at a time"];
+            steps.push(wait.and(self.resources.legacy_etcd_note()));
         } else {
             steps.push(self.join_check_step());
-            steps.push(remove_old_ids_step(self.members));
+            steps.push(self.resources.remove_old_ids_step(self.members));
         }
         steps
     }
 
     /// Returns the steps that remain once the blank volumes are attached.
     pub(super) fn steps_after_attach(&self) -> Vec<Text> {
-        let mut steps = Vec::from_iter(self.resources.untag_step());
-        steps.push(self.join_check_step());
-        steps.push(text![
-            remove_old_ids_step(self.members),
-            ". The old ID follows `member=` in the `etcd-backup/verified` tag of the old volume's \
-             snapshots"
-        ]);
+        let resources = self.resources;
+        let mut steps = Vec::from_iter(resources.store_check_step());
+        steps.extend(resources.untag_step());
+        steps.push(self.join_check_step().and(resources.learner_note()));
+        steps.push(resources.remove_old_ids_step(self.members));
         steps
     }
 
-    fn kops_update_step(&self) -> Text {
-        let purpose = if self.resources.blank_volumes_created {
-            "start the missing nodes"
-        } else {
+    fn note_ids_step(&self) -> Text {
+        let old_ids = self.resources.history.old_ids(self.members);
+        let names = humanize::members(old_ids.keys());
+        let mut step = text!["Note the old ID of {names}: ", etcdctl::list_members()];
+        // A member may have been replaced since its last backup.
+        if old_ids.values().any(Option::is_some) {
+            step.push(". If it differs from the one in these steps, use the listed one");
+        }
+        step.and(self.resources.learner_note())
+    }
+
+    /// Returns the step that runs kops, unless it has nothing left to create.
+    fn kops_update_step(&self) -> Option<Text> {
+        let purpose = if !self.resources.blank_volumes_created {
             "create blank volumes"
+        } else if self.resources.has_all_nodes {
+            return None;
+        } else {
+            "start the member's node if it has none"
         };
-        text![
+        Some(text![
             "Once no other etcd cluster of this cluster needs a restore, let kops {purpose}: ",
             commands::kops("update", &self.etcd_cluster.cluster, &["--yes"])
-        ]
+        ])
     }
 
     /// Returns the step that checks whether the member has joined. Since v3.0.20260531 (kops
@@ -83,30 +92,42 @@ impl MemberReplacement<'_> {
             self.etcdctl.health_instructions(&self.etcd_cluster.name),
             ", ",
             etcdctl::list_members(),
-            ". ",
-            legacy_etcd_note()
         ]
+        .and(self.resources.legacy_etcd_note())
     }
 }
 
-pub(crate) fn remove_old_ids_step(members: &BTreeSet<Member>) -> Text {
-    text![
-        Precondition::OldIdIsListed,
-        ", remove that ID: ",
-        Text::join(members.iter().map(etcdctl::remove_member), ", "),
-        ". Never remove a new ID, which would lock the member out"
-    ]
+/// Returns the instances that still have one of these members' retired volumes attached. The old
+/// member may be running there, or may return when its zone recovers.
+pub(super) fn nodes_with_retired_volumes(
+    etcd_cluster: &EtcdClusterId,
+    members: &BTreeSet<Member>,
+    volumes: &[Volume],
+    is_relevant: impl Fn(&Volume) -> bool,
+) -> BTreeSet<InstanceId> {
+    let mut nodes = BTreeSet::new();
+    for volume in volumes {
+        if volume.is_retired()
+            && is_relevant(volume)
+            && former_member(volume, etcd_cluster).is_some_and(|member| members.contains(&member))
+        {
+            nodes.extend(volume.attached_to.iter().cloned());
+        }
+    }
+    nodes
 }
 
-fn legacy_etcd_note() -> Text {
-    text![
-        "Without etcd-manager, you must add members manually (",
-        links::ONE_MEMBER_LOST,
-        ")"
-    ]
+/// Returns the member of this etcd cluster that a retired volume belonged to.
+fn former_member(retired: &Volume, etcd_cluster: &EtcdClusterId) -> Option<Member> {
+    let saved = decode_saved_tags(&retired.tags)?;
+    if !tags::has_value(&saved, tags::CLUSTER, etcd_cluster.cluster.as_str()) {
+        return None;
+    }
+    let membership = Membership::parse(saved.get(&etcd_cluster.etcd_key())?).ok()?;
+    Some(membership.member)
 }
 
-/// The remaining volumes and nodes of members that must be replaced.
+/// The remaining volumes, nodes and IDs of members that must be replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct MemberResources {
     /// The members' unusable volumes that still have kops tags. As long as kops finds a tagged
@@ -122,6 +143,9 @@ pub(crate) struct MemberResources {
     blank_volumes_created: bool,
     /// Whether all blank volumes are attached, in which case the members may already have joined.
     pub(super) blank_volumes_attached: bool,
+    /// Whether every member is known to have a node.
+    pub(super) has_all_nodes: bool,
+    pub(super) history: MembershipHistory,
 }
 
 /// A volume that still has kops discovery tags.
@@ -167,7 +191,15 @@ impl MemberResources {
         members: &BTreeSet<Member>,
         is_unusable: impl Fn(&Volume) -> bool,
     ) -> Self {
-        let mut resources = Self::default();
+        let mut resources = Self {
+            nodes: nodes_with_retired_volumes(
+                etcd_cluster,
+                members,
+                volumes,
+                Volume::is_retired_for_blank,
+            ),
+            ..Self::default()
+        };
         let mut usable_nodes = BTreeSet::new();
         let mut with_blank_volume = BTreeSet::new();
         let mut with_attached_blank_volume = BTreeSet::new();
@@ -210,7 +242,74 @@ impl MemberResources {
             resources.nodes.remove(node);
             resources.possible_nodes.remove(node);
         }
+        resources.has_all_nodes =
+            resources.nodes.len() + with_attached_blank_volume.len() >= members.len();
         resources
+    }
+
+    /// Returns the step that must precede any blank volume or new node, unless there is no store.
+    pub(super) fn store_check_step(&self) -> Option<Text> {
+        if self.history.layout == Some(Layout::Protokube) {
+            return None;
+        }
+        Some(text![
+            "Check that each of etcd-manager's stores has `control/etcd-cluster-created` and no \
+             pending command. Otherwise a new member can make it replace all data (",
+            links::DESTRUCTIVE_ACTIONS,
+            ")"
+        ])
+    }
+
+    /// Returns the step to try before members that have not joined get yet another blank volume.
+    pub(super) fn unblock_join_step(&self, members: &BTreeSet<Member>) -> Option<Text> {
+        if !members.is_subset(&self.history.not_joined) {
+            return None;
+        }
+        let step = text![
+            "`verify` has found no etcd on the new volume, so an old ID may be in the way: ",
+            etcdctl::list_members(),
+            ". ",
+            self.remove_old_ids_step(members)
+        ];
+        Some(text![
+            step.and(self.learner_note()),
+            ". Then wait two minutes"
+        ])
+    }
+
+    pub(super) fn remove_old_ids_step(&self, members: &BTreeSet<Member>) -> Text {
+        let old_ids = self.history.old_ids(members);
+        let commands = old_ids.iter().map(|(member, id)| match id {
+            Some(id) => etcdctl::remove_member_id(*id),
+            None => etcdctl::remove_member(member),
+        });
+        let names = humanize::members(old_ids.keys());
+        text![
+            Precondition::OldIdIsListed,
+            ", remove that ID ({names}): ",
+            Text::join(commands, ", "),
+            ". Never remove a new ID, which would lock the member out"
+        ]
+    }
+
+    fn learner_note(&self) -> Option<Text> {
+        if self.history.layout == Some(Layout::Protokube) {
+            return None;
+        }
+        Some(text![
+            "Remove any learner that is listed, or etcd-manager adds no member"
+        ])
+    }
+
+    fn legacy_etcd_note(&self) -> Option<Text> {
+        if self.history.layout == Some(Layout::EtcdManager) {
+            return None;
+        }
+        Some(text![
+            "Without etcd-manager, you must add members manually (",
+            links::ONE_MEMBER_LOST,
+            ")"
+        ])
     }
 
     /// Returns the step that removes the kops tags from the old volumes, if there are any.
@@ -231,7 +330,10 @@ impl MemberResources {
                     attaches the blank volume";
         let mut repair = Repair::default();
         if self.nodes.is_empty() {
-            repair.push_stop(&self.possible_nodes, step.into());
+            repair.push_stop(
+                &self.possible_nodes,
+                text!["{step} (", links::ONE_MEMBER_LOST, ")"],
+            );
         }
         for node in &self.nodes {
             repair.push_stop([node], text!["{step}: ", commands::terminate([node])]);

@@ -15,9 +15,9 @@ use crate::model::point::advice::back_up_and_verify;
 
 /// The etcd cluster to repair, and the others on the same nodes.
 pub(crate) struct SharedNodes<'a> {
-    target: &'a MembershipHealth<'a>,
+    pub(super) target: &'a MembershipHealth<'a>,
     /// All etcd clusters on the nodes, including `target`.
-    etcd_clusters: Vec<&'a MembershipHealth<'a>>,
+    pub(super) etcd_clusters: Vec<&'a MembershipHealth<'a>>,
 }
 
 /// The effect of stopping a node on an etcd cluster.
@@ -49,8 +49,8 @@ impl<'a> SharedNodes<'a> {
         }
     }
 
-    /// Returns the steps for the target's most urgent problem, or for the repair that must precede
-    /// it.
+    /// Returns the manual steps for the target's most urgent problem, or for the repair that must
+    /// precede it.
     pub(crate) fn steps(&self) -> Vec<Text> {
         self.steps_for(self.target.repair())
     }
@@ -126,7 +126,7 @@ impl<'a> SharedNodes<'a> {
     /// Repairs are ranked: `main` comes first if it is down. Otherwise repairs that preserve every
     /// quorum come first, and `main` wins ties. A repair waits only for a repair that ranks
     /// strictly ahead of it, so no two repairs wait for each other.
-    fn find_prerequisite(&self, repair: &Repair) -> Option<&'a MembershipHealth<'a>> {
+    pub(super) fn find_prerequisite(&self, repair: &Repair) -> Option<&'a MembershipHealth<'a>> {
         // If a restore left one of the target's old nodes behind, the target goes first: other
         // repairs run kops, which must stay paused until that node is terminated.
         if repair.stopped_nodes().next().is_none() || self.target.has_stranded_nodes() {
@@ -269,7 +269,7 @@ fn possibly_serving_on(
 
 /// Returns whether any step of `repair` would break quorum. Nodes stop one at a time, so each step
 /// is checked separately.
-fn loses_quorum(members: &MembershipHealth<'_>, repair: &Repair) -> bool {
+pub(super) fn loses_quorum(members: &MembershipHealth<'_>, repair: &Repair) -> bool {
     repair
         .steps
         .iter()

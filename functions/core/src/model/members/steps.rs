@@ -66,6 +66,9 @@ impl MembershipHealth<'_> {
             Need::Impaired => impaired_member_steps(&self.faults_by_kind(&[Impaired])),
             Need::Repair => {
                 let faults = self.faults_by_kind(&[Damaged, Stalled, Unstartable]);
+                if faults.iter().any(|fault| self.may_be_unsynced(fault)) {
+                    return self.just_joined_steps(&faults);
+                }
                 self.broken_member_steps(&faults)
             }
             _ => Repair::default(),
@@ -114,6 +117,22 @@ impl MembershipHealth<'_> {
         Some(steps)
     }
 
+    /// Returns whether the fault may only be that a new member's files had not reached the disk.
+    pub(super) fn may_be_unsynced(&self, fault: &HealthFault) -> bool {
+        is_unstartable(fault) && self.history.just_joined.contains(&fault.member)
+    }
+
+    fn just_joined_steps(&self, faults: &[&HealthFault]) -> Repair {
+        Repair::from([
+            text![
+                describe_faults(faults),
+                ". Do not restore or replace anything yet: empty files are normal in a member that \
+                 has just joined"
+            ],
+            confirm_fix_step(&self.etcd_cluster),
+        ])
+    }
+
     fn broken_member_steps(&self, faults: &[&HealthFault]) -> Repair {
         let members: BTreeSet<Member> = faults.iter().map(|fault| fault.member.clone()).collect();
         let names = humanize::members(&members);
@@ -125,21 +144,17 @@ impl MembershipHealth<'_> {
         } else {
             "Fix the cause if you can".to_owned()
         };
-        let mut steps = Repair::from([
-            no_restore_advice(faults),
+        let resources = self.resources(&members, |_| true);
+        let mut steps = Repair::from([no_restore_advice(faults)]);
+        steps.append(resources.store_check_step());
+        steps.append(resources.unblock_join_step(&members));
+        steps.append([
             self.health_check_step(),
             text![
                 "{how_to_fix}. The next steps replace {names}. ",
                 Precondition::OthersAreHealthy
             ],
         ]);
-        let is_unusable = |_: &Volume| true;
-        let resources = MemberResources::from_volumes(
-            self.signals.volumes,
-            &self.etcd_cluster,
-            &members,
-            is_unusable,
-        );
         steps.append(self.replacement_steps(&members, &resources));
         steps
     }

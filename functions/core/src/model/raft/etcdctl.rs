@@ -104,8 +104,7 @@ pub(crate) fn list_members() -> Shell {
     command(&["member", "list"])
 }
 
-/// Builds `etcdctl member remove` with a placeholder for the operator to fill in. The ID in the
-/// verdict tag is not used, because it may be forged or stale.
+/// Builds `etcdctl member remove` with a placeholder, for a member whose ID is unknown.
 pub(crate) fn remove_member(member: &Member) -> Shell {
     command(&["member", "remove", &format!("OLD_ID_OF_{member}")])
 }

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 
 pub(crate) use super::encoding::decode_saved_tags;
 use super::encoding::encode_saved_tags;
-use super::role::VolumeRole;
+use super::role::{BLANK_REPLACEMENT, VolumeRole};
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
@@ -145,6 +145,18 @@ pub(crate) fn retire_unrestored(
     }
     check_merged_tag_count(&volume.tags, &change.write)?;
     Ok(change)
+}
+
+/// Retires the volume of a member that `replace_member` gives a blank volume. Without a
+/// replacement in its tags, a volume that was once restored would look like an interrupted undo,
+/// which every version advises the operator to finish.
+pub(crate) fn retire_for_blank(volume: &Volume, now: Timestamp) -> Result<TagChange, TagsError> {
+    retire(
+        volume,
+        None,
+        VolumeId::parse(BLANK_REPLACEMENT).ok().as_ref(),
+        now,
+    )
 }
 
 /// Returns a placeholder ID, of realistic length, for a volume that does not exist yet.

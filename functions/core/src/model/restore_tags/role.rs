@@ -5,6 +5,9 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
 
+/// Stands in for the ID of a blank replacement, which is created only after the retirement.
+pub(super) const BLANK_REPLACEMENT: &str = "vol-blank";
+
 /// A volume's role according to its restore tags. The values are untrusted, because anyone who can
 /// tag volumes may have written them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -135,6 +138,12 @@ impl Volume {
 
     pub(crate) fn is_retired(&self) -> bool {
         self.role().is_retired()
+    }
+
+    /// Returns whether `replace_member` has retired the volume, rather than a restore.
+    pub(crate) fn is_retired_for_blank(&self) -> bool {
+        let replaced = self.role().as_replaced();
+        replaced.is_some_and(|replaced| replaced.replacement == BLANK_REPLACEMENT)
     }
 
     pub(crate) fn retired_at(&self) -> Option<Slot> {

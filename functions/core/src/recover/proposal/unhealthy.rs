@@ -11,6 +11,7 @@ use super::proposer::Proposer;
 use super::target::RecoveryTarget;
 use crate::model::members::{MembershipHealth, SharedNodes};
 use crate::recover::observed::ObservedCluster;
+use crate::recover::stores::control_file_refusals;
 
 /// Refuses if any of these etcd clusters is unhealthy, with the `status` advice for the most urgent
 /// one.
@@ -49,8 +50,13 @@ pub(super) fn refuse_if_unhealthy(
 pub(super) fn remedy(observed: &ObservedCluster, members: &MembershipHealth<'_>) -> Option<Text> {
     let etcd_cluster = &members.etcd_cluster;
     let need = members.need()?;
-    let steps =
-        Text::from_steps(SharedNodes::new(members, &observed.assess_live_clusters()).steps());
+    let all = observed.assess_live_clusters();
+    let nodes = SharedNodes::new(members, &all);
+    let mut steps = nodes.steps();
+    if control_file_refusals(observed, &observed.live_etcd_clusters()).is_empty() {
+        steps = nodes.with_replacement_offer(steps);
+    }
+    let steps = Text::from_steps(steps);
     if need == Need::Rejoin
         && let Some(lost) = members.member_loss()
     {

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::findings::{EtcdId, Findings, Layout};
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::position::Ancestry;
 
@@ -16,11 +16,11 @@ use crate::recover::tests::simulation::{RecoverySimulation, etcd_name, zone_memb
 
 /// The sequence number of an acknowledged write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct WriteId(u64);
+pub(in crate::recover::tests) struct WriteId(u64);
 
 /// Returns the last write on a disk. It is stored in a field that no decision reads, so that
 /// snapshots and restored volumes carry it along.
-pub(super) fn last_write(disk: &Findings) -> Option<WriteId> {
+pub(in crate::recover::tests) fn last_write(disk: &Findings) -> Option<WriteId> {
     disk.db_bytes.map(WriteId)
 }
 
@@ -40,7 +40,7 @@ pub(in crate::recover::tests) fn visible_findings(disk: &Findings) -> Findings {
     findings
 }
 
-pub(super) fn blank_disk() -> Findings {
+pub(in crate::recover::tests) fn blank_disk() -> Findings {
     Findings {
         verdict: Verdict::Corrupt,
         ..Findings::default()
@@ -54,19 +54,19 @@ pub(in crate::recover::tests) struct EtcdSimulator {
     /// The member name for each current or former ID.
     pub(super) names: BTreeMap<EtcdId, String>,
     /// The last write of each etcd cluster.
-    pub(super) last_writes: BTreeMap<String, WriteId>,
+    pub(in crate::recover::tests) last_writes: BTreeMap<String, WriteId>,
     /// The volumes of the members that accept writes, by etcd cluster. Empty without a quorum.
-    pub(super) serving: BTreeMap<String, Vec<VolumeId>>,
+    pub(in crate::recover::tests) serving: BTreeMap<String, Vec<VolumeId>>,
     /// Damaged volumes on which etcd keeps running until the node terminates.
-    pub(super) latent_damage: BTreeSet<VolumeId>,
+    pub(in crate::recover::tests) latent_damage: BTreeSet<VolumeId>,
     /// Intact volumes on which etcd stays stopped until the node is repaired or replaced.
-    pub(super) hung: BTreeSet<VolumeId>,
+    pub(in crate::recover::tests) hung: BTreeSet<VolumeId>,
     /// The number of steps before a membership change of `main` pauses. Each step removes, adds or
     /// starts one member.
     pub(super) steps_left: Option<usize>,
     /// Whether a member joins only after the operator has removed its old id, as before
     /// etcd-manager v3.0.20260531.
-    pub(super) keeps_old_ids: bool,
+    pub(in crate::recover::tests) keeps_old_ids: bool,
     /// Blank volumes whose members are voters already, and have not started.
     added: BTreeMap<VolumeId, EtcdId>,
 }
@@ -82,7 +82,7 @@ impl EtcdSimulator {
     }
 
     /// Returns whether the log ending with `last` contains `write`.
-    pub(super) fn log_contains(&self, last: WriteId, write: WriteId) -> bool {
+    pub(in crate::recover::tests) fn log_contains(&self, last: WriteId, write: WriteId) -> bool {
         self.log(last).any(|logged| logged == write)
     }
 
@@ -104,11 +104,12 @@ impl EtcdSimulator {
     }
 
     /// Returns the disks of a new, empty etcd cluster, in the order of `members`.
-    pub(super) fn new_etcd(&mut self, members: &[&str]) -> Vec<Findings> {
+    pub(in crate::recover::tests) fn new_etcd(&mut self, members: &[&str]) -> Vec<Findings> {
         let voters: Vec<EtcdId> = members.iter().map(|member| self.new_id(member)).collect();
         let disk = |id: &EtcdId| Findings {
             verdict: Verdict::Ok,
             etcd_version: Some("3.5".to_owned()),
+            layout: Some(Layout::EtcdManager),
             cluster_id: Some(voters[0]),
             member_id: Some(*id),
             voters: Some(voters.clone()),

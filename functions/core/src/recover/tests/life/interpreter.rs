@@ -6,7 +6,7 @@ use etcd_backup_contract::links::{self, DocLink};
 use jiff::Timestamp;
 
 use super::ClusterLifecycle;
-use super::shell::{member_to_remove, node_to_terminate};
+use super::shell::node_to_terminate;
 
 /// Returns whether the part is a command to run. Replanning is excluded, because the simulated
 /// operator does that anyway.
@@ -90,10 +90,18 @@ impl ClusterLifecycle {
                     Span::Part { part, .. } if applies && is_command(part) => match part {
                         Part::Run(command) if command.tool == Tool::Etcdctl => {
                             let is_excluded = checks_ids
-                                && member_to_remove(command)
+                                && self
+                                    .member_to_remove(command)
                                     .is_some_and(|member| self.old_id(etcd, member).is_none());
                             if !is_excluded {
                                 self.run_etcdctl(etcd, command)?;
+                            }
+                        }
+                        Part::Do(Remedy::Recover(command))
+                            if let Some(member) = &command.replace_member =>
+                        {
+                            if self.uses_replace_member {
+                                return self.replace_member(etcd, member);
                             }
                         }
                         _ if is_restore_command(part) => restore_command = Some(part.clone()),
@@ -129,7 +137,7 @@ impl ClusterLifecycle {
         let to_replace: Vec<&str> = advice
             .parts()
             .filter_map(|part| match part {
-                Part::Run(command) => member_to_remove(command),
+                Part::Run(command) => self.member_to_remove(command),
                 _ => None,
             })
             .collect();

@@ -28,7 +28,7 @@ use proptest::prelude::RngExt;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use self::etcds::WriteId;
-pub(super) use self::etcds::{EtcdSimulator, visible_findings};
+pub(super) use self::etcds::{EtcdSimulator, blank_disk, last_write, visible_findings};
 use self::invariants::{LifecycleResult, StartablePoint};
 use super::simulation::RecoverySimulation;
 use crate::model::ec2::slot::{Slot, SlotInterval};
@@ -47,6 +47,8 @@ struct ClusterLifecycle {
     rng: Option<TestRng>,
     /// Whether protokube runs etcd 2, instead of etcd-manager running etcd 3.
     has_etcd_2: bool,
+    /// Whether the operator accepts an offer of `replace_member`, or follows the manual steps.
+    uses_replace_member: bool,
     event_log: Vec<String>,
     /// The last hour for which the schedule has run.
     last_scheduled: Slot,
@@ -74,6 +76,7 @@ impl ClusterLifecycle {
             etcd_clusters,
             rng: None,
             has_etcd_2: false,
+            uses_replace_member: false,
             event_log: Vec::new(),
             last_scheduled: SlotInterval::DAY.slot(Timestamp::UNIX_EPOCH),
             good_points: Vec::new(),
@@ -95,6 +98,7 @@ impl ClusterLifecycle {
         let mut lifecycle = Self {
             rng: Some(rng),
             has_etcd_2: seed % 7 == 2,
+            uses_replace_member: seed % 5 < 3,
             ..Self::new(etcd_clusters)
         };
         lifecycle.etcds_mut().keeps_old_ids = seed % 3 == 1;

@@ -1,6 +1,8 @@
 //! A simulated operator who ignores prose and runs only the commands and events in this tool's
 //! advice.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Part, Remedy, Request, Step, Text};
 use etcd_backup_contract::links;
 use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
@@ -9,9 +11,10 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use super::ClusterLifecycle;
 use super::interpreter::is_command;
 use super::invariants::LifecycleResult;
-use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::{EtcdCluster, Member};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::recovery::record::GroupSize;
+use crate::recover::replacement::ReplacementRequest;
 use crate::recover::tests::operator::undo_request;
 use crate::recover::{self, AwsCall, Outcome, ProposalOutcome, Recover, RecoveryProposal};
 use crate::{restore, verify};
@@ -173,6 +176,51 @@ impl ClusterLifecycle {
             self.settle();
         }
         Err("the refusals of `recover` have a circle".to_owned())
+    }
+
+    /// Runs `recover --replace-member`. If it refuses or stops, follows its manual steps, and
+    /// returns the recovery or restore that they recommend.
+    pub(super) fn replace_member(
+        &mut self,
+        etcd: &str,
+        member: &str,
+    ) -> Result<Option<Part>, String> {
+        let mut with_quorum = self.etcd_clusters.to_vec();
+        with_quorum.retain(|etcd| self.has_quorum(etcd));
+        let request = ReplacementRequest {
+            member: Member::parse(member).unwrap(),
+            etcd_clusters: BTreeSet::new(),
+            dry_run: false,
+        };
+        let response = self.sim.replace_member(&request);
+        let refusals = response.refusals.into_iter().map(|refusal| refusal.message);
+        let reason = Text::from_steps(refusals.chain(response.stopped));
+        self.log(format!(
+            "  replacement of {member}: {}: {}",
+            response.outcome,
+            reason.as_str()
+        ));
+        if response.outcome != Outcome::Refused
+            && !with_quorum.iter().all(|etcd| self.has_quorum(etcd))
+        {
+            return Err("a replacement costs a quorum".to_owned());
+        }
+        if response.outcome == Outcome::Recovered {
+            let volumes = response.replacement.unwrap().volumes;
+            if !volumes
+                .iter()
+                .all(|volume| self.is_member_working(&volume.etcd_cluster, member))
+            {
+                return Err("a replaced member does not work".to_owned());
+            }
+            self.create_verified_point()?;
+            return Ok(None);
+        }
+        let manual_steps = Text::from_steps(response.next_steps.iter().map(Step::full_text));
+        self.uses_replace_member = false;
+        let remedy = self.execute_steps(etcd, &manual_steps);
+        self.uses_replace_member = true;
+        remedy
     }
 
     fn follow_refusals(&mut self, refusals: &[restore::Refusal]) -> Result<Option<Part>, String> {

@@ -12,10 +12,6 @@ use crate::model::recovery::record::GroupSize;
 use crate::recover::AwsCall;
 use crate::recover::tests::simulation::{ZoneFault, etcd_name, zone_member};
 
-pub(super) fn member_to_remove(command: &Shell) -> Option<&str> {
-    command.arguments.last()?.strip_prefix("OLD_ID_OF_")
-}
-
 pub(super) fn node_to_terminate(command: &Shell) -> Option<&str> {
     match &command.arguments[..] {
         [_, verb, _, node] if verb == "terminate-instances" => Some(node),
@@ -24,6 +20,20 @@ pub(super) fn node_to_terminate(command: &Shell) -> Option<&str> {
 }
 
 impl ClusterLifecycle {
+    /// Returns the member whose ID, or placeholder for one, the command removes.
+    pub(super) fn member_to_remove<'a>(&'a self, command: &'a Shell) -> Option<&'a str> {
+        let [_, verb, id] = &command.arguments[..] else {
+            return None;
+        };
+        if verb != "remove" {
+            return None;
+        }
+        match EtcdId::try_from(id.clone()) {
+            Ok(id) => Some(&self.etcds().names[&id]),
+            Err(_) => id.strip_prefix("OLD_ID_OF_"),
+        }
+    }
+
     pub(super) fn run_in_shell(&mut self, shell: &Shell) -> LifecycleResult {
         let arguments: Vec<&str> = shell.arguments.iter().map(String::as_str).collect();
         match (shell.tool, &arguments[..]) {
@@ -120,7 +130,7 @@ impl ClusterLifecycle {
 
     pub(super) fn run_etcdctl(&mut self, etcd: &str, command: &Shell) -> LifecycleResult {
         self.log(format!("  {etcd}: {command}"));
-        if let Some(member) = member_to_remove(command) {
+        if let Some(member) = self.member_to_remove(command) {
             let id = self
                 .old_id(etcd, member)
                 .ok_or("that member has no old id to remove")?;

@@ -11,6 +11,7 @@ mod new_data;
 mod nodes;
 mod points;
 mod readiness;
+mod replacement;
 mod same_second;
 mod shared_nodes;
 

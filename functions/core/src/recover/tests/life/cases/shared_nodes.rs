@@ -33,7 +33,7 @@ fn join_steps(steps: &Steps) -> Text {
 }
 
 /// Lists, in order, each node that the advice stops and the word `save` for each database backup.
-fn stops_and_saves(advice: &Text) -> Vec<String> {
+pub(super) fn stops_and_saves(advice: &Text) -> Vec<String> {
     let relevant = |part: &Part| {
         let Part::Run(command) = part else {
             return None;
@@ -63,7 +63,7 @@ impl ClusterLifecycle {
             .insert(volume, VolumeFault::IoDisabled);
     }
 
-    fn status_advice(&self) -> Text {
+    pub(super) fn status_advice(&self) -> Text {
         Text::from_steps(
             self.status()
                 .etcd_clusters
@@ -72,7 +72,7 @@ impl ClusterLifecycle {
         )
     }
 
-    fn recover_advice(&mut self) -> Text {
+    pub(super) fn recover_advice(&mut self) -> Text {
         self.sim
             .recover(&RecoveryRequest::default())
             .refusals
