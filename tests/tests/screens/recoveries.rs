@@ -5,6 +5,7 @@ use serde_json::json;
 
 use super::*;
 use crate::recover::interference::kill_at_milestone;
+use crate::recover::replacement::setup_lost_member;
 use crate::recover::{ALL_MEMBERS, complete_lifecycle_hooks};
 
 /// Starts a cluster with a recovery point at [`POINT`]. Also returns the snapshots of the last etcd
@@ -69,14 +70,8 @@ async fn recovery_after_total_loss() {
 #[tokio::test]
 async fn lost_member_is_replaced() {
     let account = LocalAws::account();
-    let (plane, _) = start_cluster(&account, &["main"]).await;
-    plane.enable_member_replacement(Joining::Automatic).await;
+    let (_plane, _shell) = setup_lost_member(&account, Joining::Automatic).await;
     let mut user = Transcript::for_running_cluster(&account).await;
-    user.shell.run_json("verify").await;
-    // The checks wait between two rounds of snapshots, so time has to pass.
-    let lag = scenarios::clock::now().duration_since(NOW.parse().unwrap());
-    account.set_clock_lag(lag.as_secs()).await;
-    plane.destroy_volumes("main", &["b"]).await;
     user.run("recover --replace-member a").await;
     assert!(height(&user.run("recover --replace-member b").await.stdout) <= 24);
     assert_eq!(user.run_last_suggestion().await.code, 0);
