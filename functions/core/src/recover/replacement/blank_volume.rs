@@ -17,7 +17,7 @@ use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::required_tags::compatible_custom_tags;
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::kops::generation::KopsGeneration;
-use crate::model::restore_tags::retirement::{TagChange, decode_saved_tags, retire};
+use crate::model::restore_tags::retirement::{TagChange, decode_saved_tags, retire_for_blank};
 use crate::model::snapshot::backup_tags::decode_volume_tags;
 use crate::model::volume_plan::new_volume::{Blank, NewVolume};
 use crate::model::volume_plan::planned_volume::member_tags;
@@ -34,7 +34,7 @@ impl ReplacementPlan {
         let mut changes = Vec::new();
         for volume in self.volumes_to_retire(observed) {
             let id = &volume.id;
-            let change = retire(volume, None, None, now);
+            let change = retire_for_blank(volume, now);
             changes
                 .push(change.map_err(|error| error.into_refusal(text!["{id} cannot be retired"]))?);
         }

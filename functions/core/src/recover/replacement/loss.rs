@@ -179,8 +179,8 @@ impl<'a> MemberHistory<'a> {
             .map(|snapshot| (Slot::at(snapshot.started), &snapshot.volume.id));
         let retired = self.observed.volumes.iter().filter_map(|volume| {
             let retired_at = Slot::parse(volume.tags.get(tags::RETIRED_AT)?)?;
-            // A volume that a restore has replaced had a successor.
-            let was_last = volume.replacement().is_none()
+
+            let was_last = volume.is_retired_for_blank()
                 && claims_member(&decode_saved_tags(&volume.tags)?, &self.member_ref);
             was_last.then_some((retired_at, &volume.id))
         });
