@@ -92,7 +92,7 @@ async fn assert_member_rejoins(members: usize, etcd: &[&str], loss: Loss) {
 #[tokio::test]
 #[ignore = "needs etcd"]
 async fn replaced_member_rejoins_with_all_writes() {
-    join_all([
+    join_all(vec![
         assert_member_rejoins(3, &["main"], Loss::DeletedVolume),
         assert_member_rejoins(3, &["main", "events"], Loss::DeletedVolume),
         assert_member_rejoins(3, &["main"], Loss::DamagedDatabase),

@@ -103,7 +103,7 @@ fn change_main(sim: &mut RecoverySimulation, change: impl Fn(&mut Findings)) {
 fn remove_voter(sim: &mut RecoverySimulation, volume: &str) {
     let removed = disk(sim, volume).member_id.unwrap();
     change_main(sim, |data| {
-        data.voters.as_mut().unwrap().retain(|id| *id != removed)
+        data.voters.as_mut().unwrap().retain(|id| *id != removed);
     });
 }
 

@@ -116,7 +116,7 @@ fn minor_version_mismatch_is_refused() {
     assert_refused(sim, RefusalKind::MemberNotReplaceable);
 
     change_main(&mut upgrading, |data| {
-        data.version_to_start = Some("3.6".to_owned())
+        data.version_to_start = Some("3.6".to_owned());
     });
     assert_refused(upgrading, RefusalKind::MemberNotReplaceable);
 }

@@ -18,7 +18,7 @@ impl RecoverySimulation {
                 anchor.tags.extend(tags.clone());
             }
             AwsCall::CreateVolume(new) => self.create_volume(new),
-            AwsCall::CreateBlankVolume(new) => self.create_blank_volume(new),
+            AwsCall::CreateBlankVolume(new) => self.create_volume_without_snapshot(new),
             AwsCall::Retag(TagChange {
                 volume,
                 write,
@@ -90,7 +90,7 @@ impl RecoverySimulation {
     }
 
     /// Creates a volume with an ID like `vol-empty1-main-b`, unless the client token has been used.
-    fn create_blank_volume(&mut self, new: &NewVolume<Blank>) {
+    fn create_volume_without_snapshot(&mut self, new: &NewVolume<Blank>) {
         let requests = &mut self.blank_volume_requests;
         if let Some(earlier) = requests.insert(new.client_token.clone(), new.clone()) {
             assert_eq!(earlier, *new, "EC2 rejects a reused client token");
