@@ -67,20 +67,20 @@ fn repair_instead(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Te
         return None;
     }
     let names = humanize::members(&lost);
-    let advice = text![
+    let mut advice = text![
         "Do not restore: the other members are enough for quorum, and have newer data than any \
-         snapshot. Only a deliberate rollback needs ",
-        enabled_flag(field!(restore.replace)),
-        ". Replace {names} instead"
+         snapshot. Replace {names} instead. Only a deliberate rollback needs ",
+        enabled_flag(field!(restore.replace))
     ];
-    if !plan.replacement_steps.is_empty() {
-        return Some(advice);
+    if let Some(offer) = context.shared_nodes()?.replacement_offer() {
+        advice.push(text![". ", offer]);
+    } else if plan.replacement_steps.is_empty() {
+        advice.push(text![
+            ". For the replacement's steps, ",
+            Remedy::send(plan.etcd_cluster.event(Mode::List))
+        ]);
     }
-    Some(text![
-        advice,
-        ". For the steps, ",
-        Remedy::send(plan.etcd_cluster.event(Mode::List))
-    ])
+    Some(advice)
 }
 
 /// Suggests verifying a newer point, or the selected one if nothing else rules it out.
@@ -102,8 +102,25 @@ fn verify_first(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> Option<
             verify = Some(requests.find(|request| matches!(request, Request::Verify(_)))?);
         }
     }
+    let Some(verify) = verify else {
+        return verify_only_member(plan, selection);
+    };
     Some(text![
         "Verify the point and then plan again. To verify it, ",
-        Remedy::send(verify?.clone())
+        Remedy::send(verify.clone())
+    ])
+}
+
+/// Suggests verifying a single-member cluster's snapshot. It needs no start order, so no refusal
+/// would keep the operator from restoring it although it is corrupt.
+fn verify_only_member(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> Option<Text> {
+    let source = selection.sources.members.first()?;
+    if selection.sources.expected.len() > 1 || source.verification().is_some() {
+        return None;
+    }
+    let slot = source.snapshot.to_managed()?.slot;
+    Some(text![
+        "The snapshot has not been verified, so etcd may not start from it. To verify it first, ",
+        Remedy::send(verify_event(&plan.etcd_cluster, slot))
     ])
 }

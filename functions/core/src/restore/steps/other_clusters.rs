@@ -8,12 +8,13 @@ use etcd_backup_contract::text;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::NotFoundHints;
-use crate::model::kops::discovery::live_member_volumes;
+use crate::model::kops::discovery::{listed_members, live_member_volumes};
 use crate::model::members::data::is_blank;
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::startup_blocker;
+use crate::model::raft::quorum;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::volume_plan::point::RecoveryPoints;
@@ -154,17 +155,22 @@ fn was_removed(
     is_accepted || own_last.slot.since(last.slot) >= ASSUME_DELETED_AFTER
 }
 
-/// Returns whether the cluster is being rebuilt from copies or another tool's snapshots, and has
-/// at most blank volumes for `other`.
+/// Returns whether the cluster is being rebuilt from copies or another tool's snapshots, and too
+/// few volumes of `other` have data to form a quorum.
 fn is_missing_from_copy(
     other: &EtcdClusterId,
     observed: &RestoreObservation,
     sources: &RestoreSources<'_>,
 ) -> bool {
     sources.members.iter().any(|source| {
-        source.snapshot.to_managed().is_none()
-            && live_member_volumes(&observed.volumes, other)
-                .all(|(volume, _)| is_blank(volume, source.snapshot.started))
+        let survivors: Vec<_> = live_member_volumes(&observed.volumes, other)
+            .filter(|(volume, _)| !is_blank(volume, source.snapshot.started))
+            .collect();
+        let has_quorum = survivors
+            .iter()
+            .filter_map(|(volume, _)| listed_members(&volume.tags, other))
+            .any(|members| survivors.len() >= quorum(members.len()));
+        source.snapshot.to_managed().is_none() && !has_quorum
     })
 }
 
