@@ -219,7 +219,7 @@ pub(crate) fn pick<T>(list: &[T], choice: u8) -> Option<&T> {
     }
 }
 
-fn env_number(variable: &str) -> Option<u64> {
+pub(crate) fn env_number(variable: &str) -> Option<u64> {
     env::var(variable).ok().map(|text| {
         text.parse()
             .unwrap_or_else(|error| panic!("{variable}: {error}"))

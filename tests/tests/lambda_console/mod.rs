@@ -1,8 +1,12 @@
 //! Scenarios for an operator who uses only the Lambda console's Test tab.
 
+mod cases;
 mod documented_events;
+mod incident;
 mod next_steps;
+mod operator;
 mod pasting;
+mod summary_model;
 
 use scenarios::{KopsCluster, LocalAccount, RunningFunction, TestFunction};
 use serde_json::Value;

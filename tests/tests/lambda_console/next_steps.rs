@@ -4,6 +4,7 @@ use scenarios::contract::has_warning;
 use scenarios::{DiskFixture, LocalAws, events};
 use serde_json::json;
 
+use super::operator::{Invocation, summary};
 use super::*;
 use crate::recover::ALL_MEMBERS;
 
@@ -40,8 +41,9 @@ async fn plan_warns_before_retiring_survivor() {
             .account(&account)
             .start()
             .await;
+        let replace = events::for_etcd_cluster(CLUSTER, "main", json!({"replace": true}));
         let first = plan.invoke(latest_point_event()).await.unwrap();
-        let ready = plan.invoke(first["plan"].clone()).await.unwrap();
+        let ready = plan.invoke(replace.clone()).await.unwrap();
         assert!(ready["apply"].is_object(), "{ready}");
         for response in [&first, &ready] {
             assert_eq!(
@@ -49,11 +51,11 @@ async fn plan_warns_before_retiring_survivor() {
                 is_warned,
                 "{response}"
             );
-            let summary = response["summary"].as_str().unwrap();
+            let summary = summary(response);
             assert_eq!(summary.contains("`recover`"), is_warned, "{summary}");
         }
 
-        let mut widget_event = first["plan"].clone();
+        let mut widget_event = replace;
         widget_event["widgetContext"] = json!({});
         let view = plan.invoke(widget_event).await.unwrap();
         let (before_button, _) = view
@@ -63,27 +65,6 @@ async fn plan_warns_before_retiring_survivor() {
             .unwrap();
         assert_eq!(before_button.contains("etcd-backup recover"), is_warned);
     }
-}
-
-#[tokio::test]
-async fn plan_suggests_verifying_newer_point() {
-    let account = LocalAws::account();
-    let LambdaConsole { verify, plan, .. } = LambdaConsole::start(&account).await;
-    let mut cluster = KopsCluster::builder(CLUSTER)
-        .etcd(["main"])
-        .create(&account)
-        .await;
-    seed_unverified_point(&account, &cluster, &hours_ago(1), default_disk).await;
-    verify.invoke(latest_point_event()).await.unwrap();
-    seed_unverified_point(&account, &cluster, &hours_ago(0), default_disk).await;
-    for member in ALL_MEMBERS {
-        cluster.destroy_volume("main", member).await;
-    }
-    let older = plan.invoke(latest_point_event()).await.unwrap();
-    assert_eq!(older["recovery_point"], hours_ago(1));
-    verify.invoke(copy_event(&plan, "verify")).await.unwrap();
-    let newer = plan.invoke(copy_event(&verify, "plan")).await.unwrap();
-    assert_eq!(newer["apply"]["recovery_point"], hours_ago(0));
 }
 
 /// Seeds an unverified recovery point with the contents that `disk` returns for each member.
@@ -102,18 +83,18 @@ fn default_disk(member: &str) -> DiskFixture {
     DiskFixture::for_member(member)
 }
 
-/// Follows the suggested events, starting from `response`, and returns the first plan that can be
-/// applied.
+/// Follows the suggested events, starting from `response`, and returns the first plan whose summary
+/// says to apply it.
 async fn follow_suggestions(console: &LambdaConsole, mut response: Value) -> Value {
     for _ in 0..8 {
-        if response["apply"].is_object() {
-            return response;
-        }
-        let next = match response.get("verify") {
-            Some(event) => console.verify.invoke(event.clone()),
-            None => console.plan.invoke(response["plan"].clone()),
+        let next = Invocation::named_in(&response)
+            .unwrap_or_else(|| panic!("no event is named: {}", summary(&response)));
+        let function = match next.function.as_str() {
+            "plan" => &console.plan,
+            "verify" => &console.verify,
+            _ => return response,
         };
-        response = next.await.unwrap();
+        response = function.invoke(next.event).await.unwrap();
     }
     panic!("the summaries lead in a circle: {response}")
 }
