@@ -63,15 +63,18 @@ const COMMON_ACTIONS: [&str; 5] = [
     "xray:PutTraceSegments",
 ];
 
+fn assert_allows_all(role: &IamRole, requests: &[IamRequest]) {
+    for (request, allowed) in requests.iter().zip(role.allows(requests)) {
+        assert!(allowed, "{request:#?}");
+    }
+}
+
 /// Asserts that the role allows every recorded call, with and without the organization's
 /// guardrails. The only other actions that it may allow are the common ones, and the implicit ones
 /// that AWS performs with the function's permissions.
 fn assert_least_privilege(role: &IamRole, calls: &[IamRequest], implicit_actions: &[&str]) {
-    for role in [role, &role.clone().with_scp(guardrails::policy())] {
-        for (request, allowed) in calls.iter().zip(role.allows(calls)) {
-            assert!(allowed, "{request:#?}");
-        }
-    }
+    assert_allows_all(role, calls);
+    assert_allows_all(&role.clone().with_scp(guardrails::policy()), calls);
     let called_actions = calls.iter().map(|request| request.action.as_str());
     let expected: BTreeSet<&str> = called_actions
         .chain(COMMON_ACTIONS)

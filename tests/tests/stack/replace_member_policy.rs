@@ -1,8 +1,9 @@
 //! Tests the permissions for `replace_member`, in the function's role and in an operator's.
 
-use scenarios::TemplateStack;
+use scenarios::control_plane::Joining;
+use scenarios::executions::STEP_TIMEOUT;
 use scenarios::stack::IamRole;
-use scenarios::tags;
+use scenarios::{LocalAws, TemplateStack, tags};
 use serde_json::json;
 
 use super::iam_requests::{
@@ -10,7 +11,9 @@ use super::iam_requests::{
     use_snapshot_request, with_condition,
 };
 use super::node_role::allow_all_policy;
-use super::{CLUSTER, OTHER_CLUSTER, guardrails, stack_with_recover};
+use super::recover_policy::distinct_requests;
+use super::{CLUSTER, OTHER_CLUSTER, assert_allows_all, guardrails, stack_with_recover};
+use crate::recover::replacement::{fail_volume, start_replaceable_cluster, start_replacement};
 
 /// Returns the function's role and an operator's role with both policies, under the guardrails.
 fn replacing_roles(stack: &TemplateStack) -> [IamRole; 2] {
@@ -18,6 +21,40 @@ fn replacing_roles(stack: &TemplateStack) -> [IamRole; 2] {
     let operator = IamRole::named("platform-oncall", policy("RecoverPolicy"))
         .with_policy(policy("ReplaceMemberPolicy"));
     [stack.role("RecoverRole"), operator].map(|role| role.with_scp(guardrails::policy()))
+}
+
+#[tokio::test]
+async fn roles_allow_every_call_of_replacement() {
+    let account = LocalAws::account();
+    let (plane, _) = start_replaceable_cluster(&account, Joining::Automatic).await;
+    let function = plane.recover_function().start().await;
+    fail_volume(&account, &plane).await;
+    account.clear_calls().await;
+    let mut execution = start_replacement(&account, &function).await;
+    let end = execution.finish(&function, STEP_TIMEOUT).await;
+    assert_eq!(end["outcome"], "recovered", "{end:#}");
+    let mut requests = distinct_requests(&account.all_calls().await);
+    for action in [
+        "ec2:DeleteTags",
+        "ec2:CreateVolume",
+        "ec2:TerminateInstances",
+        "ec2:DeleteSnapshot",
+    ] {
+        assert!(
+            requests.iter().any(|request| request.action == action),
+            "{action}"
+        );
+    }
+
+    let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
+    let stack = TemplateStack::with_parameters(
+        &json!({"Recover": "on", "Clusters": CLUSTER, "Store": store}),
+    );
+    let [function_role, operator] = replacing_roles(&stack);
+    assert_allows_all(&function_role, &requests);
+    // The CLI makes the same calls, but uses no state machine.
+    requests.retain(|request| !request.action.starts_with("states:"));
+    assert_allows_all(&operator, &requests);
 }
 
 #[test]
