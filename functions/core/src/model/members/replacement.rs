@@ -183,6 +183,13 @@ impl TaggedVolume {
 }
 
 impl MemberResources {
+    /// Describes members that will have no volumes or nodes left.
+    pub(crate) fn for_layout(layout: Option<Layout>) -> Self {
+        let mut resources = Self::default();
+        resources.history.layout = layout;
+        resources
+    }
+
     /// Finds the volumes and nodes of `members`. `volumes` must cover all etcd clusters, and
     /// `is_unusable` selects the members' volumes to discard.
     pub(crate) fn from_volumes(

@@ -141,6 +141,7 @@ fn backup_cutoff(point: &RecoveryPoint, points: &PointCatalog<'_>) -> Option<Tim
         times.push(snapshot.started);
         if let Some(volume) = points.observed.volume(&snapshot.volume.id)
             && let VolumeRole::Replaced(replaced) = volume.role()
+            && !volume.is_retired_for_blank()
         {
             times.extend(replaced.retired_at.map(Slot::time));
         }

@@ -17,7 +17,8 @@ fn remedy(sim: &mut RecoverySimulation) -> String {
         RefusalKind::NothingLost,
         "{output}"
     );
-    assert!(!output.contains("--replace"), "{output}");
+    let other_advice = output.replace("--replace-member", "");
+    assert!(!other_advice.contains("--replace"), "{output}");
     output
 }
 

@@ -225,6 +225,7 @@ impl CutoverStepBuilder<'_> {
             // its quorum.
             steps.extend(self.kops_handover_steps());
             steps.push(PlannedStep::Rendered(replace_members_step(
+                self.layout,
                 &self.selection.sources,
             )));
             steps.extend(clients);
@@ -387,12 +388,12 @@ fn check_etcd_step(sources: &RestoreSources<'_>) -> Step {
 }
 
 /// Returns the step that rejoins the unrestored members on blank volumes.
-fn replace_members_step(sources: &RestoreSources<'_>) -> Step {
+fn replace_members_step(layout: Option<Layout>, sources: &RestoreSources<'_>) -> Step {
     let names = join(&sources.joining_empty);
     let replacement = MemberReplacement {
         etcd_cluster: &sources.etcd_cluster,
         members: &sources.joining_empty,
-        resources: &MemberResources::default(),
+        resources: &MemberResources::for_layout(layout),
         etcdctl: sources.etcdctl(),
     };
     Step::new(text![

@@ -55,6 +55,10 @@ fn offered_replacement_repairs_lost_or_damaged_member() {
         let status = lifecycle.most_urgent();
         assert_eq!(offered_member(&status.next_steps[0].what), Some("b"));
         assert_eq!(offered_member(&lifecycle.recover_advice()), Some("b"));
+        let plan = lifecycle
+            .plan(main_etcd_cluster().event(Mode::Plan))
+            .unwrap();
+        assert_eq!(offered_member(&plan.suggestion.unwrap()), Some("b"));
 
         lifecycle.follow_steps(&status).unwrap();
         let volume = lifecycle.member_volume("main", "b").unwrap();
