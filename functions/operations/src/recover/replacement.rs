@@ -1,6 +1,7 @@
 //! Plans and runs a member replacement, with a recovery's reconciliation loop.
 
 use std::cell::Cell;
+use std::time::Duration;
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
@@ -10,7 +11,7 @@ use etcd_backup_core::recover::replacement::{
 use etcd_backup_core::recover::{
     ObservedCluster, Outcome, RecoveryAction, RecoveryJob, RecoverySettings, Response, Way,
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::error::{RecoveryInterruption, RecoveryStartError};
 use super::lifecycle::CredentialsExpired;
@@ -18,6 +19,26 @@ use super::propose::not_permitted_refusal;
 use super::recovery::RecoveryRunner;
 use super::retry::retry_on_timeout;
 use crate::aws::error::{AwsError, AwsErrorKind};
+
+/// How long a plan may inspect the members, even if something keeps deleting its snapshots.
+const INSPECTION_TIMEOUT: Duration = Duration::from_mins(20);
+/// How long an operator waits for the cleanup after Ctrl-C.
+const INTERRUPTED_CLEANUP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Returns which temporary snapshots to delete after planning has ended with this response.
+fn cleanup_without_plan<'a>(
+    request: &'a ReplacementRequest,
+    response: &Response,
+) -> Option<SnapshotCleanup<'a>> {
+    if response.outcome == Outcome::Waiting {
+        return None;
+    }
+    // The member may have joined after its run was killed.
+    if response.is_refused_for(RefusalKind::NothingLost) {
+        return Some(SnapshotCleanup::Member(&request.member));
+    }
+    Some(SnapshotCleanup::Plan(&request.member))
+}
 
 impl RecoveryRunner<'_> {
     /// Plans a replacement, and returns it with the response that shows it. Responds with `waiting`
@@ -28,10 +49,16 @@ impl RecoveryRunner<'_> {
         until: Option<Instant>,
     ) -> Result<(ReplacementPlan, Response), RecoveryStartError> {
         let mut planned = Box::pin(self.plan_replacement(request, until)).await;
-        let is_waiting = matches!(&planned, Err(RecoveryStartError::EarlyResponse(response)) if response.outcome == Outcome::Waiting);
-        if !is_waiting && !request.dry_run {
-            self.clean_up_replacement(SnapshotCleanup::Plan(&request.member))
-                .await;
+        let cleanup = match &planned {
+            Err(RecoveryStartError::EarlyResponse(response)) => {
+                cleanup_without_plan(request, response)
+            }
+            _ => Some(SnapshotCleanup::Plan(&request.member)),
+        };
+        if let Some(cleanup) = cleanup
+            && !request.dry_run
+        {
+            self.clean_up_replacement(cleanup).await;
         }
         let warnings = &mut self.retry_state.warnings;
         match &mut planned {
@@ -94,10 +121,12 @@ impl RecoveryRunner<'_> {
                 next
             };
         let mut job = self.new_run_state(&self.generate_id(), Way::Forward).job;
-        let Err(interruption) = Box::pin(self.reconcile(&decide, &mut job, &drop)).await else {
-            return Ok(());
+        let inspection = Box::pin(self.reconcile(&decide, &mut job, &drop));
+        let reason = match timeout(INSPECTION_TIMEOUT, inspection).await {
+            Ok(Ok(())) => return Ok(()),
+            Ok(Err(interruption)) => interruption.into_text(),
+            Err(_) => "their temporary snapshots gave no result in time".into(),
         };
-        let reason = interruption.into_text();
         let ending = if is_pending.get() {
             Ending::Waiting(reason)
         } else {
@@ -134,6 +163,9 @@ impl RecoveryRunner<'_> {
             },
             _ = interruption => "you interrupted it".into(),
         };
+        let cleanup = self.clean_up_replacement(SnapshotCleanup::Run(&request.member, &job.id));
+        // The next replacement or recovery deletes whatever is left.
+        timeout(INTERRUPTED_CLEANUP_TIMEOUT, cleanup).await.ok();
         replacement::response(&self.observed, request, Ending::Stopped(plan, reason))
     }
 
@@ -200,7 +232,12 @@ impl RecoveryRunner<'_> {
         if error.is_transient() || error.kind == AwsErrorKind::CredentialsExpired {
             return self.preflight_error(Way::Forward, error, None);
         }
-        self.refuse_replacement(request, not_permitted_refusal(error))
+        let is_denied = error.kind == AwsErrorKind::Denied;
+        let mut refusal = not_permitted_refusal(error);
+        if is_denied {
+            refusal.message.push(text![". A blank volume also needs the policy in the stack's ReplaceMemberPolicyArn output"]);
+        }
+        self.refuse_replacement(request, refusal)
     }
 
     /// Builds the result for a replacement that is refused before it starts.

@@ -102,3 +102,27 @@ async fn late_second_loss_is_rebuilt_from_survivor() {
     let (plane, _) = setup_lost_member(&account, Joining::AfterRemoval).await;
     recover_from_late_second_loss(&account, &plane, async {}).await;
 }
+
+#[tokio::test]
+async fn interrupted_run_cleans_up_and_next_plan_cannot_be_edited() {
+    let account = LocalAws::account();
+    let (plane, shell) = setup_lost_member(&account, Joining::Automatic).await;
+    let function = plane.recover_function().start().await;
+    let mut first_plan = plan_replacement(&function).await;
+    let command = format!("recover {REPLACE_FLAG} --yes --json");
+    let has_volume = async {
+        clock::sleep(Duration::from_secs(45)).await;
+        assert!(plane.live_volume("main", "b").await.is_some());
+    };
+
+    expect_outcome(
+        &shell.run_and_interrupt(&command, has_volume).await,
+        "stopped",
+    );
+    assert_eq!(account.snapshots().await.len(), ALL_MEMBERS.len());
+
+    let mut edited = plan_replacement(&function).await;
+    edited["known"] = first_plan["known"].take();
+    let error = function.invoke(edited).await.unwrap_err();
+    assert_eq!(error.error_type, "InvalidRequest");
+}

@@ -62,11 +62,15 @@ impl RecoverService {
                 recovery.no_such_cluster(direction, list).into_result()?
             }
             Ok(Err(start_error)) => start_error.into_result()?,
-            Err(_) => recover::refused_response(
-                &cluster,
-                direction,
-                vec![timeout_refusal(&args.flags(&cluster))],
-            ),
+            Err(_) => {
+                let refusal = timeout_refusal(&args.flags(&cluster));
+                match &args.replacement {
+                    Some(request) => recovery
+                        .refuse_replacement(request, refusal)
+                        .into_result()?,
+                    None => recover::refused_response(&cluster, direction, vec![refusal]),
+                }
+            }
         };
         if args.replacement.is_some() {
             return Ok(response);
