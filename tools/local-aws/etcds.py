@@ -39,6 +39,7 @@ PORTS = itertools.count(20_000)
 HOST = f"127.{1 + (os.getpid() >> 16)}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
 # Allows for a slow etcd on a busy machine.
 TIMEOUT_SECONDS = 600
+ELECTION_SECONDS = 30
 INSTANCES: list["Etcds"] = []
 
 
@@ -164,7 +165,7 @@ class Etcds(Members):
         working = self.working_members("main")
         if server in working and len(working) > server.size // 2:
             with contextlib.suppress(ValueError):
-                self.call(server, "kv/put", {"key": to_base64("heartbeat")}, seconds=0)
+                self.call(server, "kv/put", {"key": to_base64("heartbeat")}, seconds=ELECTION_SECONDS)
 
     def call(
         self, server: RunningMember, path: str, body: dict[str, Any], seconds: float = TIMEOUT_SECONDS

@@ -1,6 +1,7 @@
 """Simulated etcd members that replicate their logs, and accept a blank member under a new ID."""
 
 import functools
+import itertools
 import re
 from types import SimpleNamespace
 from typing import Any
@@ -8,11 +9,14 @@ from typing import Any
 from moto.ebs.models import Block
 
 from members import BLOCK_SIZE, ENTRY, HARD_STATE, Members, RunningMember, WalTail, block, wal_frames
-from protobuf_fields import message
+from protobuf_fields import field, message
 
 METADATA = 1
-# Field numbers in a WAL's metadata, and in its entries.
-NODE_ID, ENTRY_TYPE, ENTRY_DATA = 1, 1, 4
+# Field numbers in a WAL's metadata, its entries and their requests.
+NODE_ID, REQUEST_ID = 1, 1
+ENTRY_TYPE, ENTRY_TERM, ENTRY_INDEX, ENTRY_DATA = 1, 2, 3, 4
+# A simulated request has only an ID, so it is shorter than any real one.
+MAX_SIMULATED_REQUEST_BYTES = 4
 # The list in a database's `confState`.
 VOTERS = re.compile(rb'"voters":\[[\d,]+\]')
 
@@ -26,6 +30,9 @@ class ReplicatingMembers(Members):
         # The members of each etcd cluster that has a quorum.
         self.serving: dict[tuple[str, str], list[RunningMember]] = {}
         self.compacted: set[str] = set()
+        # The simulated entries, by etcd cluster and index.
+        self.entries: dict[tuple[tuple[str, str], int], dict[int, Any]] = {}
+        self.request_ids = itertools.count(1)
 
     def run(self, running: list[RunningMember]) -> None:
         before, self.serving = self.serving, {}
@@ -45,26 +52,28 @@ class ReplicatingMembers(Members):
                     self.compacted.add(member.volume.id)
             self.serving[key] = voters
             if voters != before.get(key):
-                commit_entry(voters, is_election=True)
+                self.commit_entry(voters, is_election=True)
 
     def capture(self, volume: Any) -> dict[int, Block]:
         for (_, name), members in self.serving.items():
             if name == "main" and any(member.volume is volume for member in members):
-                commit_entry(members, is_election=False)
+                self.commit_entry(members, is_election=False)
         return super().capture(volume)
 
-
-def commit_entry(members: list[RunningMember], *, is_election: bool) -> None:
-    """Lets all members catch up with the longest log, and commits one more entry."""
-    logs = [WalTail(member.volume) for member in members]
-    last_index, last_term = max(log.index for log in logs), max(log.term for log in logs)
-    term = last_term + 1 if is_election else last_term
-    for log in logs:
-        while log.index < last_index:
-            log.append(ENTRY, {2: last_term, 3: log.index + 1})
-        log.append(ENTRY, {2: term, 3: last_index + 1})
-        log.append(HARD_STATE, {1: term, 3: log.index})
-        log.save()
+    def commit_entry(self, members: list[RunningMember], *, is_election: bool) -> None:
+        """Lets all members catch up with the longest log, and commits one more entry."""
+        key, logs = members[0].key, [WalTail(member.volume) for member in members]
+        last_index, term = 1 + max(log.index for log in logs), max(log.term for log in logs)
+        if is_election:
+            term += 1
+        # Only entries with equal data prove that a backup is a survivor's ancestor.
+        request = b"" if is_election else field(REQUEST_ID, next(self.request_ids))
+        self.entries[key, last_index] = {ENTRY_TERM: term, ENTRY_INDEX: last_index, ENTRY_DATA: request}
+        for log in logs:
+            for index in range(log.index + 1, last_index + 1):
+                log.append(ENTRY, self.entries.get((key, index), {ENTRY_TERM: log.term, ENTRY_INDEX: index}))
+            log.append(HARD_STATE, {1: term, 3: last_index})
+            log.save()
 
 
 def join(member: RunningMember, peers: list[RunningMember]) -> None:
@@ -90,10 +99,12 @@ def replace_id(stored: Block, old: int, new: int) -> Block:
 
 
 def compact_wal(volume: Any, member_id: int | None = None) -> None:
-    """Rewrites the WAL without the data of ordinary entries, which makes room for thousands more."""
+    """Rewrites the WAL without the fixture's requests, which makes room for thousands more."""
     disk = tuple((index, stored.block_data) for index, stored in volume.blocks.items())
     changed, volume.wal_end = compacted_blocks(disk, member_id)
-    volume.blocks = volume.blocks | {index: block(data) for index, data in changed.items()}
+    unchanged = {index: stored for index, stored in volume.blocks.items() if index not in changed}
+    # Empty blocks are left out, so that nobody spends time reading them.
+    volume.blocks = unchanged | {index: block(data) for index, data in changed.items() if data != bytes(BLOCK_SIZE)}
 
 
 @functools.lru_cache(maxsize=8)
@@ -119,8 +130,9 @@ def compacted_blocks(
         kind, fields = record[1], message(record[3])
         if kind == METADATA and member_id:
             fields[NODE_ID] = member_id
-        if kind == ENTRY and not fields.get(ENTRY_TYPE):
-            fields.pop(ENTRY_DATA, None)
+        is_request = kind == ENTRY and not fields.get(ENTRY_TYPE)
+        if is_request and len(fields.get(ENTRY_DATA, b"")) > MAX_SIMULATED_REQUEST_BYTES:
+            del fields[ENTRY_DATA]
         log.append(kind, fields)
     log.save()
     return {index: stored.block_data for index, stored in scratch.blocks.items()}, scratch.wal_end
