@@ -17,12 +17,12 @@ async function press(page, label) {
   await settled(page)
 }
 
-/** Presses the button once a second, until the view contains the given text. */
-async function until(page, label, words) {
+/** Presses the button repeatedly, until the view contains the given text. */
+async function until(page, label, words, intervalMs = 1000) {
   for (let presses = 0; presses < MAX_CLICKS; presses++) {
     if ((await text(page)).includes(words)) return
     await shows(page, label)
-    await pause(1000)
+    await pause(intervalMs)
     await press(page, label)
   }
   assert.fail(`"${words}" does not come: ${await text(page)}`)
@@ -95,7 +95,7 @@ async function replaceMember() {
   await look(page, 'replacement-plan')
   await nameField(page).fill('k8s.example.com')
   await press(page, 'Start')
-  await until(page, 'Refresh', 'Finished: replacement of member b')
+  await until(page, 'Refresh', 'Finished: replacement of member b', 4000)
   await look(page, 'replacement-ended')
   await press(page, 'All etcd clusters')
   await until(page, 'Refresh', 'Backed up')

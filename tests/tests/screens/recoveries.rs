@@ -76,6 +76,7 @@ async fn lost_member_is_replaced() {
     assert!(height(&user.run("recover --replace-member b").await.stdout) <= 24);
     assert_eq!(user.run_last_suggestion().await.code, 0);
     user.skip_suggestions("etcd-backup backup");
+    user.skip_suggestions("etcd-backup verify");
     insta::assert_snapshot!(user.finish());
 }
 

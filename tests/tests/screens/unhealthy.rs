@@ -179,7 +179,7 @@ async fn status_reports_member_that_cannot_start() {
         .await;
 
     assert_eq!(user.run("status").await.code, 1);
-    user.run_last_suggestion().await;
+    user.run("status --verbose").await;
     user.run_suggestions("aws ").await;
     // These commands apply only after the member has joined.
     user.skip_suggestions("etcd-backup backup");

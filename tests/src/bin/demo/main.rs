@@ -1,5 +1,6 @@
-//! Demonstrates the main workflow: a kops cluster is backed up, loses its etcd volumes, and is
-//! restored. The functions run behind the Lambda runtime API, against simulated AWS.
+//! Demonstrates the main workflow: a kops cluster is backed up, loses one, two and then all of its
+//! etcd volumes, and is repaired each time. The functions run behind the Lambda runtime API,
+//! against simulated AWS.
 
 #![allow(
     clippy::print_stdout,
@@ -12,15 +13,16 @@
 )]
 
 mod output;
+mod replacement;
 
 use std::panic;
 use std::process::ExitCode;
 
 use jiff::{RoundMode, SignedDuration, TimestampRound, Unit};
-use scenarios::control_plane::{ControlPlane, SimulatedGroup};
+use scenarios::control_plane::{ControlPlane, Joining, SimulatedGroup};
 use scenarios::executions::STEP_TIMEOUT;
 use scenarios::{KopsCluster, LocalAccount, LocalAws, TestFunction, clock, events, wait};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::output::{DemoFunction, print_email};
 
@@ -53,7 +55,7 @@ async fn demo() {
         .smallest(Unit::Hour)
         .mode(RoundMode::Floor);
     let this_hour = clock::now().round(this_hour).expect("a time");
-    let hours = [2, 1, 0].map(|ago| (this_hour - SignedDuration::from_hours(ago)).to_string());
+    let hours = [3, 2, 1].map(|ago| (this_hour - SignedDuration::from_hours(ago)).to_string());
     account.freeze_clock(&hours[0]).await;
     let cluster = KopsCluster::builder(CLUSTER)
         .etcd(["main"])
@@ -61,9 +63,13 @@ async fn demo() {
         .await
         .start()
         .await;
+    cluster.enable_member_replacement(Joining::Automatic).await;
 
-    let snapshot = back_up(&account, &hours).await;
+    back_up(&account, &hours).await;
     verify(&account).await;
+    let failure_time = this_hour - SignedDuration::from_mins(50);
+    replacement::replace_member(&account, &cluster, failure_time).await;
+    let snapshot = back_up_silently(&account, &this_hour.to_string()).await;
     check_readiness(&account, &cluster).await;
     recover(&account, &cluster).await;
     restore(&account, &cluster, &snapshot).await;
@@ -75,21 +81,36 @@ async fn demo() {
     assert!(status.code == 0, "`status` exited with {}", status.code);
 }
 
-/// Takes a backup at each hour, and returns a snapshot ID from the last one.
-async fn back_up(account: &LocalAccount, hours: &[String]) -> String {
+/// Takes a backup at each hour.
+async fn back_up(account: &LocalAccount, hours: &[String]) {
     let backup = TestFunction::named("backup").env("RETENTION", "keep-last=1");
     let backup = DemoFunction::start("backup", backup, account).await;
     println!("# A kops cluster on simulated AWS has three etcd members, each with an EBS volume.");
     println!(
         "# Every hour, EventBridge invokes the `backup` function. This demo keeps one older backup."
     );
-    let mut response = Value::Null;
     for hour in hours {
         account.freeze_clock(hour).await;
         let label = format!("(the scheduled event for {hour})");
-        response = backup.send_labeled(&label, events::scheduled(hour)).await;
+        backup.send_labeled(&label, events::scheduled(hour)).await;
     }
+}
+
+/// Takes and verifies the next hourly backup, and returns one of its snapshot IDs.
+async fn back_up_silently(account: &LocalAccount, hour: &str) -> String {
+    let invoke = async |name, event| {
+        let function = TestFunction::named(name).account(account).start().await;
+        let response = function.invoke(event).await;
+        response.unwrap_or_else(|error| panic!("{error}"))
+    };
+    account.freeze_clock(hour).await;
+    let response = invoke("backup", events::scheduled(hour)).await;
     account.reset_clock().await;
+    invoke(
+        "verify",
+        json!({"cluster": CLUSTER, "etcd_cluster": "main"}),
+    )
+    .await;
     let snapshot = &response["recovery_points"][0]["members"][0]["snapshot"];
     snapshot.as_str().expect("a snapshot ID").to_owned()
 }
