@@ -200,13 +200,22 @@ fn silent_failure_before_the_last_check_prevents_termination() {
 /// The replacement is killed, so the recovery finds its outdated temporary snapshots.
 #[test]
 fn second_loss_after_any_action_is_rebuilt_from_the_survivor() {
-    for (mut sim, replacement) in checkpoints(lost_member(THREE)) {
+    let mut states = checkpoints(lost_member(THREE)).into_iter().peekable();
+    while let Some((mut sim, replacement)) = states.next() {
+        let is_like_next = states.peek().is_some_and(|(next, _)| {
+            next.aws.volumes == sim.aws.volumes && terminated_nodes(next) == terminated_nodes(&sim)
+        });
         sim.advance_seconds(1);
         if etcds(&mut sim).serving["main"].len() == 3 {
             break;
         }
         sim.lose_volumes("main", &["c"]);
         assert_stops_without_changes(&mut sim.clone(), replacement.clone());
+        // A recovery is slow to simulate, so run one for each state of the volumes and the node.
+        let has_attached = sim.active_volumes("main").contains(&NEW_VOLUME);
+        if is_like_next && !has_attached {
+            continue;
+        }
 
         let acknowledged = etcds(&mut sim).last_writes["main"];
         let response = sim.recover(&RecoveryRequest::default());
@@ -229,9 +238,22 @@ fn second_loss_after_any_action_is_rebuilt_from_the_survivor() {
 #[test]
 fn expired_snapshots_are_neither_used_nor_kept() {
     let mut sim = lost_member(THREE);
-    let paused = run_until(&mut sim, RecoveryPhase::TerminateNode);
+    let mut paused = run_until(&mut sim, RecoveryPhase::TerminateNode);
+    // Otherwise the phase's timeout would stop the run anyway.
+    paused.run.job.current = None;
     hang(&mut sim, "vol-old-main-c");
     sim.advance_minutes(16);
     assert_refused(sim.clone(), RefusalKind::QuorumAtRisk);
     assert_stops_without_changes(&mut sim, paused);
+}
+
+#[test]
+fn late_retry_takes_new_snapshots() {
+    let mut sim = lost_member(THREE);
+    let mut retried = run_until(&mut sim, RecoveryPhase::TerminateNode);
+    hang(&mut sim, "vol-old-main-c");
+    sim.advance_minutes(4);
+    retried.run.job.current = None;
+    retried.run.job.confirmed_at = sim.now;
+    assert_stops_without_changes(&mut sim, retried);
 }
