@@ -150,8 +150,12 @@ impl RecoveryRunner<'_> {
         // A replacement's checks depend on which nodes are running. Read that first, because it can be
         // slow, and the other listings should be as recent as possible.
         if phase.precedes_member_change() {
-            (self.observed.status_checks, self.observed.inactive_nodes) =
-                Box::pin(self.ec2.status_checks_and_inactive_nodes()).await;
+            let (checks, inactive) = Box::pin(self.ec2.status_checks_and_inactive_nodes()).await;
+            // After a failed read, known impairments and stopped nodes still count.
+            if checks.read_error.is_none() {
+                self.observed.status_checks = checks;
+                self.observed.inactive_nodes = inactive;
+            }
         }
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;

@@ -131,7 +131,7 @@ impl ReplacementPlan {
         let members = observed.member_list(name).members.len();
         let needed = quorum(members.max(voters.map_or(0, Vec::len)));
 
-        remaining.retain(|volume| !self.is_on_node(volume) && is_on_running_node(observed, volume));
+        remaining.retain(|volume| !self.is_on_node(volume) && is_on_healthy_node(observed, volume));
         let is_serving = |sample: &&Sample<'_>| {
             // Kubernetes writes to `main` all the time, but the other etcd clusters can be idle.
             let is_idle = name.as_str() != MAIN
@@ -195,8 +195,12 @@ impl ReplacementPlan {
     }
 }
 
-fn is_on_running_node(observed: &ObservedCluster, volume: &Volume) -> bool {
-    observed.health_signals().is_on_running_node(volume)
+fn is_on_healthy_node(observed: &ObservedCluster, volume: &Volume) -> bool {
+    let impairment = observed
+        .status_checks
+        .member_impairment(volume, &observed.volumes);
+    impairment.is_none()
+        && observed.health_signals().is_on_running_node(volume)
         && alive_nodes(observed).any(|node| volume.attached_to.contains(&node.id))
 }
 

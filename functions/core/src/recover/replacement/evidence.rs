@@ -30,6 +30,8 @@ const MAX_ROUNDS: i32 = 20;
 const MAX_PENDING_TIME: SignedDuration = SignedDuration::from_mins(10);
 /// The age at which a snapshot no longer says anything about the present.
 const MAX_AGE: SignedDuration = SignedDuration::from_mins(15);
+/// The age up to which a retried step reuses the snapshots of the attempt that crashed.
+const MAX_AGE_AT_RETRY: SignedDuration = SignedDuration::from_mins(3);
 
 /// The purpose of a series of snapshots.
 #[derive(Debug, Clone, Copy)]
@@ -106,6 +108,8 @@ pub(super) struct Sampler<'a> {
     pub member: &'a Member,
     pub check: Check<'a>,
     pub volumes: Vec<&'a Volume>,
+    /// When the run began, or began again after a crash.
+    pub run_started: Option<Timestamp>,
     pub now: Timestamp,
 }
 
@@ -158,7 +162,8 @@ impl<'a> Sampler<'a> {
 
     /// Returns whether this check has taken any snapshots.
     pub(super) fn has_started(&self) -> bool {
-        self.in_round(1).next().is_some()
+        let description = self.description(1);
+        all_temp_snapshots(self.observed).any(|snapshot| snapshot.description == description)
     }
 
     fn latest_round(&self) -> i32 {
@@ -204,7 +209,10 @@ impl<'a> Sampler<'a> {
     fn in_round(&self, round: i32) -> impl Iterator<Item = &'a Snapshot> {
         let description = self.description(round);
         all_temp_snapshots(self.observed).filter(move |snapshot| {
-            snapshot.description == description && !is_expired(snapshot, self.now)
+            let predates_run = self
+                .run_started
+                .is_some_and(|started| started.duration_since(snapshot.started) > MAX_AGE_AT_RETRY);
+            snapshot.description == description && !is_expired(snapshot, self.now) && !predates_run
         })
     }
 

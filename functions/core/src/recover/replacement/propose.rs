@@ -107,6 +107,7 @@ fn gather_evidence<'a>(
         settings,
         member: &request.member,
         check: Check::Plan,
+        run_started: None,
         volumes: names
             .iter()
             .flat_map(|name| observed.member_volumes(name))
@@ -153,7 +154,8 @@ pub fn propose(
     }
     if lost.is_empty() {
         let message = text![
-            "member {member} is not lost: it has its volumes, and etcd either runs on them or can start from them"
+            "member {member} is not lost: it has its volumes, and either keeps up with the others \
+             or can start from them"
         ];
         return Err(Refusal::new(RefusalKind::NothingLost, message));
     }

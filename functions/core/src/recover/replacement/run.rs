@@ -141,6 +141,7 @@ impl<'a> ReplacementRun<'a> {
             observed: self.observed,
             settings: self.settings,
             member: &self.plan.member,
+            run_started: Some(self.job.confirmed_at),
             check,
             volumes,
             now: self.now,

@@ -150,7 +150,8 @@ fn idle_members_of_events_count_only_if_they_can_vote() {
     for member in THREE {
         hang(&mut idle, &format!("vol-old-events-{member}"));
     }
-    let faults: [fn(&mut RecoverySimulation); 4] = [
+    let faults: [fn(&mut RecoverySimulation); 5] = [
+        |sim| sim.impair_host("c"),
         |sim| disk(sim, PEER).unstartable = true,
         |sim| disk(sim, PEER).full = true,
         |sim| disk(sim, PEER).member_id = Some(EtcdId(99)),
