@@ -167,7 +167,8 @@ impl Correction<'_> {
         self.explanations.push(text![
             "With ",
             field!(restore.replace),
-            ", the restore retires the current volumes and discards their newer data"
+            ", the restore retires the current volumes and discards their newer data. Do that only \
+             to roll etcd back, or if too few members have their data for a quorum"
         ]);
         self.resolved.push(RefusalKind::MemberClaimed);
     }
