@@ -36,12 +36,14 @@ slowest: check-tools local-aws stack-tools build-tests ## Prints the 30 slowest 
 long-scenarios: local-aws build-program
 	$(LINTED) MAKEFLAGS= RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --test scenarios -- crash_at under_faults hostile:: model::invariants
 
+# The unit test modules that generate random inputs. `make test` has already run all the others in full.
+RANDOM_MODULES = $(shell grep -rl 'proptest!' functions/*/src | sed -E 's,^functions/[^/]+/src/,,; s,(/mod)?\.rs$$,,; s,/,::,g')
+
 # More random inputs, Raft elections, and doc comment links. rustdoc gets its own target directory, because cargo's lock
 # would otherwise block the other tests for minutes.
-# `make test` already runs `life::cases`, which have no random input.
 long-checks:
 	$(LINTED) MAKEFLAGS= cargo test --quiet --workspace --locked --test volumes --test memory -- among_a_million hostile::
-	$(LINTED) MAKEFLAGS= LIVES=30 cargo test --quiet --workspace --locked --lib -- --skip life::cases
+	$(LINTED) MAKEFLAGS= LIVES=30 cargo test --quiet --workspace --locked --lib -- $(LONG) $(RANDOM_MODULES) following_advice_recovers
 	RUSTDOCFLAGS=-Dwarnings MAKEFLAGS= cargo doc --quiet --workspace --locked --lib --no-deps --document-private-items \
 		--target-dir $(TARGET)/comments
 
