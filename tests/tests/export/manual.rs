@@ -182,7 +182,7 @@ async fn invalid_input_names_field_and_makes_no_calls() {
             .starts_with("mode: unknown variant `copy`"),
         "{refused}"
     );
-    assert!(refused.error_message.contains("accepted"), "{refused}");
+    assert!(refused.error_message.contains("`restore`"), "{refused}");
     let unset = TestFunction::named("export")
         .account(&account)
         .start()
