@@ -6,6 +6,8 @@ use crate::readme::normalize_output;
 fn render_email(response: &Value) -> String {
     let text = |field: &str| response["mail"][field].as_str().unwrap();
     let message = text("message").replace(response["execution"]["link"].as_str().unwrap(), "link");
+    // The recovery takes about two minutes, which is where an age stops being "just now".
+    let message = message.replace("(just now)", "(2m ago)");
     let paragraphs: Vec<String> = message.lines().map(normalize_output).collect();
     format!("{}\n\n{}", text("subject"), paragraphs.join("\n"))
 }
