@@ -21,6 +21,9 @@
 
 #define MILLISECOND 1000000LL
 #define SECOND 1000000000LL
+/* A thread repeats its wait until the simulated deadline. With only microseconds left, it would wake too often to ever
+ * look idle, and the clock would never advance. This is several times the driver's longest poll interval. */
+#define MIN_FUTEX_WAIT (100 * MILLISECOND)
 
 static int (*real_clock_gettime)(clockid_t, struct timespec *);
 static int (*real_epoll_wait)(int, struct epoll_event *, int, int);
@@ -101,6 +104,7 @@ long syscall(long number, ...) {
   int is_wait = number == SYS_futex && (a[1] & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET && !(a[1] & FUTEX_CLOCK_REALTIME);
   if (state && is_wait && a[3]) {
     int64_t left = nanoseconds((struct timespec *)a[3]) - simulated_now();
+    if (left > 0 && left < MIN_FUTEX_WAIT) left = MIN_FUTEX_WAIT;
     real_clock_gettime(CLOCK_MONOTONIC, &until);
     until = timespec(nanoseconds(&until) + (left > 0 ? left : 0));
     a[3] = (long)&until;
