@@ -2,9 +2,10 @@
 //! by a caller that knows the documentation URL.
 
 /// The pages that messages link to.
-const PAGES: [DocLink; 9] = [
+const PAGES: [DocLink; 10] = [
     DocLink("docs/deploy.md"),
     DocLink("docs/recover.md"),
+    DocLink("docs/reference/backup.md"),
     DocLink("docs/reference/export.md"),
     DocLink("docs/reference/recover.md"),
     DocLink("docs/repairs.md"),
@@ -50,6 +51,8 @@ pub const ENABLE_RECOVER: DocLink = DocLink("docs/deploy.md#let-the-stack-recove
 pub const NEWER_STORE_BACKUP: DocLink =
     DocLink("docs/recover.md#if-etcd-manager-has-a-newer-backup");
 
+/// `docs/reference/backup.md#snapshot-locks`
+pub const SNAPSHOT_LOCKS: DocLink = DocLink("docs/reference/backup.md#snapshot-locks");
 /// `docs/reference/recover.md#permissions`
 pub const RECOVER_PERMISSIONS: DocLink = DocLink("docs/reference/recover.md#permissions");
 /// `docs/reference/export.md#restore-a-backup`

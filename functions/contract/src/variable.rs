@@ -53,6 +53,14 @@ pub const MAX_PRUNE: EnvVariable = EnvVariable {
             run deletes whole recovery points, oldest first",
 };
 
+/// Whether pruning looks up snapshot locks. The stack never sets it.
+pub const SNAPSHOT_LOCKS: EnvVariable = EnvVariable {
+    name: "SNAPSHOT_LOCKS",
+    default: DefaultValue::Value("check"),
+    about: "With `ignore`, pruning assumes that no snapshot is locked. Use it only with endpoints \
+            that have no snapshot locks, such as moto",
+};
+
 /// The threshold above which a recovery point is reported as skewed.
 pub const MAX_SKEW: EnvVariable = EnvVariable {
     name: "MAX_SKEW",
@@ -215,6 +223,7 @@ pub const VARIABLES: &[EnvVariable] = &[
     PRUNE,
     SLOT,
     MAX_PRUNE,
+    SNAPSHOT_LOCKS,
     MAX_SKEW,
     CONCURRENCY,
     SNAPSHOT_RATE,

@@ -76,7 +76,8 @@ impl ConsoleService {
             auto_scaling,
         } = &self.overview;
         let executions = async { self.state_machine.as_ref()?.running_by_cluster().await };
-        let (listing, executions) = tokio::join!(observe(ec2, auto_scaling, run), executions);
+        let (listing, executions) =
+            tokio::join!(observe(ec2, auto_scaling, config.locks, run), executions);
         let mut listing = listing?;
         listing.executions = executions;
         Ok(assess(&listing, scope, &config.settings, ec2.now()))

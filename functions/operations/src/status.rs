@@ -22,7 +22,7 @@ use super::sink::ProgressUpdate;
 use super::{Operation, OperationError, RunContext};
 use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::clients::SdkConfig;
-use crate::aws::config::BackupConfig;
+use crate::aws::config::{BackupConfig, SnapshotLocks};
 use crate::aws::ec2::Ec2Client;
 use crate::aws::error::{AwsError, AwsErrorKind};
 use crate::aws::s3::S3Client;
@@ -66,7 +66,8 @@ impl Operation for StatusService {
     }
 
     async fn run(&self, scope: Scope, run: RunContext<'_>) -> Result<Status, OperationError> {
-        Ok(self.evaluate(&observe(&self.ec2, &self.auto_scaling, run).await?, &scope))
+        let listing = observe(&self.ec2, &self.auto_scaling, self.config.locks, run).await?;
+        Ok(self.evaluate(&listing, &scope))
     }
 }
 
@@ -79,44 +80,47 @@ impl StatusService {
     }
 }
 
-/// Lists all resources in one round of calls. Needs no settings, so the caller can fetch those
-/// concurrently.
+/// Lists all resources in one round of calls. Needs none of the stack's settings, so the caller can
+/// fetch those concurrently.
 pub async fn observe(
     ec2: &Ec2Client,
     auto_scaling: &AutoScalingClient,
+    locks: SnapshotLocks,
     run: RunContext<'_>,
 ) -> Result<Ec2Listing, OperationError> {
     list_resources(
         ec2,
         auto_scaling,
         ec2.status_checks_and_inactive_nodes(),
+        locks,
         run,
     )
     .await
 }
 
-/// Like [`observe`], but does not list inactive nodes, because they never affect the `QuorumsLost`
-/// metric.
+/// Like [`observe`], but does not list inactive nodes or snapshot locks, because they never affect
+/// the `QuorumsLost` metric.
 pub async fn observe_for_quorum_check(
     ec2: &Ec2Client,
     auto_scaling: &AutoScalingClient,
     run: RunContext<'_>,
 ) -> Result<Ec2Listing, OperationError> {
     let statuses = async { (ec2.status_checks().await, InactiveNodes::new()) };
-    list_resources(ec2, auto_scaling, statuses, run).await
+    list_resources(ec2, auto_scaling, statuses, SnapshotLocks::Ignore, run).await
 }
 
 async fn list_resources(
     ec2: &Ec2Client,
     auto_scaling: &AutoScalingClient,
     statuses: impl Future<Output = (StatusChecks, InactiveNodes)>,
+    locks: SnapshotLocks,
     run: RunContext<'_>,
 ) -> Result<Ec2Listing, OperationError> {
     run.sink.progress(ProgressUpdate::LISTING);
     let all = Box::pin(async {
         let groups = async { Ok(list_groups(auto_scaling).await) };
         let statuses = async { Ok(statuses.await) };
-        tokio::try_join!(ec2.list_for_dashboard(), statuses, groups)
+        tokio::try_join!(ec2.list_for_dashboard(locks), statuses, groups)
     });
     let Ok(listed) = timeout_at(run.deadline.stop_waiting, all).await else {
         return Err(OperationError::external(

@@ -219,12 +219,7 @@ impl CliSession {
         if deployed.is_some() {
             self.has_stack.set(true);
         }
-        let local = |name: &str| {
-            self.settings
-                .get(name)
-                .cloned()
-                .or_else(|| std::env::var(name).ok())
-        };
+        let local = |name: &str| self.local_setting(name);
         let from_stack = |name: &str| deployed.as_ref()?.get(name).cloned();
         let lookup = |name: &str| {
             // Do not inherit the deployed function's settings for pruning and for sending events.
@@ -258,6 +253,12 @@ impl CliSession {
             ));
         }
         Ok(config)
+    }
+
+    /// Returns a setting from its flag, or else from the environment.
+    pub(super) fn local_setting(&self, name: &str) -> Option<String> {
+        let flag = self.settings.get(name).cloned();
+        flag.or_else(|| std::env::var(name).ok())
     }
 
     pub(super) fn profile(&self) -> Profile {

@@ -111,23 +111,19 @@ impl Operation for BackupService {
         let request = match request {
             BackupRequest::Backup(request) => request,
             BackupRequest::Migrate { scope, dry_run } => {
-                return migrate(&self.ec2, observe(&self.ec2, run), &scope, dry_run, run)
+                return migrate(&self.ec2, observe(self, run), &scope, dry_run, run)
                     .await
                     .map(Response::Migration);
             }
             BackupRequest::AcceptDeletion { deleted, dry_run } => {
-                let listing = observe(&self.ec2, run)
-                    .await
-                    .map_err(OperationError::external)?;
+                let listing = observe(self, run).await.map_err(OperationError::external)?;
                 let (acceptance, mut response) =
                     backup::deletion::plan(listing, &deleted, self.ec2.now())?;
                 response.outcome = record_acceptance(&self.ec2, &acceptance, dry_run, run).await?;
                 return Ok(Response::Deletion(response));
             }
             BackupRequest::AcceptData { replaced, dry_run } => {
-                let listing = observe(&self.ec2, run)
-                    .await
-                    .map_err(OperationError::external)?;
+                let listing = observe(self, run).await.map_err(OperationError::external)?;
                 let (acceptance, mut response) =
                     backup::new_data::plan(listing, &replaced, self.ec2.now())?;
                 response.outcome = record_acceptance(&self.ec2, &acceptance, dry_run, run).await?;
@@ -153,14 +149,15 @@ impl Operation for BackupService {
 /// listing. Gives up after a fifth of the remaining time, so that the alarm fires early. Lambda
 /// then retries the invocation.
 async fn observe(
-    ec2: &Ec2Client,
+    BackupService { config, ec2, .. }: &BackupService,
     RunContext { deadline, sink, .. }: RunContext<'_>,
 ) -> Result<Ec2Listing, Text> {
     sink.progress(ProgressUpdate::LISTING);
     let mut backoff = ec2_backoff();
     let retry_deadline = early_retry_deadline(deadline);
     loop {
-        match timeout_at(deadline.stop_waiting, Box::pin(ec2.list_for_backup())).await {
+        let listing = Box::pin(ec2.list_for_backup(config.locks));
+        match timeout_at(deadline.stop_waiting, listing).await {
             Ok(Ok(observed)) => return Ok(observed),
             Ok(Err(error))
                 if error.is_transient()
@@ -183,7 +180,7 @@ impl BackupService {
     async fn run_backup(&self, request: &BackupRunRequest, run: RunContext<'_>) -> BackupReport {
         let settings = &self.config.settings;
         let ec2 = &self.ec2;
-        let observed = match observe(ec2, run).await {
+        let observed = match observe(self, run).await {
             Ok(observed) => observed,
             Err(reason) => {
                 return backup::report_listing_failure(request.slot(settings, ec2.now()), reason);

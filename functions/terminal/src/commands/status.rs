@@ -12,7 +12,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::status::{add_store_risks, unchecked_stores_warning};
 use etcd_backup_lambda::parse_response;
 use etcd_backup_operations::aws::autoscaling::AutoScalingClient;
-use etcd_backup_operations::aws::config::{BackupConfig, StoreConfig};
+use etcd_backup_operations::aws::config::{BackupConfig, EnvConfig as _, StoreConfig};
 use etcd_backup_operations::aws::ec2::Ec2Client;
 use etcd_backup_operations::status::{StatusService, list_stores, observe};
 use etcd_backup_operations::{Operation, OperationError};
@@ -115,7 +115,9 @@ async fn fetch_status(
     let ec2 = Ec2Client::new(sdk, EC2_CONCURRENCY);
     let auto_scaling = AutoScalingClient::new(sdk);
     let run = session.run_context();
-    let listing = observe(&ec2, &auto_scaling, run);
+    // The stack never sets `SNAPSHOT_LOCKS`, so the listing need not wait for its settings.
+    let locks = BackupConfig::read(|name| session.local_setting(name))?.locks;
+    let listing = observe(&ec2, &auto_scaling, locks, run);
     let config = session.load_config("backup", PruneOverride::Preview);
     let store_config =
         Box::pin(async { Ok(session.load_config("export", PruneOverride::Preview).await) });

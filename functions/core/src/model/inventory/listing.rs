@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::recover::Execution;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
 
 use super::classified::ClassifiedSnapshots;
 use crate::model::ec2::ids::{Cluster, SnapshotId};
@@ -64,9 +65,11 @@ impl Ec2Listing {
     /// one locked snapshot protects its whole point.
     pub(crate) fn locks_warning(&self) -> Option<Warning> {
         let reason = self.locks_error.as_ref()?;
-        let message = format!(
-            "nothing is pruned, because the locked snapshots could not be listed: {reason}"
-        );
+        let message = text![
+            "nothing is pruned, because the locked snapshots could not be listed: {reason}. If \
+             this endpoint has no snapshot locks, set `SNAPSHOT_LOCKS=ignore`: ",
+            links::SNAPSHOT_LOCKS
+        ];
         Some(Warning::new(WarningType::PruningPaused, message))
     }
 }

@@ -28,6 +28,21 @@ pub struct BackupConfig {
     pub settings: BackupSettings,
     /// The rate limit for snapshot calls, from `SNAPSHOT_RATE`.
     pub snapshot_rate: CallRate,
+    /// The value of `SNAPSHOT_LOCKS`.
+    pub locks: SnapshotLocks,
+}
+
+/// Whether snapshot locks are looked up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SnapshotLocks {
+    /// Look them up, and pause pruning if that fails.
+    Check,
+    /// Assume that there are none.
+    Ignore,
+}
+
+impl SnapshotLocks {
+    const KEYWORDS: &[(&str, Self)] = &[("check", Self::Check), ("ignore", Self::Ignore)];
 }
 
 impl EnvConfig for BackupConfig {
@@ -36,6 +51,7 @@ impl EnvConfig for BackupConfig {
         variable::PRUNE,
         variable::SLOT,
         variable::MAX_PRUNE,
+        variable::SNAPSHOT_LOCKS,
         variable::MAX_SKEW,
         variable::SNAPSHOT_TAGS,
         variable::COPY_LABELS,
@@ -64,6 +80,7 @@ impl BackupConfig {
         let max_skew = reader.max_skew();
         let tagging = reader.tag_config(variable::SNAPSHOT_TAGS);
         let snapshot_rate = reader.value(variable::SNAPSHOT_RATE, parse_call_rate);
+        let locks = reader.keyword(variable::SNAPSHOT_LOCKS, SnapshotLocks::KEYWORDS);
 
         // Return early only after reading every variable, so that all errors are recorded.
         let TagConfig {
@@ -83,6 +100,7 @@ impl BackupConfig {
             shared: shared?,
             settings,
             snapshot_rate: snapshot_rate?,
+            locks: locks?,
         })
     }
 }

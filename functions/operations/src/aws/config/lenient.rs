@@ -2,7 +2,7 @@
 //! stack parameter does not block backups or restores.
 
 use etcd_backup_contract::variable::{
-    COPY_LABELS, MAX_PRUNE, PRUNE, RETENTION, SNAPSHOT_TAGS, VOLUME_TAGS,
+    COPY_LABELS, MAX_PRUNE, PRUNE, RETENTION, SNAPSHOT_LOCKS, SNAPSHOT_TAGS, VOLUME_TAGS,
 };
 use etcd_backup_core::model::ec2::required_tags;
 
@@ -15,6 +15,7 @@ pub fn is_non_essential(name: &str) -> bool {
         RETENTION,
         PRUNE,
         MAX_PRUNE,
+        SNAPSHOT_LOCKS,
         SNAPSHOT_TAGS,
         VOLUME_TAGS,
         COPY_LABELS,

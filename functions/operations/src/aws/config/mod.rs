@@ -13,7 +13,7 @@ mod restore;
 mod store;
 mod verify;
 
-pub use backup::BackupConfig;
+pub use backup::{BackupConfig, SnapshotLocks};
 pub use console::ConsoleConfig;
 pub use export::ExportConfig;
 pub use lenient::{LenientConfig, is_non_essential};

@@ -3,13 +3,15 @@
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::classified::ClassifiedSnapshots;
 use etcd_backup_core::model::inventory::ignored::NotFoundHints;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Ec2Client;
-use super::read::{WithWarnings, dedup_volumes, merge_warnings};
+use super::read::{WithWarnings, merge_warnings};
+use crate::aws::config::SnapshotLocks;
 use crate::aws::error::AwsError;
 
 impl Ec2Client {
@@ -49,10 +51,25 @@ impl Ec2Client {
 
     /// Lists the etcd volumes and their snapshots concurrently. Fails if either listing fails,
     /// because its entries would otherwise appear deleted.
-    pub async fn list_for_backup(&self) -> Result<Ec2Listing, AwsError> {
+    pub async fn list_for_backup(&self, locks: SnapshotLocks) -> Result<Ec2Listing, AwsError> {
         let volumes = async { self.etcd_volumes(&self.permit().await).await };
+        self.list_with_snapshots(Box::pin(volumes), locks).await
+    }
+
+    /// Like [`Self::list_for_backup`], but also lists retired volumes, which show which restores
+    /// can be undone.
+    pub async fn list_for_dashboard(&self, locks: SnapshotLocks) -> Result<Ec2Listing, AwsError> {
+        let volumes = async { self.etcd_and_retired_volumes(&self.permit().await).await };
+        self.list_with_snapshots(Box::pin(volumes), locks).await
+    }
+
+    async fn list_with_snapshots(
+        &self,
+        volumes: impl Future<Output = Result<WithWarnings<Vec<Volume>>, AwsError>>,
+        locks: SnapshotLocks,
+    ) -> Result<Ec2Listing, AwsError> {
         let snapshots = Box::pin(self.etcd_snapshots());
-        let locked = async { Ok(self.locked_snapshots(&self.permit().await).await) };
+        let locked = async { Ok(self.locked_snapshots(locks).await) };
         let ((volumes, unreadable), (snapshots, unreadable_snapshots), locked) =
             tokio::try_join!(volumes, snapshots, locked)?;
         let locks_error = locked.as_ref().err().map(ToString::to_string);
@@ -65,20 +82,5 @@ impl Ec2Client {
             parse_warnings,
             ..Ec2Listing::default()
         })
-    }
-
-    /// Like [`Self::list_for_backup`], but also lists retired volumes, which show which restores
-    /// can be undone.
-    pub async fn list_for_dashboard(&self) -> Result<Ec2Listing, AwsError> {
-        let replaced = async {
-            let _permit = self.permit().await;
-            self.retired_volumes().await
-        };
-        let (mut listing, (replaced, unreadable)) =
-            tokio::try_join!(self.list_for_backup(), replaced)?;
-        listing.volumes.extend(replaced);
-        listing.volumes = dedup_volumes(listing.volumes);
-        listing.parse_warnings = merge_warnings([listing.parse_warnings, unreadable]);
-        Ok(listing)
     }
 }

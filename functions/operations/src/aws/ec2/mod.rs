@@ -6,9 +6,12 @@ mod convert;
 mod encryption;
 mod instances;
 mod list;
+mod locks;
+mod optional;
 mod read;
 mod status_checks;
 mod write;
 
 pub use client::{Ec2Client, Permit};
+pub(crate) use optional::optional_lookup;
 pub use read::{MAX_FILTER_VALUES, WithWarnings};

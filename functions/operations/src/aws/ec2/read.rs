@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use aws_sdk_ec2::types::{Filter, Snapshot as SdkSnapshot};
+use aws_sdk_ec2::types::{Filter, Snapshot as SdkSnapshot, Tag};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
@@ -24,6 +24,11 @@ use crate::aws::error::{AwsError, AwsErrorKind};
 /// listed, and the plan drops those out of scope.
 pub const MAX_FILTER_VALUES: usize = 200;
 
+/// Matches kops' etcd tags and all of this tool's tags. A restore moves a volume from one to the
+/// other, so two calls could both miss it. Several `tag-key` values would do on EC2, but moto
+/// requires all of them to match.
+const ETCD_OR_TOOL_KEY: &str = "*etcd*/*";
+
 /// A listing's contents, with warnings about entries that could not be parsed.
 pub type WithWarnings<T> = (T, Vec<Warning>);
 
@@ -35,39 +40,28 @@ impl Ec2Client {
     /// restore and the volume that replaced them.
     pub async fn etcd_volumes(
         &self,
-        _permit: &Permit,
+        permit: &Permit,
     ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
-        let filters = vec![tag_key_filter([
-            etcd_key_pattern(),
-            tags::LINEAGE.to_owned(),
-        ])];
-        let (mut volumes, mut unreadable) = self.describe_volumes(filters).await?;
-        if volumes
+        let (mut volumes, unreadable) = self.etcd_and_retired_volumes(permit).await?;
+        let is_current = |volume: &Volume| volume.tags.keys().any(|key| is_member_key(key));
+        let is_restoring = volumes
             .iter()
-            .any(|volume| volume.tags.contains_key(tags::RESTORE))
-        {
-            match self.retired_volumes().await {
-                Ok((retired, unreadable_retired)) => {
-                    volumes.extend(retired);
-                    unreadable.extend(unreadable_retired);
-                }
-                Err(error) => {
-                    let message = format!(
-                        "the retired volumes could not be listed, so the `undo` of an unfinished \
-                         restore does not name them: {error}"
-                    );
-                    unreadable.push(Warning::new(WarningType::AnswerIncomplete, message));
-                }
-            }
+            .any(|volume| is_current(volume) && volume.tags.contains_key(tags::RESTORE));
+        if !is_restoring {
+            volumes.retain(is_current);
         }
-        Ok((dedup_volumes(volumes), unreadable))
+        Ok((volumes, unreadable))
     }
 
-    /// Lists the volumes that restores have replaced, in all clusters. Unreadable entries become
-    /// warnings.
-    pub(super) async fn retired_volumes(&self) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
-        self.describe_volumes(vec![tag_key_filter([tags::REPLACED_BY.to_owned()])])
-            .await
+    /// Like [`Self::etcd_volumes`], but always includes the volumes that restores have replaced.
+    pub(super) async fn etcd_and_retired_volumes(
+        &self,
+        _permit: &Permit,
+    ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
+        let (volumes, unreadable) = self
+            .volumes_with_key(|key| is_member_key(key) || key == tags::REPLACED_BY)
+            .await?;
+        Ok((dedup_volumes(volumes), unreadable))
     }
 
     /// Lists all volumes relevant to restoring this etcd cluster. Unparsable entries become
@@ -82,11 +76,13 @@ impl Ec2Client {
         &self,
         etcd_cluster: &EtcdClusterId,
     ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
-        let by_key = vec![tag_key_filter([
-            etcd_cluster.etcd_key(),
-            format!("{}*", tags::TOOL_PREFIX),
-        ])];
-        let by_name = vec![
+        let etcd_key = etcd_cluster.etcd_key();
+        let by_key = async {
+            let _permit = self.permit().await;
+            self.volumes_with_key(|key| key == etcd_key || key.starts_with(tags::TOOL_PREFIX))
+                .await
+        };
+        let name_filters = vec![
             filter(
                 &format!("tag:{}", tags::CLUSTER),
                 [etcd_cluster.cluster.to_string()],
@@ -96,14 +92,12 @@ impl Ec2Client {
                 [format!("*.etcd-*.{}", etcd_cluster.cluster)],
             ),
         ];
-        let list = |filters| {
-            Box::pin(async move {
-                let _permit = self.permit().await;
-                self.describe_volumes(filters).await
-            })
+        let by_name = async {
+            let _permit = self.permit().await;
+            self.describe_volumes(name_filters).await
         };
         let ((mut volumes, unreadable), (named, unreadable_named)) =
-            tokio::try_join!(list(by_key), list(by_name))?;
+            tokio::try_join!(Box::pin(by_key), Box::pin(by_name))?;
         volumes.extend(named);
         Ok((
             dedup_volumes(volumes),
@@ -111,9 +105,28 @@ impl Ec2Client {
         ))
     }
 
+    /// Lists the volumes that have a wanted tag key, among those that [`ETCD_OR_TOOL_KEY`] matches.
+    async fn volumes_with_key(
+        &self,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
+        let filters = vec![tag_key_filter([ETCD_OR_TOOL_KEY.to_owned()])];
+        self.describe_volumes_matching(filters, |tags| has_key(tags, &is_wanted))
+            .await
+    }
+
     async fn describe_volumes(
         &self,
         filters: Vec<Filter>,
+    ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
+        self.describe_volumes_matching(filters, |_| true).await
+    }
+
+    /// Lists volumes, and parses only those whose tags match the predicate.
+    async fn describe_volumes_matching(
+        &self,
+        filters: Vec<Filter>,
+        predicate: impl Fn(&[Tag]) -> bool,
     ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
         let mut volumes = Vec::new();
         let mut unreadable = Vec::new();
@@ -126,6 +139,9 @@ impl Ec2Client {
         while let Some(page) = pages.next().await {
             let page = page.map_err(|error| AwsError::from_sdk("DescribeVolumes", &error))?;
             for volume in page.volumes() {
+                if !predicate(volume.tags()) {
+                    continue;
+                }
                 match convert::volume(volume) {
                     Ok(volume) => volumes.push(volume),
                     Err(error) => unreadable.push(unreadable_warning(&error)),
@@ -138,16 +154,16 @@ impl Ec2Client {
     /// Lists all volumes relevant to a recovery. Like [`Self::volumes_for_restore`], but for every
     /// etcd cluster. An unparsable volume is an error, because a member might use it.
     pub async fn volumes_for_recovery(&self, cluster: &Cluster) -> Result<Vec<Volume>, AwsError> {
-        let by_key = self.describe_volumes_strict(vec![tag_key_filter([
-            etcd_key_pattern(),
-            format!("{}*", tags::TOOL_PREFIX),
-        ])]);
-        let by_name = self.describe_volumes_strict(vec![filter(
+        let by_key = self.volumes_with_key(|key| {
+            key.starts_with(tags::ETCD_PREFIX) || key.starts_with(tags::TOOL_PREFIX)
+        });
+        let by_name = self.describe_volumes(vec![filter(
             &format!("tag:{}", tags::NAME),
             [format!("*.etcd-*.{cluster}")],
         )]);
         let (by_key, by_name) = tokio::try_join!(Box::pin(by_key), Box::pin(by_name))?;
-        Ok(dedup_volumes([by_key, by_name].concat()))
+        let volumes = [require_readable(by_key)?, require_readable(by_name)?];
+        Ok(dedup_volumes(volumes.concat()))
     }
 
     /// Lists the volumes with the given IDs, omitting any that do not exist.
@@ -159,21 +175,23 @@ impl Ec2Client {
         let mut volumes = Vec::new();
         for ids in ids.chunks(MAX_FILTER_VALUES) {
             let by_id = filter("volume-id", ids.to_vec());
-            volumes.extend(self.describe_volumes_strict(vec![by_id]).await?);
+            volumes.extend(require_readable(self.describe_volumes(vec![by_id]).await?)?);
         }
         Ok(volumes)
     }
 
-    /// Lists volumes, and fails if one cannot be read.
-    async fn describe_volumes_strict(&self, filters: Vec<Filter>) -> Result<Vec<Volume>, AwsError> {
-        let (volumes, unreadable) = self.describe_volumes(filters).await?;
-        if let Some(warning) = unreadable.first() {
-            return Err(AwsError::invalid_response(
-                "DescribeVolumes",
-                warning.message.as_str(),
-            ));
+    /// Lists this account's snapshots of the given volumes.
+    pub async fn snapshots_of_volumes(
+        &self,
+        ids: impl IntoIterator<Item = &VolumeId>,
+    ) -> Result<Vec<Snapshot>, AwsError> {
+        let ids: Vec<String> = ids.into_iter().map(ToString::to_string).collect();
+        let mut snapshots = Vec::new();
+        for ids in ids.chunks(MAX_FILTER_VALUES) {
+            let by_volume = filter("volume-id", ids.to_vec());
+            snapshots.extend(self.describe_snapshots_lossy(vec![by_volume]).await?);
         }
-        Ok(volumes)
+        Ok(snapshots)
     }
 
     /// Lists a cluster's recovery point snapshots and temporary snapshots in this account.
@@ -245,37 +263,6 @@ impl Ec2Client {
         }
     }
 
-    /// Lists this account's locked snapshots, which cannot be deleted until the lock expires.
-    pub async fn locked_snapshots(
-        &self,
-        _permit: &Permit,
-    ) -> Result<BTreeSet<SnapshotId>, AwsError> {
-        const CALL: &str = "DescribeLockedSnapshots";
-        let states = filter(
-            "lock-state",
-            ["compliance-cooloff", "compliance", "governance"].map(str::to_owned),
-        );
-        let mut locked = BTreeSet::new();
-        // The SDK has no paginator for this call.
-        let mut token = None;
-        loop {
-            let call = self
-                .client
-                .describe_locked_snapshots()
-                .filters(states.clone());
-            let page = call.max_results(500).set_next_token(token).send().await;
-            let page = page.map_err(|error| AwsError::from_sdk(CALL, &error))?;
-            for snapshot in page.snapshots() {
-                let id = SnapshotId::parse(snapshot.snapshot_id().unwrap_or_default());
-                locked.insert(id.map_err(|error| AwsError::invalid_response(CALL, error))?);
-            }
-            token = page.next_token.filter(|token| !token.is_empty());
-            if token.is_none() {
-                return Ok(locked);
-            }
-        }
-    }
-
     /// Lists this account's snapshots that have the recovery point tag and are in scope. Unparsable
     /// entries become warnings.
     ///
@@ -311,14 +298,11 @@ impl Ec2Client {
         &self,
         _permit: &Permit,
     ) -> Result<WithWarnings<ClassifiedSnapshots>, AwsError> {
-        self.describe_snapshots_matching(
-            vec![tag_key_filter([
-                tags::RECOVERY_POINT.to_owned(),
-                etcd_key_pattern(),
-            ])],
-            |_| true,
-        )
-        .await
+        let filters = vec![tag_key_filter([ETCD_OR_TOOL_KEY.to_owned()])];
+        let is_wanted =
+            |key: &str| key == tags::RECOVERY_POINT || key.starts_with(tags::ETCD_PREFIX);
+        self.describe_snapshots_matching(filters, |tags| has_key(tags, is_wanted))
+            .await
     }
 
     /// Lists this account's snapshots that have this tool's description but no recovery point tag.
@@ -331,7 +315,7 @@ impl Ec2Client {
             "description",
             [SnapshotDescription::FILTER.to_owned()],
         )];
-        let is_untagged = |snapshot: &Snapshot| !snapshot.tags.contains_key(tags::RECOVERY_POINT);
+        let is_untagged = |tags: &[Tag]| !has_key(tags, |key| key == tags::RECOVERY_POINT);
         self.describe_snapshots_matching(filters, is_untagged).await
     }
 
@@ -354,7 +338,7 @@ impl Ec2Client {
         let _permit = self.permit().await;
         let filters = vec![
             filter(&format!("tag:{}", tags::CLUSTER), [cluster.to_string()]),
-            tag_key_filter([etcd_key_pattern()]),
+            tag_key_filter([format!("{}*", tags::ETCD_PREFIX)]),
         ];
         self.describe_snapshots(filters).await
     }
@@ -383,12 +367,9 @@ impl Ec2Client {
             volumes.extend(derived);
         }
 
-        let mut volume_ids: Vec<String> = known.volumes.iter().map(ToString::to_string).collect();
-        volume_ids.extend(volumes.iter().map(|volume| volume.id.to_string()));
-        for ids in volume_ids.chunks(MAX_FILTER_VALUES) {
-            let by_volume = filter("volume-id", ids.to_vec());
-            snapshots.extend(self.describe_snapshots_lossy(vec![by_volume]).await?);
-        }
+        let mut volume_ids: Vec<&VolumeId> = known.volumes.iter().collect();
+        volume_ids.extend(volumes.iter().map(|volume| &volume.id));
+        snapshots.extend(self.snapshots_of_volumes(volume_ids).await?);
         snapshots.sort_by(|a, b| a.id.cmp(&b.id));
         snapshots.dedup_by(|a, b| a.id == b.id);
         Ok((volumes, snapshots))
@@ -448,11 +429,11 @@ impl Ec2Client {
         self.describe_snapshots_matching(filters, |_| true).await
     }
 
-    /// Lists this account's snapshots, keeping only those of each page that match the predicate.
+    /// Lists this account's snapshots, and parses only those whose tags match the predicate.
     async fn describe_snapshots_matching<S: Default + Extend<Snapshot>>(
         &self,
         filters: Vec<Filter>,
-        predicate: impl Fn(&Snapshot) -> bool,
+        predicate: impl Fn(&[Tag]) -> bool,
     ) -> Result<WithWarnings<S>, AwsError> {
         let mut snapshots = S::default();
         let mut unreadable = Vec::new();
@@ -469,14 +450,29 @@ impl Ec2Client {
         while let Some(page) = pages.next().await {
             let page = page.map_err(|error| AwsError::from_sdk("DescribeSnapshots", &error))?;
             for snapshot in page.snapshots() {
+                if !predicate(snapshot.tags()) {
+                    continue;
+                }
                 match convert::snapshot(snapshot, convert::SnapshotOwner::ThisAccount) {
-                    Ok(snapshot) if predicate(&snapshot) => snapshots.extend([snapshot]),
-                    Ok(_) => {}
+                    Ok(snapshot) => snapshots.extend([snapshot]),
                     Err(error) => unreadable.push(unreadable_warning(&error)),
                 }
             }
         }
         Ok((snapshots, unreadable))
+    }
+}
+
+/// Fails if the listing has a volume that could not be parsed.
+fn require_readable(
+    (volumes, unreadable): WithWarnings<Vec<Volume>>,
+) -> Result<Vec<Volume>, AwsError> {
+    match unreadable.first() {
+        Some(warning) => Err(AwsError::invalid_response(
+            "DescribeVolumes",
+            warning.message.as_str(),
+        )),
+        None => Ok(volumes),
     }
 }
 
@@ -505,7 +501,7 @@ pub(super) fn merge_warnings<const N: usize>(warnings: [Vec<Warning>; N]) -> Vec
 }
 
 /// Sorts volumes by ID and removes duplicates.
-pub(super) fn dedup_volumes(mut volumes: Vec<Volume>) -> Vec<Volume> {
+fn dedup_volumes(mut volumes: Vec<Volume>) -> Vec<Volume> {
     volumes.sort_by(|a, b| a.id.cmp(&b.id));
     volumes.dedup_by(|a, b| a.id == b.id);
     volumes
@@ -546,9 +542,13 @@ fn snapshot_filters(scope: &Scope, point_filter: Filter) -> Vec<Filter> {
     filters
 }
 
-/// Returns a tag key pattern that matches every etcd cluster's tag.
-fn etcd_key_pattern() -> String {
-    format!("{}*", tags::ETCD_PREFIX)
+/// Returns whether the tag assigns a volume to a member, or will once its restore finishes.
+fn is_member_key(key: &str) -> bool {
+    key.starts_with(tags::ETCD_PREFIX) || key == tags::LINEAGE
+}
+
+fn has_key(tags: &[Tag], is_wanted: impl Fn(&str) -> bool) -> bool {
+    tags.iter().filter_map(Tag::key).any(is_wanted)
 }
 
 pub(super) fn tag_key_filter(keys: impl IntoIterator<Item = String>) -> Filter {
