@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::backup::{Action, MemberReport, PointReport};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::backup::{Action, Event, MemberReport, PointReport};
 use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::notification::Notice;
 use etcd_backup_contract::status::Need;
@@ -61,6 +61,15 @@ pub(super) fn summarize_failure(
         ));
     }
     message.push(Text::join_limited(&causes, MAX_LISTED_CAUSES, "; "));
+
+    let is_late =
+        |member: &ReportedMember<'_>| member.plan.problem == Some(MemberProblem::OutsideSlotWindow);
+    if members.iter().any(is_late) {
+        message.push(text![
+            ". To take a backup now, ",
+            Remedy::send(Event::default())
+        ]);
+    }
 
     let Some(notice) = most_urgent_notice(plan) else {
         return Some((message, Notice::backup_failed(first_cause)));

@@ -171,12 +171,16 @@ pub(super) fn count_not_working(state: &EtcdClusterState<'_>, now: Timestamp) ->
     not_working.len()
 }
 
-/// Returns whether the member has no volume to snapshot. A member with two volumes is not missing,
-/// even though a prune-only run plans no snapshot for them.
+/// Returns whether the member has no volume to snapshot. A late run plans no snapshots, and neither
+/// does a prune-only run for a member with two volumes, but those members are not missing.
 fn is_missing(planned: &MemberBackupPlan) -> bool {
     let has_volume = matches!(
         planned.problem,
-        Some(MemberProblem::DuplicateClaim { .. } | MemberProblem::MultipleEtcdTags { .. })
+        Some(
+            MemberProblem::DuplicateClaim { .. }
+                | MemberProblem::MultipleEtcdTags { .. }
+                | MemberProblem::OutsideSlotWindow
+        )
     );
     planned.action == SnapshotAction::Skip && !has_volume
 }

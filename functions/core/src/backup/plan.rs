@@ -99,7 +99,7 @@ pub struct EtcdClusterBackupPlan {
     pub stalled: usize,
     /// The recovery in progress for this etcd cluster, if any.
     pub recovery: Option<UnfinishedRecovery>,
-    /// The snapshots to delete once every member has been backed up.
+    /// The snapshots to delete.
     pub prune: PrunePlan,
     /// The latest valid recovery point before this run.
     pub newest_complete: Option<Slot>,

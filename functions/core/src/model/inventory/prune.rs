@@ -5,7 +5,7 @@ use std::fmt;
 
 use jiff::SignedDuration;
 
-use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
 use crate::model::point::fresh::history_slots;
@@ -15,7 +15,7 @@ use crate::model::point::recovery_point::{MEMBER_REMOVAL_GRACE_PERIOD, PointStat
 use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
 use crate::model::point::retention::{KeepReason, apply_retention};
 use crate::model::settings::BackupSettings;
-use crate::model::snapshot::SnapshotState;
+use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
 /// A partial point is deleted once it is this much older than the latest valid point.
 const PARTIAL_POINT_RETENTION: SignedDuration = SignedDuration::from_hours(24);
@@ -27,7 +27,7 @@ pub enum PruneReason {
     Expired,
     /// The recovery point has a better snapshot of the same member.
     Surplus,
-    /// The snapshot failed, and a newer valid point exists.
+    /// The snapshot failed, and a newer valid point or a later failure of its volume exists.
     Failed,
     /// The snapshot's recovery point never completed.
     Partial,
@@ -41,7 +41,7 @@ impl fmt::Display for PruneReason {
                 "surplus: its recovery point has another set of snapshots, which were taken \
                  closer together"
             }
-            Self::Failed => "the snapshot failed, and a newer recovery point is complete",
+            Self::Failed => "the snapshot failed, and a newer one exists",
             Self::Partial => {
                 "its recovery point never became complete, and is a day older than a complete one"
             }
@@ -60,6 +60,10 @@ pub struct SnapshotDeletion {
     pub member: Member,
     /// The reason for the deletion.
     pub reason: PruneReason,
+    /// Whether the snapshot can be deleted whatever happens to this run's snapshots and to the rest
+    /// of its point. Failed snapshots hold no data, but count toward EC2's limit of five unfinished
+    /// snapshots per volume, so they could otherwise prevent every later backup.
+    pub is_unconditional: bool,
 }
 
 /// One recovery point, and why its remaining snapshots are kept.
@@ -116,6 +120,7 @@ pub(crate) fn plan_prune(
     let decisions = apply_retention(&complete, &settings.policy);
     let for_history = history_slots(points);
     let mut for_restores = restore_keep_reasons(points, settings);
+    let latest_failures = latest_failures(points);
 
     let mut plan = PrunePlan::default();
     let mut candidates = Vec::new();
@@ -144,7 +149,7 @@ pub(crate) fn plan_prune(
         }
         protections.add_reasons(point, &mut reasons);
 
-        let mut expired = expired_snapshots(point, &reasons, newest_complete);
+        let mut expired = expired_snapshots(point, &reasons, newest_complete, &latest_failures);
         if let Some(paused) = protections.paused
             && !expired.is_empty()
         {
@@ -173,7 +178,9 @@ pub(crate) fn plan_prune(
         };
         candidates.push(PruneCandidate { point, expired });
     }
+    plan.delete_unconditional(&mut candidates, settings.max_prune);
     plan.delete_oldest_first(&mut candidates, settings.max_prune);
+    plan.deletions.sort_by_key(|deletion| deletion.slot);
     plan.points = candidates
         .into_iter()
         .map(|candidate| candidate.point)
@@ -235,6 +242,16 @@ struct PruneCandidate {
 }
 
 impl PrunePlan {
+    /// Schedules the unconditional deletions. They come first, because the others would use up
+    /// `MAX_PRUNE` in every run, without being executed while backups fail.
+    fn delete_unconditional(&mut self, newest_first: &mut [PruneCandidate], max_prune: usize) {
+        for PruneCandidate { expired, .. } in newest_first.iter_mut().rev() {
+            let remaining = max_prune - self.deletions.len();
+            let unconditional = expired.extract_if(.., |deletion| deletion.is_unconditional);
+            self.deletions.extend(unconditional.take(remaining));
+        }
+    }
+
     /// Schedules deletions one whole point at a time, oldest first, up to `MAX_PRUNE`. Stops at the
     /// first point that does not fit, so that older points are always deleted first.
     fn delete_oldest_first(&mut self, newest_first: &mut [PruneCandidate], max_prune: usize) {
@@ -326,12 +343,28 @@ const KEEP_ALL_REASONS: [KeepReason; 6] = [
     KeepReason::AcceptsMembers,
 ];
 
+/// Returns each volume's latest failed snapshot, which shows the operator why its backups fail.
+fn latest_failures(points: &[RecoveryPoint]) -> BTreeSet<&SnapshotId> {
+    let mut failed: Vec<&ManagedSnapshot> = points
+        .iter()
+        .flat_map(|point| &point.snapshots)
+        .filter(|snapshot| snapshot.state == SnapshotState::Error)
+        .collect();
+    failed.sort_by_key(|snapshot| (snapshot.started, &snapshot.id));
+    let mut latest: BTreeMap<&VolumeId, &SnapshotId> = BTreeMap::new();
+    for snapshot in failed {
+        latest.insert(&snapshot.volume.id, &snapshot.id);
+    }
+    latest.into_values().collect()
+}
+
 /// Returns the point's snapshots to delete, given its keep `reasons`. Pending snapshots are never
 /// deleted.
 fn expired_snapshots(
     point: &RecoveryPoint,
     reasons: &BTreeSet<KeepReason>,
     newest_complete: Option<Slot>,
+    latest_failures: &BTreeSet<&SnapshotId>,
 ) -> Vec<SnapshotDeletion> {
     if KEEP_ALL_REASONS
         .iter()
@@ -342,7 +375,8 @@ fn expired_snapshots(
     let is_kept = !reasons.is_empty();
     let is_complete = point.state() == PointState::Complete;
     let is_superseded = newest_complete.is_some_and(|newest| newest > point.slot);
-    let keeps_failed = is_kept && state_depends_on_failed_snapshots(point);
+    let depends_on_failed = state_depends_on_failed_snapshots(point);
+    let keeps_failed = is_kept && depends_on_failed;
     let can_prune_surplus = can_prune_surplus(point);
     let selected: BTreeSet<&SnapshotId> = point
         .selected_snapshots()
@@ -353,8 +387,9 @@ fn expired_snapshots(
     let mut expired = Vec::new();
     for snapshot in &point.snapshots {
         let is_surplus = can_prune_surplus && !selected.contains(&snapshot.id);
+        let is_outdated = is_superseded || !latest_failures.contains(&snapshot.id);
         let reason = match snapshot.state {
-            SnapshotState::Error if is_superseded && !keeps_failed => PruneReason::Failed,
+            SnapshotState::Error if is_outdated && !keeps_failed => PruneReason::Failed,
             SnapshotState::Completed if is_kept && is_surplus => PruneReason::Surplus,
             SnapshotState::Completed if is_kept => continue,
             SnapshotState::Completed if is_complete => PruneReason::Expired,
@@ -366,6 +401,7 @@ fn expired_snapshots(
             slot: point.slot,
             member: snapshot.member_ref.member.clone(),
             reason,
+            is_unconditional: reason == PruneReason::Failed && !depends_on_failed,
         });
     }
     expired

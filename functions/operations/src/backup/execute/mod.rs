@@ -15,7 +15,7 @@ use etcd_backup_core::backup::{
     BackupPlan, CallRate, EtcdClusterBackupPlan, EtcdClusterOutcome, MemberBackupOutcome,
 };
 use etcd_backup_core::model::ec2::ids::MemberRef;
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use pending::PendingLimiter;
 use rate_limiter::RateLimiter;
 use tokio::time::timeout_at;
@@ -66,18 +66,47 @@ pub(crate) async fn execute(
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }
 
-/// Snapshots all members simultaneously. Then deletes old snapshots, but only if no member failed.
+/// Snapshots all members, and meanwhile deletes the failed snapshots that could make EC2 reject the
+/// new ones. Then deletes old snapshots, but only if no member failed.
 async fn back_up_etcd_cluster(
     plan: &EtcdClusterBackupPlan,
     context: &BackupContext<'_>,
     deadline: Deadline,
 ) -> EtcdClusterOutcome {
-    let BackupContext {
-        ec2,
-        pending,
-        deletion_limiter,
-        ..
-    } = context;
+    let deletions = &plan.prune.deletions;
+    let (unconditional, after_backup): (Vec<usize>, Vec<usize>) =
+        (0..deletions.len()).partition(|&index| deletions[index].is_unconditional);
+    let delete_at = |index: usize| async move {
+        let limiter = &context.deletion_limiter;
+        (
+            index,
+            delete(&deletions[index], context.ec2, limiter, deadline).await,
+        )
+    };
+    let (mut outcome, mut deleted) = join(
+        snapshot_members(plan, context, deadline),
+        join_all(unconditional.into_iter().map(delete_at)),
+    )
+    .await;
+    let has_failed = outcome
+        .members
+        .iter()
+        .any(|member| matches!(member, MemberBackupOutcome::Failed(_)));
+    if !has_failed {
+        deleted.extend(join_all(after_backup.into_iter().map(delete_at)).await);
+    }
+    for (index, deletion) in deleted {
+        outcome.deletions[index] = deletion;
+    }
+    outcome
+}
+
+/// Snapshots all members simultaneously.
+async fn snapshot_members(
+    plan: &EtcdClusterBackupPlan,
+    context: &BackupContext<'_>,
+    deadline: Deadline,
+) -> EtcdClusterOutcome {
     let mut outcome = EtcdClusterOutcome::not_executed(plan);
     let new_snapshots: Vec<_> = plan.new_snapshots().collect();
     let permits = match new_snapshots.len() {
@@ -94,7 +123,7 @@ async fn back_up_etcd_cluster(
         let permit = permits.next();
         tasks.push(async move {
             let result = snapshot::create(snapshot, permit, context, deadline).await;
-            pending.record_outcome(&result.outcome);
+            context.pending.record_outcome(&result.outcome);
             result
         });
     }
@@ -105,18 +134,6 @@ async fn back_up_etcd_cluster(
                 .push(custom_tags_warning(&snapshot.member_ref, denied));
         }
         outcome.members[index] = result.outcome;
-    }
-    let has_failed = outcome
-        .members
-        .iter()
-        .any(|member| matches!(member, MemberBackupOutcome::Failed(_)));
-    if !has_failed {
-        let deleting = plan
-            .prune
-            .deletions
-            .iter()
-            .map(|deletion| delete(deletion, ec2, deletion_limiter, deadline));
-        outcome.deletions = join_all(deleting).await;
     }
     outcome
 }
