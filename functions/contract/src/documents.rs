@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::alarm::Alarm;
 use crate::defaults::DefaultValue;
 use crate::error::{FailureKind, RefusalKind};
-use crate::fields::{EventField, strip_links};
+use crate::fields::{EventField, SNAPSHOT_ALIASES, strip_links};
 use crate::metric::Metric;
 use crate::summary::Summary;
 use crate::warning::WarningType;
@@ -18,12 +18,20 @@ use crate::{
     backup, console, export, notification, objects, readiness, recover, restore, status, verify,
 };
 
-/// Returns the schema for deserializing `T`.
+/// Returns the schema of the event `T`, including the aliases of its fields.
 fn input_schema<T: JsonSchema>() -> Schema {
-    SchemaSettings::default()
+    let mut schema = SchemaSettings::default()
         .for_deserialize()
         .into_generator()
-        .into_root_schema_for::<T>()
+        .into_root_schema_for::<T>();
+    let properties = schema.get_mut("properties").expect("an event has fields");
+    if let Some(mut snapshot) = properties.get("snapshot").cloned() {
+        snapshot["description"] = "Another name for `snapshot`.".into();
+        for alias in SNAPSHOT_ALIASES {
+            properties[alias] = snapshot.clone();
+        }
+    }
+    schema
 }
 
 /// Returns the schema for serializing `T`.

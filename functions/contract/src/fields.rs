@@ -2,6 +2,9 @@
 
 use super::defaults::DefaultValue;
 
+/// Other names for `snapshot` in every event that has it, as Terraform and the AWS CLI spell it.
+pub const SNAPSHOT_ALIASES: [&str; 2] = ["snapshot_id", "SnapshotId"];
+
 /// The name of an event field, created with [`field!`](crate::field).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FieldName(&'static str);

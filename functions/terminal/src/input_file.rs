@@ -8,7 +8,7 @@ use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::fields::EventField;
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::{field, text};
-use etcd_backup_core::model::event_input::{normalize, reject_unknown_fields};
+use etcd_backup_core::model::event_input::{normalize, resolve_fields};
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -91,10 +91,10 @@ fn parse_object(text: &str) -> Result<InputJson, InvalidInput> {
 /// Parses the event in an input file. Rejects unknown fields, because a Lambda function assumes
 /// that an event with unknown fields was sent by AWS, and would ignore what the user added.
 pub(super) fn parse_event<E: DeserializeOwned>(
-    saved: InputJson,
+    mut saved: InputJson,
     fields: &[EventField],
 ) -> Result<E, OperationError> {
-    reject_unknown_fields(&saved, fields).map_err(invalid_file_error)?;
+    resolve_fields(&mut saved, fields).map_err(invalid_file_error)?;
     let parsed = serde_path_to_error::deserialize(Value::from(saved));
     parsed.map_err(|error| {
         OperationError::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))

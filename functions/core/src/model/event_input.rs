@@ -2,20 +2,27 @@
 
 use etcd_backup_contract::advice::join;
 use etcd_backup_contract::error::InvalidInput;
-use etcd_backup_contract::fields::EventField;
-use etcd_backup_contract::{field, printable};
+use etcd_backup_contract::fields::{EventField, SNAPSHOT_ALIASES};
+use etcd_backup_contract::{backup, export, field, objects, printable, recover, restore, verify};
 use serde_json::{Map, Value};
 
-/// Other names for `snapshot`, as Terraform and the AWS CLI spell it.
-const SNAPSHOT_ALIASES: [&str; 2] = ["snapshot_id", "SnapshotId"];
 /// The maximum size of one field's JSON. This fits the longest KMS key ID (2,048 characters).
 const MAX_FIELD_BYTES: usize = 4096;
 /// A mistyped field name may have one wrong letter in this many.
 const LETTERS_PER_TYPO: usize = 3;
+/// The events that operators write, by the function that takes them.
+const EVENTS: [(&str, &[EventField]); 6] = [
+    ("backup", backup::Event::FIELDS),
+    ("plan", restore::Event::FIELDS),
+    ("recover", recover::Event::FIELDS),
+    ("verify", verify::Event::FIELDS),
+    ("export", export::Event::FIELDS),
+    ("objects", objects::Event::FIELDS),
+];
 
-/// Prepares a `plan`, `restore` or `verify` event: rejects oversized values, removes the spaces
-/// around IDs and names, and resolves the aliases of `snapshot`. Not for other functions, whose
-/// events can hold long state or Kubernetes names with spaces.
+/// Prepares a `plan`, `restore` or `verify` event: rejects oversized values, and removes the spaces
+/// around IDs and names. Not for other functions, whose events can hold long state or Kubernetes
+/// names with spaces.
 pub fn normalize(event: &mut Map<String, Value>) -> Result<(), InvalidInput> {
     for (name, value) in event.iter_mut() {
         let name = printable::value(name);
@@ -24,7 +31,10 @@ pub fn normalize(event: &mut Map<String, Value>) -> Result<(), InvalidInput> {
         }
         trim(value).map_err(|reason| format!("{name}: {reason}"))?;
     }
+    Ok(())
+}
 
+fn resolve_snapshot_aliases(event: &mut Map<String, Value>) -> Result<(), InvalidInput> {
     let snapshot = field!(restore.snapshot).as_str();
     for alias in SNAPSHOT_ALIASES {
         let Some(id) = event.remove(alias).filter(|id| !id.is_null()) else {
@@ -59,22 +69,52 @@ fn trim(value: &mut Value) -> Result<(), InvalidInput> {
     Ok(())
 }
 
-/// Rejects a field that is not in `fields`. The error names the nearest field, or lists them all if
-/// none is near.
-pub fn reject_unknown_fields(
-    event: &Map<String, Value>,
+/// Replaces aliases with their fields' names, and rejects any other field that is not in `fields`.
+pub fn resolve_fields(
+    event: &mut Map<String, Value>,
     fields: &[EventField],
 ) -> Result<(), InvalidInput> {
-    let names: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
-    let Some(unknown) = event.keys().find(|key| !names.contains(&key.as_str())) else {
+    if has_field(fields, field!(restore.snapshot).as_str()) {
+        resolve_snapshot_aliases(event)?;
+    }
+    let Some(unknown) = event.keys().find(|key| !has_field(fields, key)) else {
         return Ok(());
     };
     let unknown = printable::value(unknown).to_string();
-    let hint = match nearest_name(&unknown, &names) {
-        Some(nearest) => format!("the nearest field is `{nearest}`"),
-        None => format!("the fields are {}", join(&names)),
-    };
+    let hint = unknown_field_hint(&unknown, fields);
     Err(format!("unknown field `{unknown}`; {hint}").into())
+}
+
+fn has_field(fields: &[EventField], name: &str) -> bool {
+    fields.iter().any(|field| field.name.as_str() == name)
+}
+
+/// Names the nearest field, or lists all `fields` if none is near. Other functions' fields count
+/// too, because similar names can mean different things: `replace_member` keeps all data, and
+/// `replace` rolls it back.
+fn unknown_field_hint(unknown: &str, fields: &[EventField]) -> String {
+    let typed = if SNAPSHOT_ALIASES.contains(&unknown) {
+        field!(restore.snapshot).as_str()
+    } else {
+        unknown
+    };
+    let names: Vec<&str> = fields.iter().map(|field| field.name.as_str()).collect();
+    let other_fields = EVENTS.iter().flat_map(|(_, fields)| *fields);
+    let mut all_names = names.clone();
+    all_names.extend(other_fields.map(|field| field.name.as_str()));
+
+    let Some(nearest) = nearest_name(typed, &all_names) else {
+        return format!("the fields are {}", join(&names));
+    };
+    if names.contains(&nearest) {
+        return format!("the nearest field is `{nearest}`");
+    }
+    let functions: Vec<String> = EVENTS
+        .iter()
+        .filter(|(_, fields)| has_field(fields, nearest))
+        .map(|(function, _)| format!("`{function}`"))
+        .collect();
+    format!("`{nearest}` is for the {} function", functions.join(" or "))
 }
 
 fn nearest_name<'a>(typed: &str, names: &[&'a str]) -> Option<&'a str> {
@@ -101,6 +141,7 @@ mod tests {
 
     fn normalized(mut event: Value) -> Option<Value> {
         normalize(event.as_object_mut()?).ok()?;
+        resolve_fields(event.as_object_mut()?, restore::Event::FIELDS).ok()?;
         Some(event)
     }
 
@@ -128,6 +169,30 @@ mod tests {
             json!({"members": vec!["a"; MAX_FIELD_BYTES]}),
         ] {
             assert_eq!(normalized(event), None);
+        }
+    }
+
+    #[test]
+    fn snapshot_aliases_are_valid_wherever_snapshot_is() {
+        for (function, fields) in EVENTS {
+            let resolve = |name: &str| {
+                let mut event = Map::from_iter([(name.to_owned(), json!("snap-1"))]);
+                resolve_fields(&mut event, fields).ok().map(|()| event)
+            };
+            for alias in SNAPSHOT_ALIASES {
+                assert_eq!(resolve(alias), resolve("snapshot"), "{function}");
+            }
+        }
+    }
+
+    #[test]
+    fn field_of_another_function_names_that_function() {
+        for typed in ["replace_member", "replace-member", "ReplaceMember"] {
+            let hint = unknown_field_hint(typed, restore::Event::FIELDS);
+            assert!(
+                hint.contains("`recover`") && !hint.contains("`replace`"),
+                "{hint}"
+            );
         }
     }
 

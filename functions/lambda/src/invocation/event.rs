@@ -1,11 +1,18 @@
 //! Parses events sent by operators and by AWS.
 
+use std::fmt::Display;
+
 use etcd_backup_contract::fields::EventField;
-use etcd_backup_core::model::event_input::reject_unknown_fields;
+use etcd_backup_core::model::event_input::resolve_fields;
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
+use serde_json::value::RawValue;
+
+/// The maximum size of an event. The largest real ones come from Step Functions, which allows
+/// 256 KiB. Lambda allows 6 MB, but parsed JSON can take over a hundred times as much memory.
+const MAX_EVENT_BYTES: usize = 1 << 20;
 
 /// An invocation's JSON, or the reason why it cannot be read, such as nesting beyond `serde_json`'s
 /// limit. Left to itself, `lambda_runtime` would report a Rust type name and the whole nested path.
@@ -13,10 +20,23 @@ pub(crate) struct EventPayload(pub(crate) Result<Value, OperationError>);
 
 impl<'de> Deserialize<'de> for EventPayload {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let json = Value::deserialize(deserializer)
-            .map_err(|error| OperationError::invalid(format!("the event cannot be read: {error}")));
-        Ok(Self(json))
+        let raw = <&RawValue>::deserialize(deserializer).map_err(unreadable_error);
+        Ok(Self(raw.and_then(|raw| parse_json(raw.get()))))
     }
+}
+
+fn parse_json(text: &str) -> Result<Value, OperationError> {
+    if text.len() > MAX_EVENT_BYTES {
+        return Err(OperationError::invalid(format!(
+            "the event has {} bytes, and the limit is {MAX_EVENT_BYTES}",
+            text.len()
+        )));
+    }
+    serde_json::from_str(text).map_err(unreadable_error)
+}
+
+fn unreadable_error(error: impl Display) -> OperationError {
+    OperationError::invalid(format!("the event cannot be read: {error}"))
 }
 
 /// Deserializes an event. On failure, the error names the invalid field.
@@ -37,11 +57,11 @@ pub(crate) fn parse_event<T: DeserializeOwned>(event: Value) -> Result<T, Operat
 
 /// Deserializes an event that may contain only the given fields.
 pub(crate) fn parse_manual_event<T: DeserializeOwned>(
-    event: Value,
+    mut event: Value,
     fields: &[EventField],
 ) -> Result<T, OperationError> {
-    if let Value::Object(event) = &event {
-        reject_unknown_fields(event, fields).map_err(OperationError::invalid)?;
+    if let Value::Object(event) = &mut event {
+        resolve_fields(event, fields).map_err(OperationError::invalid)?;
     }
     parse_event(event)
 }
