@@ -26,7 +26,8 @@ explained! {
         /// `verify` could not fetch some snapshots, which does not imply damage. For recovery
         /// points over seven days old, this is only a warning.
         VerifyIncomplete = "VerifyIncomplete" =>
-            "No action needed unless it recurs. `verify` retries hourly",
+            "`verify` retries hourly. If it recurs, see [unreadable \
+             snapshots](verify.md#unreadable-snapshots)",
         /// An export failed partway, or the hourly check found a backup store that is unreadable or
         /// puts etcd's data at risk.
         ExportIncomplete = "ExportIncomplete" => "See the error message",

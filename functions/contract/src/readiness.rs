@@ -156,6 +156,14 @@ impl Report {
         }
     }
 
+    /// Returns one warning for each etcd cluster that a default restore would refuse only because
+    /// none of its recovery points is verified.
+    pub fn unverified(&self) -> impl Iterator<Item = &Warning> {
+        self.warnings
+            .iter()
+            .filter(|warning| warning.kind == WarningType::NotExamined)
+    }
+
     /// Merges another report into this one. Duplicate findings are dropped, since etcd clusters
     /// share nodes and often report the same thing.
     pub fn merge(&mut self, other: Self) {
@@ -197,6 +205,7 @@ impl Response {
             checked,
             ..
         } = &self.report;
+        let unverified = self.report.unverified().count();
         if !problems.is_empty() {
             format!(
                 "Not ready: the check found {}.",
@@ -209,6 +218,12 @@ impl Response {
             )
         } else if checked.is_empty() {
             "No etcd cluster could be checked: none was found, or all were skipped.".to_owned()
+        } else if unverified > 0 {
+            format!(
+                "Not verified: a default restore of {} would fail until a recovery point is \
+                 verified, but a dry run found no other problem.",
+                count(unverified, "etcd cluster")
+            )
         } else {
             format!(
                 "Ready: a dry run found nothing that blocks a restore of {}.",

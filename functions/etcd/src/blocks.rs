@@ -36,6 +36,8 @@ pub struct BlockSourceError {
     /// Whether this disk no longer exists or access to it is denied. Other disks may still be
     /// readable.
     pub is_inaccessible: bool,
+    /// Whether the source reported an internal error. Unlike throttling or a timeout, it can persist.
+    pub is_server_error: bool,
 }
 
 impl BlockSourceError {
@@ -45,6 +47,7 @@ impl BlockSourceError {
             reason: reason.into(),
             is_transient: true,
             is_inaccessible: false,
+            is_server_error: false,
         }
     }
 
@@ -54,6 +57,7 @@ impl BlockSourceError {
             reason: reason.into(),
             is_transient: false,
             is_inaccessible: false,
+            is_server_error: false,
         }
     }
 }

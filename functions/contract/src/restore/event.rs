@@ -51,8 +51,8 @@ event! {
         allow_rollback: bool = Switch(false),
         /// Ignored. Accepted for compatibility with version 0.1.
         allow_skew: bool = Switch(false),
-        /// Restores all members at once when the safe start order is unknown. Overrides
-        /// `PositionUnknown`.
+        /// Restores without verification, and tags all members at once if the safe start order is
+        /// unknown. Overrides `PositionUnknown`.
         allow_unordered: bool = Switch(false),
         /// Applies the next stage even if the first stage's volumes are not attached. Overrides
         /// `QuorumNotUp`.

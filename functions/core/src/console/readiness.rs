@@ -41,6 +41,7 @@ pub fn render_readiness(viewer: &ViewContext, response: &Response) -> String {
     let badge = match response.outcome {
         Outcome::NotReady => Badge::Partial,
         Outcome::Ready if report.checked.is_empty() => Badge::Pending,
+        Outcome::Ready if report.unverified().next().is_some() => Badge::Pending,
         Outcome::Ready => Badge::Verified,
     };
     let explanation = html! {

@@ -1,20 +1,38 @@
 //! Shows the headline and the steps of `status`. The dashboard has no advice of its own.
 
-use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::advice::{Request, Step, Text};
 use etcd_backup_contract::summary::single_suggested_recovery;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, etcd_cluster_event};
 use super::recovery::recorded;
 use super::view::ViewContext;
+use crate::model::point::advice::manual_restore_advice;
 use crate::status::HealthReport;
 
 /// Renders the headline and the first step.
 pub(super) fn render_first(viewer: &ViewContext, health: &HealthReport) -> Markup {
     html! {
         (headline(viewer, health))
-        @if let Some(step) = health.steps.first() { p { (viewer.render_advice(&step.what)) } }
+        @if let Some(step) = health.steps.first() {
+            p { (viewer.render_advice(&step.what)) }
+            @if let Some(advice) = manual_restore(viewer, step) { p { (viewer.render_advice(&advice)) } }
+        }
     }
+}
+
+/// Returns the manual alternative from a step's details, if the step suggests a recovery that this
+/// stack cannot run.
+fn manual_restore(viewer: &ViewContext, step: &Step) -> Option<Text> {
+    if viewer.can_recover() {
+        return None;
+    }
+    single_suggested_recovery([&step.what])?;
+    let plan = step
+        .details
+        .requests()
+        .find(|request| matches!(request, Request::Restore(_)))?;
+    Some(manual_restore_advice(plan.clone()))
 }
 
 /// Renders an etcd cluster's button in the overview. If the first step is just to run a recovery,

@@ -1,20 +1,25 @@
 //! The readiness check of `restore`: an ordinary rollback plan that is never applied.
 
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::readiness::{Problem, ProblemKind, Report, Unchecked};
 use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::observed::RestoreObservation;
 use super::plan::planner::plan;
 use super::plan::restore_plan::RestorePlan;
 use super::request::validated::RestoreOperation;
+use super::selection::latest::has_default_point;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::{Slot, SlotInterval};
+use crate::model::point::advice::verify_event;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::readiness::{self, NoPlanReason, point_to_check};
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::RestoreSettings;
+use crate::model::volume_plan::point::RecoveryPoints;
 
 /// A rollback to the latest restorable point, planned only as a readiness check.
 #[derive(Debug)]
@@ -23,6 +28,8 @@ pub struct RollbackCheck {
     pub plan: RestorePlan,
     slot: Slot,
     is_unverified: bool,
+    /// Whether `latest` finds no point until one is verified.
+    needs_verification: bool,
 }
 
 impl RollbackCheck {
@@ -56,10 +63,12 @@ impl RollbackCheck {
         let RestoreOperation::Plan(request) = request else {
             unreachable!("the mode is `plan`");
         };
+        let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
         Ok(Self {
             plan: plan(observed, &request, settings, now)?,
             slot: point.slot,
             is_unverified: point.lacks_verdict(),
+            needs_verification: !has_default_point(&points),
         })
     }
 
@@ -70,6 +79,7 @@ impl RollbackCheck {
             mut plan,
             slot,
             is_unverified,
+            needs_verification,
         } = self;
         let id = &plan.etcd_cluster;
         // Attached volumes would not block a real restore, because the operator stops the nodes
@@ -77,6 +87,16 @@ impl RollbackCheck {
         plan.refusals
             .retain(|refusal| refusal.kind != RefusalKind::VolumeAttached);
         let mut report = readiness::plan_report(id, slot.time(), plan.refusals, plan.warnings);
+        if needs_verification {
+            let message = text![
+                "{id} has no verified recovery point, so a default restore would fail. To verify \
+                 one, or to see why it cannot be read, ",
+                Remedy::send(verify_event(id, slot))
+            ];
+            report
+                .warnings
+                .insert(0, id.warning(WarningType::NotExamined, message));
+        }
         for warning in dry_runs {
             if warning.kind == WarningType::LabelsRefused {
                 report.warnings.push(warning);

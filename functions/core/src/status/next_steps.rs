@@ -9,7 +9,9 @@ use super::health::HealthReport;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::members::{confirm_fix_step, unverified_volumes_advice};
-use crate::model::point::advice::{accept_members, verify_event, verify_newest};
+use crate::model::point::advice::{
+    accept_members, manual_restore_advice, verify_event, verify_newest,
+};
 
 /// Returns the operator's next steps. `siblings` lists all etcd clusters of the same cluster,
 /// most urgent first.
@@ -174,7 +176,7 @@ fn restore_step(health: &HealthReport) -> Step {
         ];
     }
     let step = Step::new(summary);
-    let manual = text!["To restore it manually instead, ", Remedy::send(plan)];
+    let manual = manual_restore_advice(plan.into());
     let accept_deletion = health
         .accept_deletion
         .clone()

@@ -260,7 +260,7 @@ impl BatchPlan {
                 match outcome {
                     InspectionOutcome::Inspected { .. } => continue,
                     InspectionOutcome::NotStarted => {}
-                    InspectionOutcome::Failed(_) => {
+                    InspectionOutcome::Failed(_) | InspectionOutcome::Unavailable(_) => {
                         failures.failed += 1;
                         skip_retry |= inspection.is_retry;
                     }

@@ -19,8 +19,11 @@ pub enum InspectionOutcome {
         /// snapshot again.
         tag_error: Option<String>,
     },
-    /// Reading failed with this error. There is no verdict, because the snapshot may be intact.
+    /// Reading was throttled, timed out or was cut off. There is no verdict, because the snapshot
+    /// may be intact.
     Failed(String),
+    /// Like [`Self::Failed`], but EBS reported an internal error, which can persist.
+    Unavailable(String),
     /// Reading failed with an error that an operator must fix. There is no verdict.
     Refused(String),
     /// The inspection was not started, because the deadline was near.
@@ -33,7 +36,7 @@ impl InspectionOutcome {
     pub fn findings(&self) -> Option<&Findings> {
         match self {
             Self::Inspected { findings, .. } => Some(findings),
-            Self::Failed(_) | Self::Refused(_) | Self::NotStarted => None,
+            Self::Failed(_) | Self::Unavailable(_) | Self::Refused(_) | Self::NotStarted => None,
         }
     }
 }

@@ -16,6 +16,7 @@ use super::outcome::InspectionOutcome;
 use super::plan::{InspectionPlan, SnapshotInspection};
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::outcomes::zip_outcomes;
+use crate::model::point::advice::unreadable_point_advice;
 use crate::model::raft::findings::position;
 use crate::model::raft::startup::{PositionUnknown, StartupAssessment};
 use crate::model::raft::verdict::Verdict;
@@ -31,7 +32,7 @@ pub struct VerifyReport {
     pub response: Response,
     /// An error message with the count and first causes, if any snapshots could not be inspected.
     /// Snapshots deferred to the next sweep are not errors.
-    pub error: Option<String>,
+    pub error: Option<Text>,
     /// The metrics of each etcd cluster that has a new verdict.
     pub metrics: Vec<VerifyMetrics>,
 }
@@ -60,7 +61,9 @@ pub fn report(plan: &InspectionPlan, outcomes: &[InspectionOutcome]) -> VerifyRe
         })
         .collect();
     let uninspected = UninspectedSnapshots::from_attempts(&attempts, plan);
-    let error = uninspected.error_message(attempts.len());
+    let error = uninspected
+        .error_message(attempts.len())
+        .map(|message| Text::from(message).and(last_resort(&attempts)));
     let mut points: Vec<VerifyResult> = attempts
         .chunk_by(|a, b| a.examination.is_same_point(b.examination))
         .filter_map(|point_attempts| point_result(point_attempts, plan))
@@ -151,6 +154,25 @@ impl UninspectedSnapshots {
             "{count} of {planned} snapshots were not verified: {causes}. {advice}"
         ))
     }
+}
+
+/// Explains how to restore the first point that may stay unreadable, unless it is known to be
+/// corrupt.
+fn last_resort(attempts: &[InspectionAttempt<'_>]) -> Option<Text> {
+    let is_corrupt = |inspection: &SnapshotInspection| {
+        attempts
+            .iter()
+            .any(|other| other.examination.is_same_point(inspection) && other.shows_corruption())
+    };
+    let unreadable = attempts
+        .iter()
+        .filter(|attempt| attempt.may_stay_unverified())
+        .map(|attempt| attempt.examination)
+        .find(|inspection| !is_corrupt(inspection))?;
+    Some(unreadable_point_advice(
+        &unreadable.member_ref.etcd_cluster,
+        unreadable.slot,
+    ))
 }
 
 fn collapse_whitespace(message: &str) -> String {
@@ -251,6 +273,27 @@ struct InspectionAttempt<'a> {
 }
 
 impl<'a> InspectionAttempt<'a> {
+    /// Returns whether the snapshot has no verdict, and retrying may never give it one.
+    fn may_stay_unverified(&self) -> bool {
+        self.examination.earlier_verdict.is_none()
+            && matches!(
+                self.outcome,
+                InspectionOutcome::Unavailable(_) | InspectionOutcome::Refused(_)
+            )
+    }
+
+    /// Returns whether this snapshot was found corrupt, or its point already had a corrupt one.
+    fn shows_corruption(&self) -> bool {
+        let corrupt = Err(PositionUnknown::NotRestorable(Verdict::Corrupt));
+        let verdict = self.outcome.findings().map(|findings| findings.verdict);
+        verdict == Some(Verdict::Corrupt)
+            || self
+                .examination
+                .members
+                .values()
+                .any(|known| *known == corrupt)
+    }
+
     /// The member and its findings, unless the snapshot was not read, or is surplus.
     fn comparable_member(&self) -> Option<InspectedMember<'a>> {
         if self.examination.surplus {
@@ -267,7 +310,9 @@ impl<'a> InspectionAttempt<'a> {
         let reason = match self.outcome {
             InspectionOutcome::Inspected { .. } => return None,
             InspectionOutcome::NotStarted => "not started before the deadline",
-            InspectionOutcome::Failed(reason) | InspectionOutcome::Refused(reason) => reason,
+            InspectionOutcome::Failed(reason)
+            | InspectionOutcome::Unavailable(reason)
+            | InspectionOutcome::Refused(reason) => reason,
         };
         let SnapshotInspection {
             snapshot,

@@ -15,5 +15,9 @@ pub(crate) fn summarize(response: &Response) -> Summary {
         summary = summary
             .with_sentence("Check the clusters under `missed` one at a time, with `cluster`.");
     }
+    if response.report.unverified().next().is_some() {
+        summary =
+            summary.with_sentence("Send the `verify` events that are listed under `warnings`.");
+    }
     summary.with_sentence("Nothing was changed. `unchecked` lists what a dry run cannot prove.")
 }

@@ -5,6 +5,7 @@ mod kind;
 mod request_id;
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_ec2::config::http::HttpResponse;
@@ -16,6 +17,9 @@ use etcd_backup_contract::{printable, text};
 pub use self::kind::AwsErrorKind;
 use self::request_id::request_id;
 
+/// The HTTP statuses of server errors, without 504 Gateway Timeout.
+const SERVER_ERRORS: RangeInclusive<u16> = 500..=503;
+
 /// An error from an AWS call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AwsError {
@@ -26,6 +30,8 @@ pub struct AwsError {
     pub message: Text,
     /// The AWS request ID, or `None` if there was no response.
     pub request_id: Option<String>,
+    /// Whether the service responded with an internal error, other than throttling or a timeout.
+    pub is_server_error: bool,
 }
 
 impl fmt::Display for AwsError {
@@ -80,6 +86,7 @@ impl AwsError {
             kind,
             message,
             request_id: None,
+            is_server_error: false,
         }
     }
 
@@ -110,13 +117,11 @@ impl AwsError {
     ) -> Self {
         let (kind, remedy) = codes::classify(call, code, status);
         let code = code.map_or_else(|| format!("HTTP status {status}"), str::to_owned);
-        Self::from_parts(
-            call,
-            &format_code_and_message(&code, message),
-            kind,
-            remedy,
-            request_id,
-        )
+        let response = format_code_and_message(&code, message);
+        Self {
+            is_server_error: kind == AwsErrorKind::Unknown && SERVER_ERRORS.contains(&status),
+            ..Self::from_parts(call, &response, kind, remedy, request_id)
+        }
     }
 
     /// Reclassifies the error as an access denial, for when the error code does not indicate one or
@@ -146,6 +151,7 @@ impl AwsError {
             kind,
             message,
             request_id,
+            is_server_error: false,
         }
     }
 

@@ -104,5 +104,6 @@ fn to_read_error(error: &AwsError) -> BlockSourceError {
         // by this particular snapshot. Either it was deleted, or its KMS key is denied, disabled or
         // deleted.
         is_inaccessible: !error.is_transient(),
+        is_server_error: error.is_server_error,
     }
 }

@@ -45,6 +45,9 @@ pub(crate) async fn inspect_all(
             Err(_) if is_sweep && has_read_any && Instant::now() >= stop_starting => {
                 InspectionOutcome::NotStarted
             }
+            Err(unreadable) if unreadable.is_server_error => {
+                InspectionOutcome::Unavailable(unreadable.reason)
+            }
             Err(unreadable) => InspectionOutcome::Failed(unreadable.reason),
         };
         outcomes.push(outcome);

@@ -1,6 +1,6 @@
 //! Advice for recovery points that cannot be restored as they are.
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Request, Text};
 use etcd_backup_contract::backup;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -74,16 +74,37 @@ pub(crate) fn unsupported_point_advice(
     replace: bool,
 ) -> Text {
     let event = Event {
-        recovery_point: Some(slot.to_string()),
         replace: replace.then_some(true),
-        allow_unordered: Some(true),
-        ..etcd_cluster.event(Mode::Plan)
+        ..unverified_plan_event(etcd_cluster, slot)
     };
     text![
         "This tool cannot read the etcd data in {slot}, so it cannot determine a safe start \
          order. To restore that point with all members at once, ",
         Remedy::send(event)
     ]
+}
+
+/// Returns the last resort for a point whose blocks `verify` cannot fetch.
+pub(crate) fn unreadable_point_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
+    text![
+        "If the error persists and you must restore now, prefer a verified point. As a last \
+         resort, you can restore without verification: etcd may not start, and if it has several \
+         members, they can hang or end up with different data. To plan that, ",
+        Remedy::send(unverified_plan_event(etcd_cluster, slot))
+    ]
+}
+
+fn unverified_plan_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> Event {
+    Event {
+        recovery_point: Some(slot.to_string()),
+        allow_unordered: Some(true),
+        ..etcd_cluster.event(Mode::Plan)
+    }
+}
+
+/// Offers this plan as the alternative to a recovery.
+pub(crate) fn manual_restore_advice(plan: Request) -> Text {
+    text!["To restore it manually instead, ", Remedy::send(plan)]
 }
 
 /// Builds the `verify` event for this recovery point.

@@ -115,6 +115,10 @@ fn verify_first(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> Option<
 /// would keep the operator from restoring it although it is corrupt.
 fn verify_only_member(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> Option<Text> {
     let source = selection.sources.members.first()?;
+    // This is how the operator declines, if `verify` cannot read the snapshot.
+    if plan.apply.allow_unordered == Some(true) {
+        return None;
+    }
     if selection.sources.expected.len() > 1 || source.verification().is_some() {
         return None;
     }

@@ -84,6 +84,17 @@ pub(super) fn resolve_latest<'p>(
     ))
 }
 
+/// Returns whether an event without options would find a point to restore.
+pub(crate) fn has_default_point(points: &RecoveryPoints<'_>) -> bool {
+    let defaults = LatestPointCriteria {
+        verified: false,
+        known_order: true,
+        at: None,
+    };
+    let replace = false;
+    resolve_latest(points, defaults, replace).is_ok()
+}
+
 /// Returns advice on using a point that was skipped only because it is unverified or unsupported.
 fn skipped_point_advice(
     etcd_cluster: &EtcdClusterId,
