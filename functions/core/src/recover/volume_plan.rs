@@ -375,7 +375,7 @@ impl RecoveryVolumePlanner<'_> {
             restored,
             retire_only,
         } = plans;
-        let mut all = warnings::omitted_tag_warnings(self.etcd_cluster, restored);
+        let mut all = warnings::custom_tag_warnings(self.etcd_cluster, restored);
         all.extend(warnings::encryption_warnings(restored, sources, overrides));
         all.extend(warnings::volume_difference_warnings(sources, overrides));
         let forecast = warnings::predict_discovery(self.volumes, restored, retire_only, now);

@@ -10,7 +10,7 @@ use super::events::with_suggestion;
 use super::status;
 
 /// The gist of each warning that may be a reason not to apply a plan.
-const CAUTIONS: [(WarningType, &str); 9] = [
+const CAUTIONS: [(WarningType, &str); 10] = [
     (WarningType::VolumesUnread, UNVERIFIED_VOLUMES_CAUTION),
     (
         WarningType::WritesLost,
@@ -39,6 +39,10 @@ const CAUTIONS: [(WarningType, &str); 9] = [
     (
         WarningType::VotersMissing,
         "etcd is missing voters, so it may not elect a leader.",
+    ),
+    (
+        WarningType::VolumeTagsUnclear,
+        "An inherited tag marks a new volume for cleanup.",
     ),
     (
         WarningType::ApplyWouldFail,

@@ -1,5 +1,6 @@
 //! Checks that protokube, etcd-manager and kops would find the correct volume for each member.
 
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::printable;
 use etcd_backup_contract::restore::Acceptance;
 
@@ -27,6 +28,8 @@ pub struct ExpectedVolume {
     /// The cluster's kops generation, which determines the discovery tags. If `None`, it is
     /// inferred from the volume's tags.
     pub generation: Option<KopsGeneration>,
+    /// The program that wrote the volume's data, if `verify` has read it.
+    pub layout: Option<Layout>,
 }
 
 /// Describes how protokube and etcd-manager handle several volumes for one member.
@@ -117,9 +120,8 @@ impl VolumeSearch<'_> {
 
     fn check_etcd_manager(&self) -> Option<String> {
         let roles = self.generation().roles();
-        let has_etcd_manager = !roles.is_empty();
-        if !has_etcd_manager {
-            return None;
+        if roles.is_empty() {
+            return self.check_tags_suit_layout();
         }
         let etcd_cluster = &self.expected.member_ref.etcd_cluster;
         // kops may have configured etcd-manager with any of these role tags, so each must work.
@@ -132,6 +134,26 @@ impl VolumeSearch<'_> {
         }
         self.check_attachable()
             .or_else(|| self.check_unlisted_members())
+    }
+
+    /// Checks a volume that has only protokube's tags. They are not enough if etcd-manager wrote
+    /// the data, as after a manual restore with the tags from kops' documentation.
+    fn check_tags_suit_layout(&self) -> Option<String> {
+        let volume = self.expected_volume()?;
+        let owned_key = self.expected.member_ref.etcd_cluster.owned_key();
+        if self.expected.layout != Some(Layout::EtcdManager)
+            || tags::has_value(&volume.tags, &owned_key, tags::OWNED)
+        {
+            return None;
+        }
+        Some(format!(
+            "it wrote the data, but does not find {} without the tag `{owned_key}={}` and, since \
+             kops 1.26, `{}={}`",
+            volume.id,
+            tags::OWNED,
+            tags::ROLE_CONTROL_PLANE,
+            tags::ROLE_VALUE
+        ))
     }
 
     fn check_kops(&self) -> Option<String> {

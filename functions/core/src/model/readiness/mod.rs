@@ -28,7 +28,7 @@ use crate::model::trial;
 
 /// The warning types that a readiness check reports. The others describe the cost of a rollback,
 /// which the check only simulates.
-const REPORTED_WARNINGS: [WarningType; 9] = [
+const REPORTED_WARNINGS: [WarningType; 10] = [
     WarningType::AnswerIncomplete,
     WarningType::EtcdWillUpgrade,
     WarningType::LabelsLeftOut,
@@ -37,6 +37,7 @@ const REPORTED_WARNINGS: [WarningType; 9] = [
     WarningType::NodesAffected,
     WarningType::StatusChecksUnknown,
     WarningType::StoreMayBeWrong,
+    WarningType::VolumeTagsUnclear,
     WarningType::VolumesNotAccepted,
 ];
 

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::findings::Layout;
+
 use super::encryption::Encryption;
 use super::new_volume::NewVolume;
 use super::old_volumes::OldVolumes;
@@ -51,6 +53,8 @@ pub struct MemberRestorePlan {
     pub state: MemberRestoreState,
     /// The old volume's encryption settings, if known.
     pub encryption: Option<Encryption>,
+    /// The program that wrote the snapshot's data, if `verify` has read it.
+    pub layout: Option<Layout>,
     /// The volumes that are tagged as this member's and must be retired.
     pub old: Vec<VolumeId>,
     /// The volumes already retired by an earlier attempt.
@@ -90,6 +94,7 @@ impl MemberRestorePlan {
             stage: planned_volume.stage,
             state: MemberRestoreState::New,
             encryption: Encryption::before_restore(old.first(), volumes, sources, source),
+            layout: source.verification().and_then(|verdict| verdict.layout),
             old: ids(&old.to_retire),
             retired: ids(&old.retired),
         }
@@ -112,6 +117,7 @@ impl MemberRestorePlan {
             volume,
             zone: self.new.zone.clone(),
             encrypted: self.encryption.as_ref().map(|old| old.is_encrypted),
+            layout: self.layout,
             generation: KopsGeneration::from_tags(
                 &self.final_tags,
                 &self.member_ref.etcd_cluster.cluster,

@@ -8,12 +8,14 @@ use etcd_backup_contract::recover::{
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{backup, links, text};
 
+use super::blank_volume::describe_volume;
 use super::checks::check_no_restore;
 use super::plan::{MemberVolume, ReplacementPlan, ReplacementRequest, member_ref};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::kops::terraform::import_advice;
 use crate::model::members::{MembershipHealth, SharedNodes};
+use crate::model::volume_plan::warnings::cleanup_mark_warnings;
 use crate::recover::action::RecoveryPhase;
 use crate::recover::observed::ObservedCluster;
 use crate::recover::report::response::empty_response;
@@ -42,6 +44,16 @@ pub fn plan_response(
 ) -> Response {
     let mut response = base_response(Outcome::Planned, observed, request, Some(plan));
     response.warnings.extend(observed.status_checks.warning());
+    for (name, lost) in &plan.lost {
+        let member_ref = member_ref(observed, name, &plan.member);
+        if let Some(old) = lost.volume.old()
+            && let Ok((_, tags)) = describe_volume(observed, &member_ref, old)
+        {
+            response
+                .warnings
+                .extend(cleanup_mark_warnings(&member_ref, &tags));
+        }
+    }
     if request.dry_run {
         response
             .unchecked

@@ -28,7 +28,7 @@ use crate::model::volume_plan::size::{size_exceeds_spec_warning, size_increase_i
 use crate::model::volume_plan::source::RestoreSources;
 use crate::model::volume_plan::stages::Stages;
 use crate::model::volume_plan::warnings::{
-    discovery_warning, omitted_tag_warnings, predict_discovery,
+    custom_tag_warnings, discovery_warning, predict_discovery,
 };
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
@@ -79,7 +79,7 @@ pub fn plan(
     warnings.extend(size_warning);
     warnings.extend(staging.warning);
     if phase != RestorePhase::LaterStage {
-        warnings.extend(omitted_tag_warnings(&sources.etcd_cluster, &plans.restored));
+        warnings.extend(custom_tag_warnings(&sources.etcd_cluster, &plans.restored));
         warnings.extend(cutover::warnings(&context, &plans));
     }
     let forecast = forecast_acceptance(&context, &plans);

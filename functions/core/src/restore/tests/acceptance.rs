@@ -201,6 +201,7 @@ fn expected_for_member_a(volume: &str, generation: KopsGeneration) -> ExpectedVo
         zone: Zone::parse(ZONES[0]).expect("a zone"),
         encrypted: None,
         generation: Some(generation),
+        layout: None,
     }
 }
 

@@ -268,6 +268,7 @@ impl UndoPlan {
                     zone: zone.clone(),
                     encrypted: None,
                     generation: None,
+                    layout: None,
                 });
             }
         }

@@ -1,11 +1,13 @@
 //! Warnings about the new volumes, shown to the operator before the cutover.
 
 mod changed_settings;
+mod cleanup_marks;
 mod differences;
 mod encryption;
 mod forecast;
 
 pub(crate) use changed_settings::{changed_settings_warnings, kept_settings_warnings};
-pub(crate) use differences::{omitted_tag_warnings, volume_difference_warnings};
+pub(crate) use cleanup_marks::cleanup_mark_warnings;
+pub(crate) use differences::{custom_tag_warnings, volume_difference_warnings};
 pub(crate) use encryption::encryption_warnings;
 pub(crate) use forecast::{discovery_warning, predict_discovery};
