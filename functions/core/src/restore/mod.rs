@@ -43,7 +43,8 @@ pub use request::validated::{
 pub use response::report::{
     UndoOutcome, report_applied, report_interrupted, report_plan, report_undo,
 };
-pub use selection::select::target_etcd_cluster;
+pub use selection::identify::unidentified_volumes;
+pub use selection::select::{needed_defaults, target_etcd_cluster};
 pub use undo::planner::plan_undo;
 pub use undo::undo_plan::{MemberUndoPlan, RestoredVolumeOrigin, UndoPlan};
 

@@ -1,5 +1,6 @@
 //! The EC2 state that a restore is planned from.
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::warning::Warning;
 
 use crate::model::ec2::ids::{InstanceId, Zone};
@@ -16,10 +17,14 @@ pub struct RestoreObservation {
     /// The cluster's snapshots that have backup tags, and any that the event names. If it names
     /// another tool's snapshot, also those with kops tags.
     pub snapshots: Vec<Snapshot>,
+    /// The volumes that the event's snapshots were taken of, if nothing else identifies them.
+    pub source_volumes: Vec<Volume>,
     /// The cluster's control-plane nodes.
     pub nodes: Vec<ControlPlaneNode>,
-    /// The EBS default encryption settings, or `None` if they could not be read.
+    /// The EBS default encryption settings, or `None` if they were not read.
     pub encryption: Option<EbsDefaultEncryption>,
+    /// The error, if a default encryption setting matters but could not be read.
+    pub encryption_error: Option<Text>,
     /// The region in which the volumes will be created, if known.
     pub region: Option<String>,
     /// Warnings about resources that could not be listed or parsed.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use etcd_backup_core::model::ec2::status_checks::StatusChecks;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::snapshot::Snapshot;
+use etcd_backup_core::model::volume_plan::encryption::NeededDefaults;
 use etcd_backup_core::recover::function::CachedReads;
 use etcd_backup_core::recover::{
     LaunchCapability, ObservedCluster, RecoveryPhase, RecoveryRequest, ScalingGroup,
@@ -79,16 +80,19 @@ impl RecoveryRunner<'_> {
     async fn observe_cluster(&mut self) -> Result<Vec<Option<LaunchSource>>, AwsError> {
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;
-        // These two calls are optional, so their errors are ignored.
-        let encryption = async { Ok(ec2.default_encryption().await.ok()) };
+        // The encryption defaults and status checks are optional, so their errors are ignored.
+        let snapshots = async {
+            let snapshots = ec2.cluster_snapshots(cluster).await?;
+            let needed = NeededDefaults::for_snapshots(&snapshots);
+            Ok((snapshots, ec2.default_encryption(needed).await.defaults))
+        };
         let statuses = async { Ok(ec2.status_checks_and_inactive_nodes().await) };
-        let (snapshots, volumes, groups, nodes, instances, encryption, statuses) = tokio::try_join!(
-            Box::pin(ec2.cluster_snapshots(cluster)),
+        let ((snapshots, encryption), volumes, groups, nodes, instances, statuses) = tokio::try_join!(
+            Box::pin(snapshots),
             Box::pin(ec2.volumes_for_recovery(cluster)),
             Box::pin(self.auto_scaling.groups(cluster)),
             Box::pin(ec2.group_instances(cluster)),
             Box::pin(ec2.cluster_instances(cluster)),
-            Box::pin(encryption),
             Box::pin(statuses),
         )?;
         let (status_checks, inactive_nodes) = statuses;
@@ -96,7 +100,7 @@ impl RecoveryRunner<'_> {
         self.observed = ObservedCluster {
             volumes,
             snapshots,
-            encryption,
+            encryption: Some(encryption),
             groups,
             nodes,
             instances,

@@ -1,31 +1,23 @@
 //! Lists the snapshots, volumes and control-plane nodes that a restore needs.
 
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::model::snapshot::provenance::{Provenance, provenance};
+use etcd_backup_core::model::volume_plan::encryption::NeededDefaults;
 use etcd_backup_core::restore::{
-    RestoreObservation, RestoreRequest, SourceSelector, UndoRequest, target_etcd_cluster,
+    RestoreObservation, RestoreRequest, UndoRequest, needed_defaults, target_etcd_cluster,
+    unidentified_volumes,
 };
 use futures::future::try_join_all;
 
 use super::error::listing_error;
 use crate::OperationError;
-use crate::aws::ec2::Ec2Client;
-
-/// Whether a run can continue after a transient failure to read the default EBS encryption
-/// settings.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum EncryptionLookup {
-    /// Stop the run. An apply that creates volumes must see the same defaults as its plan, or the
-    /// plan would appear to have changed and the restore would have to be undone.
-    Required,
-    /// Warn and continue.
-    Optional,
-}
+use crate::aws::ec2::{Ec2Client, optional_lookup};
+use crate::aws::time;
 
 /// Observes what a plan or an apply needs.
 pub(crate) async fn for_restore(
@@ -33,35 +25,46 @@ pub(crate) async fn for_restore(
     request: &RestoreRequest,
     settings: &RestoreSettings,
 ) -> Result<RestoreObservation, OperationError> {
-    let encryption = match &request.apply {
-        // Later stages create no volumes, so the encryption defaults do not matter.
-        Some(apply) if !apply.is_later_stage() => EncryptionLookup::Required,
-        _ => EncryptionLookup::Optional,
-    };
-    let ids: Vec<&SnapshotId> = match &request.selector {
-        SourceSelector::Point { .. } => Vec::new(),
-        SourceSelector::Set(set) => set.snapshots.values().collect(),
-        SourceSelector::Snapshot(id, _) => vec![id],
-    };
-    // Look up named snapshots first, because their tags may be needed to identify the etcd cluster.
-    let lookups = try_join_all(ids.into_iter().map(|id| ec2.find_snapshot(id)));
-    let (mut named, mut warnings) = (Vec::new(), Vec::new());
-    for (snapshots, unreadable) in lookups.await.map_err(listing_error)? {
-        named.extend(snapshots);
-        warnings.extend(unreadable);
-    }
-    let etcd_cluster = target_etcd_cluster(request, &named, &settings.clusters)?;
-    let mut observed = Box::pin(for_point(ec2, &etcd_cluster, encryption)).await?;
-    if named
-        .iter()
-        .any(|snapshot| provenance(snapshot) == Provenance::Foreign)
-    {
+    // Look up named snapshots first, because they may be needed to identify the etcd cluster.
+    let named = Box::pin(named_snapshots(ec2, request)).await?;
+    let etcd_cluster = target_etcd_cluster(request, &named, settings)?;
+    let mut observed = Box::pin(for_point(ec2, &etcd_cluster)).await?;
+    let is_foreign = |snapshot| provenance(snapshot) == Provenance::Foreign;
+    if named.snapshots.iter().any(is_foreign) {
         let others = ec2.snapshots_with_kops_tags(&etcd_cluster.cluster).await;
         let (others, _unreadable) = others.map_err(listing_error)?;
-        named.extend(others);
+        observed.snapshots.extend(others);
     }
-    observed.warnings.extend(warnings);
-    observed.snapshots = merge(named, observed.snapshots);
+    observed.warnings.extend(named.warnings);
+    observed.snapshots = merge(named.snapshots, observed.snapshots);
+    observed.source_volumes = named.source_volumes;
+
+    let needed = needed_defaults(request, &observed, settings, time::now());
+    add_encryption_defaults(&mut observed, ec2, &etcd_cluster, needed).await;
+    Ok(observed)
+}
+
+/// Looks up the snapshots that the request names. Only if their tags and the request leave gaps,
+/// also lists the backups of their volumes, and then those volumes.
+async fn named_snapshots(
+    ec2: &Ec2Client,
+    request: &RestoreRequest,
+) -> Result<RestoreObservation, OperationError> {
+    let mut observed = RestoreObservation::default();
+    let ids = request.selector.snapshot_ids();
+    let lookups = try_join_all(ids.into_iter().map(|id| ec2.find_snapshot(id)));
+    for (snapshots, unreadable) in lookups.await.map_err(listing_error)? {
+        observed.snapshots.extend(snapshots);
+        observed.warnings.extend(unreadable);
+    }
+    let backups = ec2
+        .snapshots_of_volumes(&unidentified_volumes(request, &observed))
+        .await;
+    observed.snapshots.extend(backups.map_err(listing_error)?);
+    let volumes = ec2
+        .volumes_by_id(&unidentified_volumes(request, &observed))
+        .await;
+    observed.source_volumes = volumes.map_err(listing_error)?;
     Ok(observed)
 }
 
@@ -78,7 +81,10 @@ pub(crate) async fn for_check(
     ec2: &Ec2Client,
     etcd_cluster: &EtcdClusterId,
 ) -> Result<RestoreObservation, OperationError> {
-    Box::pin(for_point(ec2, etcd_cluster, EncryptionLookup::Optional)).await
+    let mut observed = Box::pin(for_point(ec2, etcd_cluster)).await?;
+    let needed = NeededDefaults::for_snapshots(&observed.snapshots);
+    add_encryption_defaults(&mut observed, ec2, etcd_cluster, needed).await;
+    Ok(observed)
 }
 
 /// Observes an etcd cluster and all snapshots of its kops cluster. The other etcd clusters'
@@ -86,7 +92,6 @@ pub(crate) async fn for_check(
 async fn for_point(
     ec2: &Ec2Client,
     etcd_cluster: &EtcdClusterId,
-    encryption: EncryptionLookup,
 ) -> Result<RestoreObservation, OperationError> {
     let scope = Scope {
         etcd_cluster: None,
@@ -99,11 +104,8 @@ async fn for_point(
             .map_err(listing_error)
     };
     let legacy = async { ec2.legacy_snapshots().await.map_err(listing_error) };
-    let ((tagged, unreadable), (legacy, _), mut observed) = tokio::try_join!(
-        tagged,
-        legacy,
-        observe_resources(ec2, etcd_cluster, encryption)
-    )?;
+    let ((tagged, unreadable), (legacy, _), mut observed) =
+        tokio::try_join!(tagged, legacy, observe_resources(ec2, etcd_cluster))?;
 
     observed.warnings.extend(unreadable);
     observed.snapshots = merge(tagged, legacy);
@@ -116,8 +118,7 @@ pub(crate) async fn for_undo(
     ec2: &Ec2Client,
     request: &UndoRequest,
 ) -> Result<RestoreObservation, OperationError> {
-    let mut observed =
-        observe_resources(ec2, &request.etcd_cluster, EncryptionLookup::Optional).await?;
+    let mut observed = observe_resources(ec2, &request.etcd_cluster).await?;
     if request.old_volumes.is_some() {
         return Ok(observed);
     }
@@ -177,23 +178,18 @@ pub(crate) async fn for_list(ec2: &Ec2Client) -> Result<ListObservation, Operati
     })
 }
 
-/// Observes the volumes, control-plane nodes and default EBS encryption settings. The last two are
-/// optional: without them, the steps name no nodes and the plan does not mention encryption.
+/// Observes the volumes and control-plane nodes. The nodes are optional: without them, the steps
+/// name none.
 async fn observe_resources(
     ec2: &Ec2Client,
     etcd_cluster: &EtcdClusterId,
-    lookup: EncryptionLookup,
 ) -> Result<RestoreObservation, OperationError> {
     let nodes = async {
         let permit = ec2.permit().await;
-        ec2.control_plane_nodes(&etcd_cluster.cluster, &permit)
-            .await
+        let nodes = ec2.control_plane_nodes(&etcd_cluster.cluster, &permit);
+        optional_lookup("DescribeInstances", nodes).await
     };
-    let (volumes, nodes, encryption) = tokio::join!(
-        ec2.volumes_for_restore(etcd_cluster),
-        nodes,
-        ec2.default_encryption()
-    );
+    let (volumes, nodes) = tokio::join!(ec2.volumes_for_restore(etcd_cluster), nodes);
     let incomplete = |message: String| etcd_cluster.warning(WarningType::AnswerIncomplete, message);
 
     let (volumes, warnings) = volumes.map_err(listing_error)?;
@@ -212,15 +208,37 @@ async fn observe_resources(
             "the control-plane nodes could not be listed, so the steps do not name them: {error}"
         ))),
     }
-    match encryption {
-        Ok(encryption) => observed.encryption = Some(encryption),
-        Err(error) if lookup == EncryptionLookup::Required && error.is_transient() => {
-            return Err(listing_error(error));
-        }
-        Err(error) => observed.warnings.push(incomplete(format!(
-            "the EBS encryption by default setting could not be read, so the plan assumes that it \
-             is off: {error}"
-        ))),
-    }
     Ok(observed)
+}
+
+/// Reads the default EBS encryption settings. They only predict what EC2 will do, so a failure is a
+/// warning.
+async fn add_encryption_defaults(
+    observed: &mut RestoreObservation,
+    ec2: &Ec2Client,
+    etcd_cluster: &EtcdClusterId,
+    needed: NeededDefaults,
+) {
+    let lookup = Box::pin(ec2.default_encryption(needed)).await;
+    observed.encryption = Some(lookup.defaults);
+    let failures = [
+        (
+            lookup.is_enabled_error,
+            "the EBS encryption by default setting could not be read, so the plan assumes that it \
+             is off",
+        ),
+        (
+            lookup.key_error,
+            "the default EBS key could not be read, so the plan does not name it",
+        ),
+    ];
+    for (error, consequence) in failures {
+        if let Some(error) = error {
+            let message = format!("{consequence}: {error}");
+            observed
+                .warnings
+                .push(etcd_cluster.warning(WarningType::AnswerIncomplete, message));
+            observed.encryption_error = Some(error.message);
+        }
+    }
 }

@@ -18,7 +18,7 @@ use etcd_backup_core::restore::{
 use etcd_backup_core::status;
 use tokio::time::{sleep, timeout_at};
 
-use super::error::listing_error;
+use super::error::{listing_error, not_started_error};
 use super::execute::{self, ExecutionOutcome, PollBackoff};
 use super::log;
 use super::observe::{self, ListObservation};
@@ -181,6 +181,9 @@ impl RestoreRunner<'_> {
     async fn apply(&self, request: &RestoreRequest) -> Result<RestoreResult, OperationError> {
         let PlanWithVolumes { plan, volumes } = self.plan(request).await?;
         if let Some(refusal) = Refusal::combine(&plan.refusals) {
+            if plan.is_unconfirmed {
+                return Err(not_started_error(refusal.message));
+            }
             return Err(refusal.into());
         }
         let ExecutionOutcome {

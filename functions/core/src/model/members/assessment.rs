@@ -14,12 +14,11 @@ use super::evidence::{
 use super::fault::{HealthFault, HealthSignals};
 use super::history::MembershipHistory;
 use super::lost::MemberLoss;
-use super::member_list::MemberList;
+use super::member_list::{MemberList, TagCorrections};
 use super::replacement::{MemberResources, nodes_with_retired_volumes};
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::removal::removed_volumes;
 use crate::model::point::symptom::{
     JOIN_TIMEOUT, MemberSymptom, detect_symptom, latest_inspected_snapshot,
 };
@@ -116,8 +115,11 @@ impl<'a> MembershipHealth<'a> {
         signals: HealthSignals<'a>,
         points: &[RecoveryPoint],
     ) -> Self {
-        let member_list =
-            MemberList::from_volumes(etcd_cluster, signals.volumes, &removed_volumes(points));
+        let member_list = MemberList::from_volumes(
+            etcd_cluster,
+            signals.volumes,
+            &TagCorrections::from_points(points),
+        );
         let points = member_list.own_points(points);
         let mut names: BTreeSet<&Member> = member_list.members.iter().collect();
         if names.is_empty()

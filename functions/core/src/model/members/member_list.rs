@@ -14,6 +14,25 @@ use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::listed_members;
 use crate::model::point::deletion::{split_by_cluster, was_deleted};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::removal::removed_volumes;
+use crate::model::point::self_listed::SelfListedMembers;
+
+/// What the recovery points show about the membership, where the volumes' tags are misleading.
+#[derive(Debug, Default)]
+pub(crate) struct TagCorrections {
+    /// The volumes of members that have been removed from etcd.
+    pub removed: BTreeSet<VolumeId>,
+    pub self_listed: SelfListedMembers,
+}
+
+impl TagCorrections {
+    pub(crate) fn from_points(newest_first: &[RecoveryPoint]) -> Self {
+        Self {
+            removed: removed_volumes(newest_first),
+            self_listed: SelfListedMembers::from_points(newest_first),
+        }
+    }
+}
 
 /// An etcd cluster's members and volumes according to the volume tags, with leftover volumes kept
 /// separate.
@@ -31,21 +50,23 @@ pub(crate) struct MemberList<'a> {
 }
 
 impl<'a> MemberList<'a> {
-    /// Builds the member list from the volumes of all etcd clusters. `removed` is the result of
-    /// [`removed_volumes`](crate::model::point::removal::removed_volumes).
+    /// Builds the member list from the volumes of all etcd clusters.
     pub(crate) fn from_volumes(
         etcd_cluster: &EtcdClusterId,
         all_volumes: &'a [Volume],
-        removed: &BTreeSet<VolumeId>,
+        corrections: &TagCorrections,
     ) -> Self {
         let mut volumes = tagged_volumes(etcd_cluster, all_volumes);
         let may_be_leftover =
-            |volume: &Volume| !volume.is_attached() && removed.contains(&volume.id);
+            |volume: &Volume| !volume.is_attached() && corrections.removed.contains(&volume.id);
         let others = volumes
             .iter()
             .filter(|(_, volume)| !may_be_leftover(volume));
-        let members =
-            collect_listed_members(others.map(|(_, volume)| *volume).collect(), etcd_cluster);
+        let members = collect_listed_members(
+            others.map(|(_, volume)| *volume).collect(),
+            etcd_cluster,
+            corrections,
+        );
         let leftover = volumes
             .extract_if(.., |(member, volume)| {
                 may_be_leftover(volume) && !members.contains(member)
@@ -174,6 +195,7 @@ fn tagged_volumes<'a>(
 fn collect_listed_members(
     mut volumes: Vec<&Volume>,
     etcd_cluster: &EtcdClusterId,
+    corrections: &TagCorrections,
 ) -> BTreeSet<Member> {
     if !volumes.iter().all(|volume| volume.is_deleting_or_deleted()) {
         volumes.retain(|volume| !volume.is_deleting_or_deleted());
@@ -181,7 +203,7 @@ fn collect_listed_members(
     volumes
         .iter()
         .filter_map(|volume| listed_members(&volume.tags, etcd_cluster))
-        .flatten()
+        .flat_map(|listed| corrections.self_listed.complete(listed))
         .collect()
 }
 

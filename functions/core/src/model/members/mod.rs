@@ -27,7 +27,7 @@ pub(crate) use assessment::{MembershipHealth, QuorumState};
 pub use fault::HealthFault;
 pub(crate) use fault::HealthSignals;
 pub(crate) use finding::unverified_volumes_advice;
-pub(crate) use member_list::MemberList;
+pub(crate) use member_list::{MemberList, TagCorrections};
 pub(crate) use outage::abandon_members_advice;
 pub(crate) use repair::confirm_fix_step;
 pub(crate) use shared_nodes::{SharedNodes, would_not_survive_restart};

@@ -6,7 +6,7 @@ use super::deletion::starts_new_cluster;
 use super::recovery_point::{
     MAX_SNAPSHOTS_PER_SLOT, MEMBER_REMOVAL_GRACE_PERIOD, PointState, RecoveryPoint,
 };
-use super::removal;
+use super::{removal, self_listed};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::snapshot::ManagedSnapshot;
@@ -27,7 +27,8 @@ pub fn group_points(
 
 /// Returns the points with the snapshots of leftover volumes set aside, or `None` if nothing would
 /// change. In the result, a point does not count as shrunk merely because its leftovers were set
-/// aside, or because a deleted cluster of the same name had more members.
+/// aside, or because a deleted cluster of the same name had more members. Member lists that name no
+/// peers are [completed](self_listed).
 pub(crate) fn exclude_leftovers(raw_points: &[RecoveryPoint]) -> Option<Vec<RecoveryPoint>> {
     if !raw_points
         .iter()
@@ -39,6 +40,7 @@ pub(crate) fn exclude_leftovers(raw_points: &[RecoveryPoint]) -> Option<Vec<Reco
     removal::separate_leftovers(&mut points);
     for cluster_points in points.chunk_by_mut(|before, point| !starts_new_cluster(point, before)) {
         mark_shrunk(cluster_points);
+        self_listed::complete_member_lists(cluster_points);
     }
     points.reverse();
     Some(points)

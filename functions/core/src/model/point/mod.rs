@@ -12,6 +12,7 @@ pub mod recovery_point;
 pub(crate) mod removal;
 pub mod replaced_data;
 pub mod retention;
+pub(crate) mod self_listed;
 pub(crate) mod startable;
 pub(crate) mod survivor;
 pub mod symptom;

@@ -31,6 +31,8 @@ pub struct RecoveryPoint {
     /// Whether a complete point from the previous seven days had more members, and no operator has
     /// confirmed their removal.
     pub shrunk: bool,
+    /// Whether the snapshots' member lists were inferred, because their tags list no peers.
+    pub is_self_listed: bool,
 }
 
 /// A reason why a complete point is not a valid backup.
@@ -56,6 +58,7 @@ impl RecoveryPoint {
             snapshots,
             leftover: Vec::new(),
             shrunk: false,
+            is_self_listed: false,
         }
     }
 
@@ -417,6 +420,7 @@ pub(crate) mod tests {
         let point = RecoveryPoint {
             slot: Slot::parse("2026-11-23T02:00:00Z").expect("a slot"),
             shrunk: false,
+            is_self_listed: false,
             leftover: Vec::new(),
             snapshots: vec![
                 snapshot_at("a", "snap-a1", "2026-11-23T02:00:00.000Z"),

@@ -40,6 +40,7 @@ impl<'s> ChangedMembers<'s> {
         let member_lists: BTreeSet<BTreeSet<Member>> = current
             .iter()
             .map(|located| located.membership.members.clone())
+            .map(|listed| sources.corrections.self_listed.complete(listed))
             .collect();
         if member_lists.iter().all(|list| *list == sources.expected) {
             return None;
@@ -163,9 +164,9 @@ fn members_before_restore(
     let mut members = Vec::new();
     let mut has_retired = false;
     let member_volumes = || {
-        volumes
-            .iter()
-            .filter(|volume| volume.is_attached() || !sources.removed.contains(&volume.id))
+        volumes.iter().filter(|volume| {
+            volume.is_attached() || !sources.corrections.removed.contains(&volume.id)
+        })
     };
     for volume in member_volumes() {
         if let Some(tags) = tags_before_retirement(volume, id) {

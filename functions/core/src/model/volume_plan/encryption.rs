@@ -15,6 +15,28 @@ pub struct EbsDefaultEncryption {
     pub key: Option<String>,
 }
 
+/// The parts of [`EbsDefaultEncryption`] that can affect some new volumes. An encrypted snapshot of
+/// this account needs neither.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct NeededDefaults {
+    /// Whether it matters if encryption by default is enabled. If it is, the key matters too.
+    pub is_enabled: bool,
+    /// Whether the default key matters in any case.
+    pub key: bool,
+}
+
+impl NeededDefaults {
+    /// Returns what is needed to predict the encryption of volumes created from these snapshots.
+    pub fn for_snapshots<'a>(snapshots: impl IntoIterator<Item = &'a Snapshot>) -> Self {
+        let mut needed = Self::default();
+        for snapshot in snapshots {
+            needed.is_enabled |= !snapshot.encrypted;
+            needed.key |= snapshot.encrypted && !snapshot.is_owned_by_account;
+        }
+        needed
+    }
+}
+
 /// A volume's encryption settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Encryption {

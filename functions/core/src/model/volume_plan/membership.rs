@@ -73,7 +73,7 @@ pub(crate) fn omitted_members_warning(
 /// Returns whether the member list in the volume's etcd tag differs from that of the restored etcd.
 fn has_different_members(volume: &Volume, sources: &RestoreSources<'_>) -> bool {
     listed_members(&volume.tags, &sources.etcd_cluster)
-        .is_some_and(|listed| listed != sources.expected)
+        .is_some_and(|listed| sources.corrections.self_listed.complete(listed) != sources.expected)
 }
 
 /// Refuses a restore that has a [`rollback_risk`].

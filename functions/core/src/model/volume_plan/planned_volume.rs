@@ -70,8 +70,11 @@ impl VolumeTemplate<'_> {
             etcd_cluster: self.etcd_cluster.clone(),
             member: source.member().clone(),
         };
-        let mut final_tags =
-            member_tags(source.volume_tags(), &member_ref, source.etcd_value.clone());
+        let mut final_tags = member_tags(
+            source.volume_tags.clone(),
+            &member_ref,
+            source.etcd_value.clone(),
+        );
         let new = self.new_volume(source, &member_ref, &final_tags)?;
         final_tags.extend(self.generation.tags(self.etcd_cluster));
         let mut planned_volume = PlannedVolume {

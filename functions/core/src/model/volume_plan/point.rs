@@ -10,10 +10,10 @@ use etcd_backup_contract::text;
 use super::source::{RestoreSource, RestoreSources};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::members::TagCorrections;
 use crate::model::members::data::latest_point_with_data;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::removal::removed_volumes;
 use crate::model::raft::verdict::VerdictTag;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
 
@@ -63,6 +63,13 @@ impl<'a> RecoveryPoints<'a> {
         Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
     }
 
+    /// Returns the recovery point that contains this snapshot.
+    pub(crate) fn containing(&self, id: &SnapshotId) -> Option<&RecoveryPoint> {
+        self.newest_first
+            .iter()
+            .find(|point| point.all_snapshots().any(|snapshot| snapshot.id == *id))
+    }
+
     /// Returns the restore sources for the selected snapshots of a point. No member is set to
     /// rejoin empty.
     pub(crate) fn sources(
@@ -75,13 +82,23 @@ impl<'a> RecoveryPoints<'a> {
             .iter()
             .filter_map(|managed| RestoreSource::from_managed(managed, self.listed))
             .collect();
+        let sources = RestoreSources::new(self.etcd_cluster.clone(), expected, members);
+        self.with_history(sources, selected)
+    }
+
+    /// Adds what the other recovery points show. `selected` holds the sources' trusted snapshots.
+    pub(crate) fn with_history(
+        &self,
+        sources: RestoreSources<'a>,
+        selected: &[&ManagedSnapshot],
+    ) -> RestoreSources<'a> {
         RestoreSources {
             snapshots_with_data: self.snapshots_with_data(),
-            removed: removed_volumes(&self.newest_first),
+            corrections: TagCorrections::from_points(&self.newest_first),
             full_volume_snapshot: selected
                 .iter()
                 .find_map(|managed| self.find_full_volume_snapshot(managed)),
-            ..RestoreSources::new(self.etcd_cluster.clone(), expected, members)
+            ..sources
         }
     }
 

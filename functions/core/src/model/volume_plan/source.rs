@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::advice::join;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
-use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::Volume;
-use crate::model::members::MemberList;
+use crate::model::members::{MemberList, TagCorrections};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::verdict::VerdictTag;
 use crate::model::snapshot::backup_tags::decode_volume_tags;
@@ -22,8 +22,10 @@ pub(crate) struct RestoreSource<'a> {
     /// The exact value of the etcd tag.
     pub etcd_value: String,
     pub snapshot: &'a Snapshot,
-    /// The original volume's settings, if they are recorded in a snapshot tag.
+    /// The original volume's settings, if they are known.
     pub recorded: Option<RecordedVolume>,
+    /// The original volume's tags, as far as they are known.
+    pub volume_tags: Tags,
     /// The zone of the new volume.
     pub zone: Zone,
 }
@@ -33,29 +35,19 @@ impl<'a> RestoreSource<'a> {
     /// `None` if the snapshot is not in `listed`.
     pub(crate) fn from_managed(managed: &ManagedSnapshot, listed: &'a [Snapshot]) -> Option<Self> {
         let snapshot = listed.iter().find(|snapshot| snapshot.id == managed.id)?;
+        let etcd_value = snapshot.tags.get(tags::SNAPSHOT_MEMBER)?;
         Some(Self {
-            membership: Membership {
-                member: managed.member_ref.member.clone(),
-                members: (*managed.members).clone(),
-            },
-            etcd_value: snapshot.tags.get(tags::SNAPSHOT_MEMBER)?.clone(),
+            membership: Membership::parse(etcd_value).ok()?,
+            etcd_value: etcd_value.clone(),
             snapshot,
             recorded: Some((*managed.volume).clone()),
+            volume_tags: saved_volume_tags(snapshot),
             zone: managed.volume.zone.clone(),
         })
     }
 
     pub(crate) fn member(&self) -> &Member {
         &self.membership.member
-    }
-
-    /// Returns the original volume's tags: those encoded in the snapshot's tags, or else those that
-    /// another tool copied to it.
-    pub(crate) fn volume_tags(&self) -> Tags {
-        match decode_volume_tags(&self.snapshot.tags) {
-            Some(decoded) if !decoded.is_empty() => decoded,
-            _ => self.snapshot.tags.clone(),
-        }
     }
 
     /// Returns the original volume's size, in GiB.
@@ -72,6 +64,15 @@ impl<'a> RestoreSource<'a> {
     }
 }
 
+/// Returns the original volume's tags: those encoded in the snapshot's tags, or else those that
+/// another tool copied to it.
+pub(crate) fn saved_volume_tags(snapshot: &Snapshot) -> Tags {
+    match decode_volume_tags(&snapshot.tags) {
+        Some(decoded) if !decoded.is_empty() => decoded,
+        _ => snapshot.tags.clone(),
+    }
+}
+
 /// The sources of all members that are restored together.
 #[derive(Debug)]
 pub(crate) struct RestoreSources<'a> {
@@ -85,8 +86,7 @@ pub(crate) struct RestoreSources<'a> {
     /// Each member's snapshot in the latest point that [shows which volumes had
     /// data](crate::model::members::data::latest_point_with_data).
     pub snapshots_with_data: BTreeMap<Member, ManagedSnapshot>,
-    /// The volumes of members that have been removed from etcd.
-    pub removed: BTreeSet<VolumeId>,
+    pub corrections: TagCorrections,
     /// Another snapshot of the same volume that `verify` found full. Set only if the selected
     /// snapshot is unverified.
     pub full_volume_snapshot: Option<SnapshotId>,
@@ -106,7 +106,7 @@ impl<'a> RestoreSources<'a> {
             joining_empty: BTreeSet::new(),
             members,
             snapshots_with_data: BTreeMap::new(),
-            removed: BTreeSet::new(),
+            corrections: TagCorrections::default(),
             full_volume_snapshot: None,
         }
     }
@@ -117,7 +117,7 @@ impl<'a> RestoreSources<'a> {
 
     /// Returns the etcd cluster's current members.
     pub(crate) fn member_list<'v>(&self, volumes: &'v [Volume]) -> MemberList<'v> {
-        MemberList::from_volumes(&self.etcd_cluster, volumes, &self.removed)
+        MemberList::from_volumes(&self.etcd_cluster, volumes, &self.corrections)
     }
 
     /// Returns whether every member is either restored or rejoins empty.
@@ -153,7 +153,7 @@ impl<'a> RestoreSources<'a> {
                 continue;
             }
             let message = format!(
-                "when {} was taken, its volume listed only members {}, while the others list {}. \
+                "when {} was taken, its volume listed only members {}, but etcd had members {}. \
                  The new volume will list all of them. If the snapshots were not taken at the \
                  same time, choose different ones",
                 source.snapshot.id,

@@ -6,8 +6,7 @@ use super::ObservedCluster;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::members::{HealthSignals, MemberList, MembershipHealth};
-use crate::model::point::removal::removed_volumes;
+use crate::model::members::{HealthSignals, MemberList, MembershipHealth, TagCorrections};
 use crate::model::raft::findings::verdict_tag;
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::recovery::record::RecoveryRecord;
@@ -98,10 +97,14 @@ impl ObservedCluster {
     }
 
     pub(crate) fn member_list(&self, name: &EtcdCluster) -> MemberList<'_> {
-        // Fast path: this runs on every poll, and recovery points matter only if the tags disagree.
-        let by_tags =
-            MemberList::from_volumes(&self.etcd_cluster_id(name), &self.volumes, &BTreeSet::new());
-        if by_tags.is_consistent(&self.etcd_cluster_id(name)) {
+        // Fast path: this runs on every poll, and recovery points matter only if the tags disagree
+        // or list no peers.
+        let by_tags = MemberList::from_volumes(
+            &self.etcd_cluster_id(name),
+            &self.volumes,
+            &TagCorrections::default(),
+        );
+        if by_tags.members.len() != 1 && by_tags.is_consistent(&self.etcd_cluster_id(name)) {
             return by_tags;
         }
         let snapshots = self.snapshots_with_verdicts();
@@ -109,7 +112,7 @@ impl ObservedCluster {
         MemberList::from_volumes(
             &points.etcd_cluster,
             &self.volumes,
-            &removed_volumes(&points.newest_first),
+            &TagCorrections::from_points(&points.newest_first),
         )
     }
 }

@@ -13,8 +13,8 @@ use super::resume::with_undo_advice;
 use crate::model::ec2::digest::DigestBuilder;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::tags::Tags;
-use crate::model::ec2::volume::Volume;
 use crate::model::volume_plan::member_plan::MemberRestoreState;
+use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{ConfirmedPlan, RestoreRequest};
 
 /// The version of the digest format. Changing it invalidates existing plans.
@@ -45,7 +45,7 @@ pub(super) fn enforce_confirmed_plan(
     plan: &mut RestorePlan,
     request: &RestoreRequest,
     superseded: Option<&str>,
-    volumes: &[Volume],
+    observed: &RestoreObservation,
 ) {
     let Some(apply) = &request.apply else {
         return;
@@ -54,25 +54,41 @@ pub(super) fn enforce_confirmed_plan(
     if apply.confirmed.digest.is_none() || !plan.refusals.is_empty() {
         return;
     }
-    let Some(change) = find_plan_change(plan, &apply.confirmed, superseded) else {
+    let changed = |change: &str| {
+        text![
+            "something has changed since the plan: {change}; ",
+            Remedy::plan_again()
+        ]
+    };
+    let message = if let Some(change) = find_plan_change(plan, &apply.confirmed, superseded) {
+        changed(&change)
+    } else if matches_digest(plan, &apply.confirmed, observed) {
         // An undo restores the volumes in the confirmed plan, not those in the current listing.
         plan.retire.clone_from(&apply.confirmed.retire);
         return;
+    } else if let Some(error) = &observed.encryption_error {
+        plan.is_unconfirmed = true;
+        text![
+            "the new volumes' encryption cannot be compared with the plan: ",
+            error,
+            ". To retry, ",
+            Remedy::again(),
+            ". If the call keeps failing, ",
+            Remedy::plan_again()
+        ]
+    } else {
+        changed("the settings, tags, zones or members no longer match the plan")
     };
-    let message = text![
-        "something has changed since the plan: {change}; ",
-        Remedy::plan_again()
-    ];
     let refusal = Refusal::new(RefusalKind::PlanChanged, message);
     plan.refusals.push(with_undo_advice(
         refusal,
-        volumes,
+        &observed.volumes,
         request,
         &plan.etcd_cluster,
     ));
 }
 
-/// Describes the first difference between the current plan and the confirmed one.
+/// Describes the first difference from the confirmed snapshots and volumes.
 fn find_plan_change(
     plan: &RestorePlan,
     confirmed: &ConfirmedPlan,
@@ -87,13 +103,31 @@ fn find_plan_change(
     if let Some(change) = find_snapshot_change(plan, confirmed) {
         return Some(change);
     }
-    if let Some(change) = find_retirement_change(plan, confirmed) {
-        return Some(change);
+    find_retirement_change(plan, confirmed)
+}
+
+/// Returns whether the plan has the confirmed digest. The confirmed plan may lack the default key,
+/// if that lookup failed at the time. EC2 chooses the key either way, so that is no change.
+fn matches_digest(
+    plan: &RestorePlan,
+    confirmed: &ConfirmedPlan,
+    observed: &RestoreObservation,
+) -> bool {
+    let default_key = observed
+        .encryption
+        .as_ref()
+        .and_then(|default| default.key.as_ref());
+    let mut without_key = plan.clone();
+    for member in &mut without_key.members {
+        member
+            .new
+            .settings
+            .kms_key
+            .take_if(|key| Some(&*key) == default_key);
     }
-    if confirmed.digest != Some(digest(plan, &confirmed.retire)) {
-        return Some("the settings, tags, zones or members no longer match the plan".to_owned());
-    }
-    None
+    [plan, &without_key]
+        .into_iter()
+        .any(|plan| confirmed.digest == Some(digest(plan, &confirmed.retire)))
 }
 
 fn has_started(plan: &RestorePlan) -> bool {

@@ -23,7 +23,7 @@ pub(super) struct RestoreContext<'a> {
     pub sources: &'a RestoreSources<'a>,
     pub volumes: &'a [Volume],
     pub snapshots: &'a [Snapshot],
-    pub region: Option<&'a str>,
+    pub observed: &'a RestoreObservation,
     /// The members' current health. `None` where health does not matter: for an inspection, or once
     /// any restore of this etcd cluster has started.
     pub members: Option<MembershipHealth<'a>>,
@@ -44,7 +44,7 @@ impl<'a> RestoreContext<'a> {
             sources,
             volumes: &observed.volumes,
             snapshots: &observed.snapshots,
-            region: observed.region.as_deref(),
+            observed,
             members: assess_members(observed, request, sources),
             others: assess_other_clusters(observed, &sources.etcd_cluster),
             now,

@@ -9,14 +9,15 @@ use etcd_backup_contract::restore::{Event, Mode, foreign_snapshot_caution};
 use etcd_backup_contract::{field, text};
 
 use super::context::RestoreContext;
-use super::events::to_string_map;
 use super::restore_plan::RestorePlan;
-use super::zones::likely_zone;
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::same_backup;
 use crate::model::kops::discovery::live_member_volumes;
-use crate::restore::request::validated::SourceSelector;
+use crate::restore::request::to_event::to_string_map;
+use crate::restore::request::validated::{SnapshotIdentity, SourceSelector};
+use crate::restore::selection::identify::NamedSnapshot;
+use crate::restore::selection::zones::{guess_zone, guessed_zone_caution, is_in_region};
 
 /// A new plan event, with a sentence for each decision in it.
 struct Correction<'a> {
@@ -117,23 +118,37 @@ impl Correction<'_> {
         if self.event.member.is_some() {
             return None;
         }
+        let RestoreContext {
+            sources, observed, ..
+        } = *self.context;
         let mut zones = BTreeMap::new();
+        let mut has_guess = false;
         for (member, id) in snapshots {
-            let snapshot = self
-                .context
-                .snapshots
-                .iter()
-                .find(|snapshot| snapshot.id == **id)?;
-            zones.insert(member, likely_zone(self.context, member, snapshot)?);
+            let found = NamedSnapshot::describe(id, &SnapshotIdentity::default(), None, observed)
+                .ok()?
+                .zone;
+            let known = sources
+                .find(member)
+                .map(|source| &source.zone)
+                .or(found.as_ref());
+            let zone = match known {
+                Some(zone) if is_in_region(observed, zone) => zone.clone(),
+                original => {
+                    has_guess = true;
+                    guess_zone(observed, &sources.member_ref(member), original)?
+                }
+            };
+            if found.as_ref() != Some(&zone) {
+                zones.insert(member, zone);
+            }
         }
         self.clear_selection();
         self.event.snapshots = Some(to_string_map(snapshots));
-        self.event.zones = Some(to_string_map(&zones));
-        self.explanations.push(text![
-            "Check that ",
-            field!(restore.zones),
-            " matches the cluster spec, because a node can only attach volumes in its own zone"
-        ]);
+        self.event.zones = (!zones.is_empty()).then(|| to_string_map(&zones));
+        if has_guess {
+            self.explanations
+                .push(guessed_zone_caution(field!(restore.zones)));
+        }
         self.resolved.push(RefusalKind::NotOurs);
         Some(())
     }

@@ -1,6 +1,6 @@
 //! Refusals and warnings about the cutover. None apply to inspection volumes, which no member uses.
 
-use etcd_backup_contract::advice::join;
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
@@ -17,6 +17,7 @@ use crate::model::volume_plan::member_plan::MemberRestorePlans;
 use crate::model::volume_plan::membership::{
     live_volume_refusals, omitted_members_warning, rollback_refusal, rollback_risk,
 };
+use crate::model::volume_plan::source::RestoreSources;
 use crate::model::volume_plan::warnings::{
     changed_settings_warnings, encryption_warnings, volume_difference_warnings,
 };
@@ -36,10 +37,30 @@ pub(super) fn refusals(context: &RestoreContext<'_>) -> Vec<Refusal> {
         return refusals;
     }
     if !request.allows(AllowedRisk::Rollback) {
-        refusals.extend(rollback_refusal(volumes, sources));
+        let refusal = rollback_refusal(volumes, sources);
+        refusals.extend(refusal.map(|refusal| refusal.and(other_snapshots_advice(sources))));
     }
     refusals.extend(live_volume_refusals(volumes, sources));
     refusals
+}
+
+/// Explains how to restore all members, if the snapshots belong to no recovery point.
+fn other_snapshots_advice(sources: &RestoreSources<'_>) -> Option<Text> {
+    let source = sources.members.first()?;
+    if sources.covers_all_members() || source.snapshot.to_managed().is_some() {
+        return None;
+    }
+    let mut advice = text![
+        "To restore all members, list a snapshot of each in ",
+        field!(restore.snapshots)
+    ];
+    if source.verification().is_none() {
+        advice.push(text![
+            ". `verify` cannot determine their start order, so that also needs ",
+            field!(restore.allow_unordered)
+        ]);
+    }
+    Some(advice)
 }
 
 /// Returns the warnings that the operator should see before the cutover.

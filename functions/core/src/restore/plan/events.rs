@@ -1,15 +1,12 @@
 //! The events that an operator sends next.
 
-use std::collections::BTreeMap;
-
 use etcd_backup_contract::restore::{Event, Mode};
 
 use super::restore_plan::RestorePlan;
 use crate::model::restores::events::{stage_member_names, volume_id_strings};
 use crate::model::volume_plan::stages::Stages;
-use crate::restore::request::validated::{
-    AllowedRisk, ConfirmedPlan, RestoreRequest, SourceSelector,
-};
+use crate::restore::request::to_event::to_string_map;
+use crate::restore::request::validated::{ConfirmedPlan, RestoreRequest, SourceSelector};
 use crate::restore::selection::selected::RestoreSelection;
 
 /// Builds the apply event for this restore. The event has the restore's ID, the recovery point's
@@ -20,55 +17,19 @@ pub(super) fn apply_event(
     selection: &RestoreSelection<'_>,
     stages: &Stages,
 ) -> Event {
-    let overrides = request.overrides.clone();
+    let sources = &selection.sources;
     let mut event = Event {
         mode: Some(Mode::Apply),
         id: Some(request.id.to_string()),
-        zone: request.zone.as_ref().map(ToString::to_string),
-        replace: optional_flag(request.replace),
-        allow_partial: optional_flag(request.allows(AllowedRisk::Partial)),
-        allow_attached: optional_flag(request.allows(AllowedRisk::Attached)),
-        allow_rollback: optional_flag(request.allows(AllowedRisk::Rollback)),
-        allow_corrupt: optional_flag(request.allows(AllowedRisk::Corrupt)),
-        allow_unordered: optional_flag(request.allows(AllowedRisk::Unordered)),
-        allow_foreign: optional_flag(request.allows(AllowedRisk::Foreign)),
-        volume_type: overrides.volume_type,
-        size: overrides.size,
-        iops: overrides.iops,
-        throughput: overrides.throughput,
-        kms_key: overrides.kms_key,
-        initialization_rate: overrides.initialization_rate,
-        ..selection_event(&request.selector, selection)
+        at: None,
+        verified: None,
+        ..request.plan_event()
     };
-    if request.empty_others {
-        event.others = Some("empty".to_owned());
-    }
-    if !request.cut_over {
-        event.cut_over = Some(false);
-    } else if selection.sources.members.len() > 1 {
-        event.stages = Some(stage_member_names(&stages.0));
-    }
-    event
-}
-
-/// Converts a flag to an optional event field, which is omitted when false.
-fn optional_flag(is_set: bool) -> Option<bool> {
-    if is_set { Some(true) } else { None }
-}
-
-/// Builds an event with only the fields that select what to restore.
-fn selection_event(selector: &SourceSelector, selection: &RestoreSelection<'_>) -> Event {
-    match selector {
-        SourceSelector::Point {
-            etcd_cluster,
-            members,
-            ..
-        } => {
-            let mut event = etcd_cluster.event(Mode::Apply);
+    match &request.selector {
+        SourceSelector::Point { members, .. } => {
             event.recovery_point = selection.slot.map(|slot| slot.to_string());
             // For a partial point, list the members that have snapshots now, because more members
             // may have snapshots by the time the event is applied.
-            let sources = &selection.sources;
             if members.is_some() || sources.members.len() != sources.expected.len() {
                 event.members = Some(
                     sources
@@ -77,25 +38,14 @@ fn selection_event(selector: &SourceSelector, selection: &RestoreSelection<'_>) 
                         .collect(),
                 );
             }
-            event
         }
-        // The snapshot IDs are not set here, because they are added to every apply event later,
-        // from the confirmed plan.
-        SourceSelector::Set(set) => {
-            let mut event = selection.sources.etcd_cluster.event(Mode::Apply);
-            if !set.zones.is_empty() {
-                event.zones = Some(to_string_map(&set.zones));
-            }
-            event
-        }
-        SourceSelector::Snapshot(snapshot, described) => Event {
-            snapshot: Some(snapshot.to_string()),
-            cluster: described.cluster.as_ref().map(ToString::to_string),
-            etcd_cluster: described.etcd_cluster.as_ref().map(ToString::to_string),
-            member: described.membership.as_ref().map(ToString::to_string),
-            ..Event::default()
-        },
+        SourceSelector::Set(_) => event = sources.etcd_cluster.event(Mode::Apply).or(event),
+        SourceSelector::Snapshot(..) => {}
     }
+    if request.cut_over && sources.members.len() > 1 {
+        event.stages = Some(stage_member_names(&stages.0));
+    }
+    event
 }
 
 /// Builds the event for the next stage, to be sent once the members tagged so far are healthy. That
@@ -128,13 +78,4 @@ pub(super) fn with_confirmed_plan(event: Event, confirmed: &ConfirmedPlan) -> Ev
         plan: confirmed.digest.clone(),
         ..event
     }
-}
-
-pub(super) fn to_string_map(
-    by_member: &BTreeMap<impl ToString, impl ToString>,
-) -> BTreeMap<String, String> {
-    by_member
-        .iter()
-        .map(|(member, value)| (member.to_string(), value.to_string()))
-        .collect()
 }

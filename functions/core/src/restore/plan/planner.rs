@@ -122,6 +122,7 @@ pub fn plan(
         steps_after: steps.after,
         outline: steps.outline,
         suggestion: None,
+        is_unconfirmed: false,
     };
 
     // This can change `plan.retire`, so add the confirmed plan to the events only afterward.
@@ -129,7 +130,7 @@ pub fn plan(
         &mut plan,
         &request,
         selection.superseded.as_deref(),
-        &observed.volumes,
+        observed,
     );
     let confirmed = confirmed_plan(&plan);
     plan.apply = with_confirmed_plan(plan.apply, &confirmed);
@@ -164,14 +165,14 @@ fn select_snapshots<'a>(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
-    select(request, &observed.snapshots, settings, now).map_err(
-        |refusal| match target_etcd_cluster(request, &observed.snapshots, &settings.clusters) {
+    select(request, observed, settings, now).map_err(|refusal| {
+        match target_etcd_cluster(request, observed, settings) {
             Ok(etcd_cluster) => {
                 with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster)
             }
             Err(_) => refusal,
-        },
-    )
+        }
+    })
 }
 
 /// Adds a larger `size` to the request if `verify` found a volume full and the event gives no size.

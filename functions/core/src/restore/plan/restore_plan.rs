@@ -57,6 +57,8 @@ pub struct RestorePlan {
     pub(crate) replacement_steps: Vec<Text>,
     /// All refusals that block the restore.
     pub refusals: Vec<Refusal>,
+    /// Whether the only refusal may be due to a failed lookup, so that a retry could succeed.
+    pub is_unconfirmed: bool,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
     /// Whether protokube, etcd-manager and kops would accept the volumes after the restore.

@@ -9,6 +9,7 @@ pub(crate) mod parse;
 mod plan_or_apply;
 mod selector;
 mod stages;
+pub(crate) mod to_event;
 mod undo;
 pub(crate) mod validated;
 mod values;

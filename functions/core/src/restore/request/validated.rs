@@ -135,6 +135,18 @@ pub enum SourceSelector {
     Set(ExplicitSnapshots),
 }
 
+impl SourceSelector {
+    /// Returns the snapshots that are selected by ID.
+    #[must_use]
+    pub fn snapshot_ids(&self) -> Vec<&SnapshotId> {
+        match self {
+            Self::Point { .. } => Vec::new(),
+            Self::Set(set) => set.snapshots.values().collect(),
+            Self::Snapshot(id, _) => vec![id],
+        }
+    }
+}
+
 /// Explicitly listed snapshots, one per member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExplicitSnapshots {
@@ -169,6 +181,19 @@ pub struct SnapshotIdentity {
     pub etcd_cluster: Option<EtcdCluster>,
     /// The member and the full member list, as in the event's `member` field.
     pub membership: Option<Membership>,
+}
+
+impl SnapshotIdentity {
+    pub(crate) fn etcd_cluster_id(&self) -> Option<EtcdClusterId> {
+        Some(EtcdClusterId {
+            cluster: self.cluster.clone()?,
+            name: self.etcd_cluster.clone()?,
+        })
+    }
+
+    pub(crate) fn member(&self) -> Option<&Member> {
+        Some(&self.membership.as_ref()?.member)
+    }
 }
 
 /// A validated request to undo a restore.

@@ -8,147 +8,156 @@ use etcd_backup_contract::{field, text};
 use jiff::SignedDuration;
 
 use super::foreign::check_provenance;
-use super::identify::{IdentifiedSnapshot, RequestedZone, find_snapshot, identify};
+use super::identify::{NamedSnapshot, find_snapshot, named_snapshots, parse_identity};
+use super::missing::missing_fields_refusal;
+use super::point::{find_revision_rollback, point_warnings};
 use super::selected::RestoreSelection;
+use super::source_volume::SourceVolume;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
+use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::ignored::same_backup;
 use crate::model::raft::startup::{PositionUnknown, StartupAssessment};
 use crate::model::raft::{RaftPosition, quorum};
 use crate::model::settings::RestoreSettings;
-use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::ManagedSnapshot;
+use crate::model::volume_plan::point::RecoveryPoints;
 use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
-use crate::restore::request::validated::{ExplicitSnapshots, RestoreRequest, SnapshotIdentity};
+use crate::restore::observed::RestoreObservation;
+use crate::restore::request::validated::{RestoreRequest, SourceSelector};
 
-/// Selects a single snapshot.
-pub(super) fn select_snapshot<'a>(
+/// Returns the etcd cluster of the snapshots that the request names. Fails if they have several.
+pub(super) fn named_etcd_cluster(
     request: &RestoreRequest,
-    snapshot: &'a Snapshot,
-    identity: &SnapshotIdentity,
+    observed: &RestoreObservation,
     settings: &RestoreSettings,
-) -> Result<RestoreSelection<'a>, Refusal> {
-    let zone = RequestedZone::Single(request.zone.as_ref());
-    let IdentifiedSnapshot {
-        etcd_cluster,
-        source,
-    } = identify(snapshot, identity, zone, &settings.clusters)?;
-    let expected = source.membership.members.clone();
-    let mut selection =
-        RestoreSelection::new(RestoreSources::new(etcd_cluster, expected, vec![source]));
-    selection.slot = snapshot
-        .tags
-        .get(tags::RECOVERY_POINT)
-        .and_then(|slot| Slot::parse(slot));
-    selection.skew = Some(SignedDuration::ZERO);
-    check_provenance(&mut selection, request, settings);
-    Ok(selection)
-}
-
-/// Selects the snapshots of several members. They have no slot and no skew, because EC2 does not
-/// record when the original of a copy was taken.
-pub(super) fn select_explicit<'a>(
-    request: &RestoreRequest,
-    set: &ExplicitSnapshots,
-    snapshots: &'a [Snapshot],
-    settings: &RestoreSettings,
-) -> Result<RestoreSelection<'a>, Refusal> {
-    let etcd_cluster = explicit_etcd_cluster(set, snapshots, &settings.clusters)?;
-    let members = identify_members(set, &etcd_cluster, snapshots, settings)?;
-    let expected: BTreeSet<Member> = members
-        .iter()
-        .flat_map(|source| source.membership.members.clone())
-        .collect();
-    let mut sources = RestoreSources::new(etcd_cluster, expected, members);
-
-    let quorum = quorum(sources.expected.len());
-    let has_quorum = sources.members.len() >= quorum;
-    if request.empty_others {
-        if !has_quorum {
-            let reason = text![
-                "`empty` needs at least a quorum in ",
-                field!(restore.snapshots),
-                format!(", {quorum} of {}", join(&sources.expected)),
-            ];
-            return Err(Refusal::invalid(field_error(
-                field!(restore.others),
-                reason,
-            )));
-        }
-        let requested: BTreeSet<Member> = set.snapshots.keys().cloned().collect();
-        sources.joining_empty = &sources.expected - &requested;
-    }
-
-    let mut selection = RestoreSelection::new(sources);
-    if has_quorum {
-        let RestoreSources {
-            expected, members, ..
-        } = &selection.sources;
-        let positions = members
-            .iter()
-            .map(|source| (source.member(), position(source)));
-        selection.start_order = Some(StartupAssessment::assess(expected.len(), positions));
-    }
-    check_provenance(&mut selection, request, settings);
-    Ok(selection)
-}
-
-/// Returns the etcd cluster of the listed snapshots, from the event or the first snapshot's tags.
-pub(super) fn explicit_etcd_cluster(
-    set: &ExplicitSnapshots,
-    snapshots: &[Snapshot],
-    clusters: &ClusterSet,
 ) -> Result<EtcdClusterId, Refusal> {
-    if let (Some(cluster), Some(name)) = (&set.identity.cluster, &set.identity.etcd_cluster) {
-        return Ok(EtcdClusterId {
-            cluster: cluster.clone(),
-            name: name.clone(),
-        });
-    }
-    let Some((member, id)) = set.snapshots.first_key_value() else {
-        return Err(Refusal::invalid(field_error(
-            field!(restore.snapshots),
-            "is empty",
-        )));
+    let named = named_snapshots(request, observed)?;
+    let Some(etcd_cluster) = named.iter().find_map(NamedSnapshot::etcd_cluster) else {
+        return Err(missing_fields_refusal(&named, request, observed, settings));
     };
-    let snapshot = find_snapshot(id, snapshots)?;
-    let zone = RequestedZone::PerMember(set.zones.get(member));
-    Ok(identify(snapshot, &set.identity, zone, clusters)?.etcd_cluster)
-}
-
-/// Returns the source for each listed member. Fails if a snapshot belongs to a different member.
-fn identify_members<'a>(
-    set: &ExplicitSnapshots,
-    etcd_cluster: &EtcdClusterId,
-    snapshots: &'a [Snapshot],
-    settings: &RestoreSettings,
-) -> Result<Vec<RestoreSource<'a>>, Refusal> {
-    let mut sources = Vec::new();
-    for (member, id) in &set.snapshots {
-        let snapshot = find_snapshot(id, snapshots)?;
-        let zone = RequestedZone::PerMember(set.zones.get(member));
-        let identified = identify(snapshot, &set.identity, zone, &settings.clusters)?;
-        if identified.etcd_cluster != *etcd_cluster {
+    settings
+        .clusters
+        .resolve(etcd_cluster.cluster.as_str())
+        .map_err(Refusal::invalid)?;
+    for other in &named {
+        if let Some(actual) = other.etcd_cluster()
+            && actual != etcd_cluster
+        {
             let reason = format!(
-                "{id} belongs to {}, not {etcd_cluster}",
-                identified.etcd_cluster
+                "{} belongs to {actual}, not {etcd_cluster}",
+                other.snapshot.id
             );
             return Err(Refusal::invalid(field_error(
                 field!(restore.snapshots),
                 reason,
             )));
         }
-        let source = identified.source;
-        if source.member() != member {
-            let reason = format!("{id} belongs to member {}, not {member}", source.member());
-            return Err(Refusal::invalid(field_error(
-                field!(restore.snapshots),
-                reason,
-            )));
-        }
-        sources.push(source);
     }
-    Ok(sources)
+    Ok(etcd_cluster)
+}
+
+/// Selects the snapshots that the request names. Several snapshots have no slot and no skew,
+/// because EC2 does not record when the original of a copy was taken.
+pub(super) fn select_by_id<'a>(
+    request: &RestoreRequest,
+    observed: &'a RestoreObservation,
+    settings: &RestoreSettings,
+) -> Result<RestoreSelection<'a>, Refusal> {
+    let etcd_cluster = named_etcd_cluster(request, observed, settings)?;
+    let named = named_snapshots(request, observed)?;
+    let Some(members) = named.iter().map(NamedSnapshot::to_source).collect() else {
+        return Err(missing_fields_refusal(&named, request, observed, settings));
+    };
+    let points = RecoveryPoints::new(&etcd_cluster, &observed.snapshots);
+    let mut selection = select_within_points(members, &points, observed);
+    if let SourceSelector::Snapshot(id, _) = &request.selector {
+        let slot = find_snapshot(id, &observed.snapshots)?
+            .tags
+            .get(tags::RECOVERY_POINT);
+        selection.slot = slot.and_then(|slot| Slot::parse(slot));
+        selection.skew = Some(SignedDuration::ZERO);
+    }
+
+    let sources = &mut selection.sources;
+    let quorum = quorum(sources.expected.len());
+    if sources.members.len() >= quorum {
+        let positions = sources
+            .members
+            .iter()
+            .map(|source| (source.member(), position(source)));
+        selection.start_order = Some(StartupAssessment::assess(sources.expected.len(), positions));
+    } else if request.empty_others {
+        let reason = text![
+            "`empty` needs at least a quorum in ",
+            field!(restore.snapshots),
+            format!(", {quorum} of {}", join(&sources.expected)),
+        ];
+        return Err(Refusal::invalid(field_error(
+            field!(restore.others),
+            reason,
+        )));
+    }
+    if request.empty_others {
+        let restored: BTreeSet<Member> = sources.restored_members().cloned().collect();
+        sources.joining_empty = &sources.expected - &restored;
+    }
+    check_provenance(&mut selection, request, settings);
+    Ok(selection)
+}
+
+/// Adds what the snapshots' recovery points show: the other members, and the points' warnings.
+fn select_within_points<'a>(
+    members: Vec<RestoreSource<'a>>,
+    points: &RecoveryPoints<'a>,
+    observed: &RestoreObservation,
+) -> RestoreSelection<'a> {
+    let mut expected = BTreeSet::new();
+    let mut trusted: Vec<&ManagedSnapshot> = Vec::new();
+    let mut warnings = BTreeSet::new();
+    for source in &members {
+        let id = &source.snapshot.id;
+        expected.extend(source.membership.members.iter().cloned());
+        if let Some(point) = points.containing(id) {
+            expected.extend(point.expected_members().into_iter().cloned());
+            trusted.extend(point.all_snapshots().find(|snapshot| snapshot.id == *id));
+            warnings.extend(point_warnings(point, points));
+        } else if source.membership.members.len() == 1 {
+            expected.extend(unlisted_peers(source, points, observed));
+        }
+    }
+    let newest = trusted.iter().map(|snapshot| snapshot.slot).max();
+    let sources = RestoreSources::new(points.etcd_cluster.clone(), expected, members);
+    RestoreSelection {
+        rollback: newest
+            .and_then(|slot| find_revision_rollback(&trusted, &points.newest_first, slot)),
+        warnings: warnings.into_iter().collect(),
+        ..RestoreSelection::new(points.with_history(sources, &trusted))
+    }
+}
+
+/// Returns the members of a copied or foreign snapshot's etcd cluster, if its volumes each
+/// [listed only themselves](crate::model::point::self_listed).
+fn unlisted_peers(
+    source: &RestoreSource<'_>,
+    points: &RecoveryPoints<'_>,
+    observed: &RestoreObservation,
+) -> Vec<Member> {
+    if let Some(volume) = SourceVolume::find(source.snapshot, observed)
+        && let Some(point) = volume.backup.and_then(|id| points.containing(&id))
+        && point.is_self_listed
+    {
+        return point.expected_members().into_iter().cloned().collect();
+    }
+    let classified: ClassifiedSnapshots = observed.snapshots.iter().collect();
+    same_backup(&classified, &source.snapshot.id)
+        .into_values()
+        .filter_map(|id| find_snapshot(id, &observed.snapshots).ok())
+        .filter_map(|snapshot| parse_identity(&snapshot.tags)?.membership)
+        .filter(|membership| membership.members.len() == 1)
+        .map(|membership| membership.member)
+        .collect()
 }
 
 /// Returns the Raft position from the snapshot's verdict tag. This also works for a copied

@@ -2,9 +2,11 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::foreign_snapshot_caution;
 use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{field, text};
 
+use super::identify::NamedSnapshot;
 use super::selected::RestoreSelection;
 use crate::model::ec2::shared_warning::{AffectedMembers, SharedWarnings};
 use crate::model::ec2::tags;
@@ -96,16 +98,19 @@ fn check_allowed(
 ) -> Result<(), Refusal> {
     let snapshot = source.snapshot;
     let reason = origin.describe(&AffectedMembers::single(source.member(), &snapshot.id));
-    if matches!(origin, UnmanagedOrigin::Foreign(_)) {
-        check_owner_allowed(snapshot, &reason, settings)?;
-    }
-    if settings.foreign == ForeignSnapshots::Off
-        && let Some(key) = missing_backup_tag(snapshot)
-    {
+    let needed = required_setting(snapshot);
+    if settings.foreign < needed {
+        let current = settings.foreign.as_str();
+        let cause = match missing_backup_tag(snapshot) {
+            Some(key) if !matches!(origin, UnmanagedOrigin::Foreign(_)) => {
+                format!("It lacks the `{key}` tag, and ")
+            }
+            _ => String::new(),
+        };
         return Err(foreign_refusal(text![
             reason,
-            ". It lacks the `{key}` tag, and FOREIGN_SNAPSHOTS is `off`. To restore the snapshot, ",
-            ForeignSnapshots::Account.setting(),
+            ". {cause}FOREIGN_SNAPSHOTS is `{current}`. To restore the snapshot, ",
+            needed.setting(),
             ", and ",
         ]));
     }
@@ -119,29 +124,39 @@ fn check_allowed(
     Ok(())
 }
 
-/// Refuses a foreign snapshot unless the stack allows snapshots from its owner.
-fn check_owner_allowed(
-    snapshot: &Snapshot,
-    reason: &Text,
+/// Returns the flag and the setting that are still needed for snapshots that are not all trusted.
+pub(super) fn missing_consent(
+    named: &[NamedSnapshot<'_>],
+    request: &RestoreRequest,
     settings: &RestoreSettings,
-) -> Result<(), Refusal> {
-    let needed = if snapshot.is_owned_by_account {
+) -> Option<Text> {
+    let mut sentences = Vec::new();
+    let needed = named
+        .iter()
+        .map(|named| required_setting(named.snapshot))
+        .max()?;
+    if settings.foreign < needed {
+        sentences.push(text!["You must also ", needed.setting()]);
+    }
+    if !request.allows(AllowedRisk::Foreign) {
+        sentences.push(text![
+            "This tool cannot confirm that it took the snapshots, so add ",
+            enabled_flag(field!(restore.allow_foreign))
+        ]);
+        sentences.push(foreign_snapshot_caution());
+    }
+    (!sentences.is_empty()).then(|| Text::join(sentences, ". "))
+}
+
+/// Returns the strictest `FOREIGN_SNAPSHOTS` that allows the snapshot.
+fn required_setting(snapshot: &Snapshot) -> ForeignSnapshots {
+    if !snapshot.is_owned_by_account {
+        ForeignSnapshots::Any
+    } else if missing_backup_tag(snapshot).is_some() {
         ForeignSnapshots::Account
     } else {
-        ForeignSnapshots::Any
-    };
-    if settings.foreign >= needed {
-        return Ok(());
+        ForeignSnapshots::Off
     }
-    Err(foreign_refusal(text![
-        reason,
-        format!(
-            ". FOREIGN_SNAPSHOTS is `{}`. To restore the snapshot, ",
-            settings.foreign.as_str()
-        ),
-        needed.setting(),
-        ", and ",
-    ]))
 }
 
 /// Returns the key of a required backup tag that the snapshot lacks. The IAM role may create

@@ -1,50 +1,199 @@
 //! Identifies the cluster and member of a snapshot that an event selects by ID.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, links, text};
 
-use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, SnapshotId, Zone};
+use super::source_volume::{SourceVolume, source_volume_id};
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, MemberRef, SnapshotId, VolumeId, Zone,
+};
 use crate::model::ec2::recorded_volume::RecordedVolume;
-use crate::model::ec2::scope::ClusterSet;
-use crate::model::ec2::tags::{self, Membership};
+use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::backup_tags::ResourceIdentity;
-use crate::model::volume_plan::source::RestoreSource;
-use crate::restore::request::validated::SnapshotIdentity;
+use crate::model::volume_plan::source::{RestoreSource, saved_volume_tags};
+use crate::restore::observed::RestoreObservation;
+use crate::restore::request::validated::{RestoreRequest, SnapshotIdentity, SourceSelector};
 
-/// A snapshot whose member is known.
-pub(super) struct IdentifiedSnapshot<'a> {
-    pub etcd_cluster: EtcdClusterId,
-    pub source: RestoreSource<'a>,
+/// A snapshot that an event names, with everything that is known about it.
+pub(crate) struct NamedSnapshot<'a> {
+    pub snapshot: &'a Snapshot,
+    pub identity: SnapshotIdentity,
+    /// The zone for the new volume.
+    pub zone: Option<Zone>,
+    recorded: Option<RecordedVolume>,
+    volume_tags: Tags,
 }
 
-/// The zone requested for the new volume, if any. The variant identifies the event field that sets
-/// it.
-#[derive(Clone, Copy)]
-pub(super) enum RequestedZone<'z> {
-    /// The `zone` field, used with a single snapshot.
-    Single(Option<&'z Zone>),
-    /// An entry in the `zones` field, used with several snapshots.
-    PerMember(Option<&'z Zone>),
-}
-
-impl RequestedZone<'_> {
-    /// Returns the requested zone, falling back to the original volume's.
-    fn or_recorded(self, recorded: Option<&RecordedVolume>) -> Option<Zone> {
-        let (Self::Single(requested) | Self::PerMember(requested)) = self;
-        requested
-            .or(recorded.map(|recorded| &recorded.zone))
-            .cloned()
-    }
-
-    fn field_hint(self) -> Text {
-        match self {
-            Self::Single(_) => field!(restore.zone).into(),
-            Self::PerMember(_) => text!["the zone of each member, in ", field!(restore.zones)],
+/// Describes each snapshot that the request selects by ID.
+pub(super) fn named_snapshots<'a>(
+    request: &RestoreRequest,
+    observed: &'a RestoreObservation,
+) -> Result<Vec<NamedSnapshot<'a>>, Refusal> {
+    let mut named = Vec::new();
+    match &request.selector {
+        SourceSelector::Point { .. } => {}
+        SourceSelector::Snapshot(id, identity) => {
+            named.push(NamedSnapshot::describe(
+                id,
+                identity,
+                request.zone.as_ref(),
+                observed,
+            )?);
+        }
+        SourceSelector::Set(set) => {
+            for (member, id) in &set.snapshots {
+                let snapshot =
+                    NamedSnapshot::describe(id, &set.identity, set.zones.get(member), observed)?;
+                if let Some(actual) = snapshot.identity.member()
+                    && actual != member
+                {
+                    let reason = format!("{id} belongs to member {actual}, not {member}");
+                    return Err(Refusal::invalid(field_error(
+                        field!(restore.snapshots),
+                        reason,
+                    )));
+                }
+                named.push(snapshot);
+            }
         }
     }
+    Ok(named)
+}
+
+/// Returns the volumes that could supply what is still unknown about the request's snapshots.
+#[must_use]
+pub fn unidentified_volumes(
+    request: &RestoreRequest,
+    observed: &RestoreObservation,
+) -> BTreeSet<VolumeId> {
+    // The planner reports any refusal.
+    let named = named_snapshots(request, observed).unwrap_or_default();
+    let incomplete = named.iter().filter(|named| !named.is_complete());
+    incomplete
+        .filter_map(|named| source_volume_id(named.snapshot).cloned())
+        .collect()
+}
+
+impl<'a> NamedSnapshot<'a> {
+    /// Combines the snapshot's tags with the event's fields. If that leaves a gap, also uses the
+    /// snapshot's volume. Otherwise the volume is ignored, because its settings would change the
+    /// digests of released versions' plans.
+    pub(crate) fn describe(
+        id: &SnapshotId,
+        given: &SnapshotIdentity,
+        zone: Option<&Zone>,
+        observed: &'a RestoreObservation,
+    ) -> Result<Self, Refusal> {
+        let snapshot = find_snapshot(id, &observed.snapshots)?;
+        let Some(tagged) = parse_identity(&snapshot.tags) else {
+            let reason = format!(
+                "{id} has several `{}<name>` tags; remove all but one",
+                tags::ETCD_PREFIX
+            );
+            return Err(Refusal::invalid(field_error(
+                field!(restore.snapshot),
+                reason,
+            )));
+        };
+        let recorded = snapshot
+            .tags
+            .get(tags::VOLUME)
+            .and_then(|value| RecordedVolume::parse(value));
+        let mut named = Self {
+            snapshot,
+            identity: merge(&tagged, given)?,
+            zone: zone
+                .or(recorded.as_ref().map(|recorded| &recorded.zone))
+                .cloned(),
+            recorded,
+            volume_tags: saved_volume_tags(snapshot),
+        };
+        if !named.is_complete()
+            && let Some(volume) = SourceVolume::find(snapshot, observed)
+        {
+            named.fill_gaps(volume);
+        }
+        Ok(named)
+    }
+
+    /// Takes the missing values from the volume, unless it belongs to a different member.
+    fn fill_gaps(&mut self, volume: SourceVolume) {
+        let found = parse_identity(&volume.tags).unwrap_or_default();
+        let known = &mut self.identity;
+        if conflicts(known.cluster.as_ref(), found.cluster.as_ref())
+            || conflicts(known.etcd_cluster.as_ref(), found.etcd_cluster.as_ref())
+            || conflicts(known.member(), found.member())
+        {
+            return;
+        }
+        known.cluster = known.cluster.take().or(found.cluster);
+        known.etcd_cluster = known.etcd_cluster.take().or(found.etcd_cluster);
+        known.membership = known.membership.take().or(found.membership);
+        self.zone
+            .get_or_insert_with(|| volume.recorded.zone.clone());
+        self.recorded.get_or_insert(volume.recorded);
+        self.volume_tags = volume.tags;
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.member_ref().is_some() && self.zone.is_some()
+    }
+
+    pub(super) fn etcd_cluster(&self) -> Option<EtcdClusterId> {
+        self.identity.etcd_cluster_id()
+    }
+
+    pub(super) fn member_ref(&self) -> Option<MemberRef> {
+        Some(MemberRef {
+            etcd_cluster: self.etcd_cluster()?,
+            member: self.identity.member()?.clone(),
+        })
+    }
+
+    /// Returns the source for a restore, or `None` if anything is still unknown.
+    pub(super) fn to_source(&self) -> Option<RestoreSource<'a>> {
+        self.etcd_cluster()?;
+        let membership = self.identity.membership.clone()?;
+        // If the snapshot's member tag can be parsed, the new volume's etcd tag gets exactly the
+        // same text.
+        let etcd_value = match ResourceIdentity::from_tags(&self.snapshot.tags)?.member {
+            Some(value) if Membership::parse(value).is_ok() => value.to_owned(),
+            _ => membership.to_string(),
+        };
+        Some(RestoreSource {
+            membership,
+            etcd_value,
+            snapshot: self.snapshot,
+            recorded: self.recorded.clone(),
+            volume_tags: self.volume_tags.clone(),
+            zone: self.zone.clone()?,
+        })
+    }
+}
+
+/// Parses the valid names in the tags. Returns `None` if several etcd tags make them ambiguous.
+pub(super) fn parse_identity(tags: &Tags) -> Option<SnapshotIdentity> {
+    let tagged = ResourceIdentity::from_tags(tags)?;
+    Some(SnapshotIdentity {
+        cluster: tagged.cluster.and_then(|name| Cluster::parse(name).ok()),
+        etcd_cluster: tagged
+            .etcd_cluster
+            .and_then(|name| EtcdCluster::parse(name).ok()),
+        membership: tagged
+            .member
+            .and_then(|value| Membership::parse(value).ok()),
+    })
+}
+
+fn conflicts<T: PartialEq>(known: Option<&T>, found: Option<&T>) -> bool {
+    known
+        .zip(found)
+        .is_some_and(|(known, found)| known != found)
 }
 
 /// Finds a snapshot by ID in the listing.
@@ -60,82 +209,6 @@ pub(super) fn find_snapshot<'a>(
         RefusalKind::NoSuchRecoveryPoint,
         field_error(field!(restore.snapshot), reason),
     ))
-}
-
-/// Identifies the member that a snapshot belongs to. The event must supply whatever the tags lack.
-pub(super) fn identify<'a>(
-    snapshot: &'a Snapshot,
-    identity: &SnapshotIdentity,
-    requested_zone: RequestedZone<'_>,
-    clusters: &ClusterSet,
-) -> Result<IdentifiedSnapshot<'a>, Refusal> {
-    let Some(tagged) = ResourceIdentity::from_tags(&snapshot.tags) else {
-        let reason = format!(
-            "{} has several `{}<name>` tags; remove all but one",
-            snapshot.id,
-            tags::ETCD_PREFIX
-        );
-        return Err(Refusal::invalid(field_error(
-            field!(restore.snapshot),
-            reason,
-        )));
-    };
-    let from_tags = SnapshotIdentity {
-        cluster: tagged.cluster.and_then(|name| Cluster::parse(name).ok()),
-        etcd_cluster: tagged
-            .etcd_cluster
-            .and_then(|name| EtcdCluster::parse(name).ok()),
-        membership: tagged
-            .member
-            .and_then(|value| Membership::parse(value).ok()),
-    };
-    let known = merge(&from_tags, identity)?;
-    let recorded = snapshot
-        .tags
-        .get(tags::VOLUME)
-        .and_then(|value| RecordedVolume::parse(value));
-    let zone = requested_zone.or_recorded(recorded.as_ref());
-
-    let (Some(cluster), Some(name), Some(membership), Some(zone)) = (
-        &known.cluster,
-        &known.etcd_cluster,
-        &known.membership,
-        &zone,
-    ) else {
-        let mut missing = missing_fields(&known);
-        if zone.is_none() {
-            missing.push(requested_zone.field_hint());
-        }
-        let id = &snapshot.id;
-        let message = text![
-            "the tags of {id} lack information that a restore needs. Add ",
-            Text::join(missing, ", ")
-        ];
-        return Err(Refusal::new(RefusalKind::NotOurs, message));
-    };
-    clusters
-        .resolve(cluster.as_str())
-        .map_err(Refusal::invalid)?;
-
-    // If the snapshot's member tag can be parsed, the new volume's etcd tag gets exactly the same
-    // text.
-    let etcd_value = match tagged.member {
-        Some(value) if from_tags.membership.is_some() => value.to_owned(),
-        _ => membership.to_string(),
-    };
-    Ok(IdentifiedSnapshot {
-        etcd_cluster: EtcdClusterId {
-            cluster: cluster.clone(),
-            name: name.clone(),
-        },
-        source: RestoreSource {
-            membership: membership.clone(),
-            etcd_value,
-            snapshot,
-            recorded,
-            zone: zone.clone(),
-        },
-    })
 }
 
 /// Combines the identity from the tags with the one from the event.
@@ -195,22 +268,4 @@ fn conflict_refusal(field: FieldName, tagged: &str, given: &str) -> Refusal {
         alternative
     ];
     Refusal::invalid(field_error(field, reason))
-}
-
-/// Returns the identity fields that the event must still supply.
-fn missing_fields(known: &SnapshotIdentity) -> Vec<Text> {
-    let mut missing = Vec::new();
-    if known.cluster.is_none() {
-        missing.push(field!(restore.cluster).into());
-    }
-    if known.etcd_cluster.is_none() {
-        missing.push(field!(restore.etcd_cluster).into());
-    }
-    if known.membership.is_none() {
-        missing.push(text![
-            field!(restore.member),
-            " (`<member>/<all members>`, e.g. `a/a,b,c`)"
-        ]);
-    }
-    missing
 }

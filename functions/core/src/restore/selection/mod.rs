@@ -2,8 +2,11 @@
 
 mod by_id;
 mod foreign;
-mod identify;
+pub(super) mod identify;
 pub(super) mod latest;
+mod missing;
 mod point;
 pub(crate) mod select;
 pub(crate) mod selected;
+mod source_volume;
+pub(super) mod zones;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{field_error, field_value, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
@@ -52,12 +53,7 @@ pub(super) fn select_point<'a>(
             latest.point
         }
     };
-    warnings.extend(earlier_damage_warning(point, &points));
-    warnings.extend(replaced_data::warning(
-        etcd_cluster,
-        &points.newest_first,
-        point,
-    ));
+    warnings.extend(point_warnings(point, &points));
 
     // If the request includes a removed member, use the point with all its original snapshots.
     let unfiltered = RecoveryPoint::new(point.slot, point.all_snapshots().cloned().collect());
@@ -73,6 +69,17 @@ pub(super) fn select_point<'a>(
     }
     selection.warnings = warnings;
     Ok(selection)
+}
+
+/// Returns the warnings that apply to any snapshot of this point.
+pub(super) fn point_warnings(point: &RecoveryPoint, points: &RecoveryPoints<'_>) -> Vec<Warning> {
+    let mut warnings = Vec::from_iter(earlier_damage_warning(point, points));
+    warnings.extend(replaced_data::warning(
+        &points.etcd_cluster,
+        &points.newest_first,
+        point,
+    ));
+    warnings
 }
 
 fn requests_removed_member(
@@ -304,7 +311,7 @@ fn find_start_order(selected: &[&ManagedSnapshot], expected: usize) -> Option<St
 
 /// Returns how far the restore rolls back etcd's revision. The selected snapshots are compared with
 /// the newest later point in which `verify` found a higher revision and the same etcd cluster ID.
-fn find_revision_rollback(
+pub(super) fn find_revision_rollback(
     selected: &[&ManagedSnapshot],
     newest_first: &[RecoveryPoint],
     slot: Slot,

@@ -6,12 +6,10 @@ use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use super::by_id::{explicit_etcd_cluster, select_explicit, select_snapshot};
-use super::identify::{RequestedZone, find_snapshot, identify};
+use super::by_id::{named_etcd_cluster, select_by_id};
 use super::point::select_point;
 use super::selected::RestoreSelection;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::advice::verify_event;
@@ -20,7 +18,9 @@ use crate::model::raft::verdict::{Verdict, VerdictTag};
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 use crate::model::snapshot::{Snapshot, verdict_warnings};
+use crate::model::volume_plan::encryption::NeededDefaults;
 use crate::model::volume_plan::point::RecoveryPoints;
+use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
 };
@@ -28,17 +28,18 @@ use crate::restore::request::validated::{
 /// Returns the etcd cluster that a request targets, from the event or the snapshot's tags.
 pub fn target_etcd_cluster(
     request: &RestoreRequest,
-    snapshots: &[Snapshot],
-    clusters: &ClusterSet,
+    observed: &RestoreObservation,
+    settings: &RestoreSettings,
 ) -> Result<EtcdClusterId, Refusal> {
-    match &request.selector {
-        SourceSelector::Point { etcd_cluster, .. } => Ok(etcd_cluster.clone()),
-        SourceSelector::Set(set) => explicit_etcd_cluster(set, snapshots, clusters),
-        SourceSelector::Snapshot(id, identity) => {
-            let snapshot = find_snapshot(id, snapshots)?;
-            let zone = RequestedZone::Single(request.zone.as_ref());
-            Ok(identify(snapshot, identity, zone, clusters)?.etcd_cluster)
-        }
+    let identity = match &request.selector {
+        SourceSelector::Point { etcd_cluster, .. } => return Ok(etcd_cluster.clone()),
+        SourceSelector::Set(set) => &set.identity,
+        SourceSelector::Snapshot(_, identity) => identity,
+    };
+    // The snapshots of a started restore may be gone, but the error must still find its volumes.
+    match identity.etcd_cluster_id() {
+        Some(etcd_cluster) => Ok(etcd_cluster),
+        None => named_etcd_cluster(request, observed, settings),
     }
 }
 
@@ -46,7 +47,7 @@ pub fn target_etcd_cluster(
 /// planned.
 pub(crate) fn select<'a>(
     request: &RestoreRequest,
-    snapshots: &'a [Snapshot],
+    observed: &'a RestoreObservation,
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
@@ -60,12 +61,11 @@ pub(crate) fn select<'a>(
             etcd_cluster,
             *point,
             members.as_ref(),
-            snapshots,
+            &observed.snapshots,
             now,
         )?,
-        SourceSelector::Set(set) => select_explicit(request, set, snapshots, settings)?,
-        SourceSelector::Snapshot(id, identity) => {
-            select_snapshot(request, find_snapshot(id, snapshots)?, identity, settings)?
+        SourceSelector::Set(_) | SourceSelector::Snapshot(..) => {
+            select_by_id(request, observed, settings)?
         }
     };
     let aligned = selection.sources.align_member_lists();
@@ -83,6 +83,26 @@ pub(crate) fn select<'a>(
     let warnings = verdicts.warnings(&selection.sources.etcd_cluster);
     selection.warnings.extend(warnings);
     Ok(selection)
+}
+
+/// Returns the account's encryption defaults that can affect this request's volumes.
+#[must_use]
+pub fn needed_defaults(
+    request: &RestoreRequest,
+    observed: &RestoreObservation,
+    settings: &RestoreSettings,
+    now: Timestamp,
+) -> NeededDefaults {
+    match select(request, observed, settings, now) {
+        Ok(selection) if request.overrides.kms_key.is_none() => NeededDefaults::for_snapshots(
+            selection
+                .sources
+                .members
+                .iter()
+                .map(|source| source.snapshot),
+        ),
+        _ => NeededDefaults::default(),
+    }
 }
 
 /// Warns if `latest` passed over a survivor's snapshot whose data may exist nowhere else.

@@ -1,28 +1,51 @@
 //! Reads the account's default EBS encryption settings.
 
-use etcd_backup_core::model::volume_plan::encryption::EbsDefaultEncryption;
+use etcd_backup_core::model::volume_plan::encryption::{EbsDefaultEncryption, NeededDefaults};
 
 use super::client::Ec2Client;
+use super::optional::optional_lookup;
 use crate::aws::error::AwsError;
 
+const GET_IS_ENABLED: &str = "GetEbsEncryptionByDefault";
+const GET_KEY: &str = "GetEbsDefaultKmsKeyId";
+
+/// The default encryption settings, as far as they could be read.
+#[derive(Debug, Default)]
+pub(crate) struct EncryptionLookup {
+    pub(crate) defaults: EbsDefaultEncryption,
+    pub(crate) is_enabled_error: Option<AwsError>,
+    pub(crate) key_error: Option<AwsError>,
+}
+
 impl Ec2Client {
-    /// Returns the default EBS encryption settings for this account and region.
-    pub async fn default_encryption(&self) -> Result<EbsDefaultEncryption, AwsError> {
-        let is_on = async {
-            let _permit = self.permit().await;
-            let response = self.client.get_ebs_encryption_by_default().send().await;
-            response.map_err(|error| AwsError::from_sdk("GetEbsEncryptionByDefault", &error))
-        };
-        let key = async {
-            let _permit = self.permit().await;
-            let response = self.client.get_ebs_default_kms_key_id().send().await;
-            response.map_err(|error| AwsError::from_sdk("GetEbsDefaultKmsKeyId", &error))
-        };
-        let (is_on, key) = tokio::try_join!(is_on, key)?;
-        let is_enabled = is_on.ebs_encryption_by_default().unwrap_or(false);
-        Ok(EbsDefaultEncryption {
-            is_enabled,
-            key: key.kms_key_id().map(str::to_owned),
-        })
+    /// Reads the needed settings. Those that are skipped or fail count as off or unknown.
+    pub(crate) async fn default_encryption(&self, needed: NeededDefaults) -> EncryptionLookup {
+        let _permit = self.permit().await;
+        let mut lookup = EncryptionLookup::default();
+        if needed.is_enabled {
+            match optional_lookup(GET_IS_ENABLED, self.encrypts_by_default()).await {
+                Ok(is_enabled) => lookup.defaults.is_enabled = is_enabled,
+                Err(error) => lookup.is_enabled_error = Some(error),
+            }
+        }
+        if needed.key || lookup.defaults.is_enabled {
+            match optional_lookup(GET_KEY, self.default_key()).await {
+                Ok(key) => lookup.defaults.key = key,
+                Err(error) => lookup.key_error = Some(error),
+            }
+        }
+        lookup
+    }
+
+    async fn encrypts_by_default(&self) -> Result<bool, AwsError> {
+        let response = self.client.get_ebs_encryption_by_default().send().await;
+        let response = response.map_err(|error| AwsError::from_sdk(GET_IS_ENABLED, &error))?;
+        Ok(response.ebs_encryption_by_default.unwrap_or(false))
+    }
+
+    async fn default_key(&self) -> Result<Option<String>, AwsError> {
+        let response = self.client.get_ebs_default_kms_key_id().send().await;
+        let response = response.map_err(|error| AwsError::from_sdk(GET_KEY, &error))?;
+        Ok(response.kms_key_id)
     }
 }

@@ -73,17 +73,14 @@ impl VolumeDifference {
 }
 
 fn describe_name_change(source: &RestoreSource<'_>, member_ref: &MemberRef) -> Option<String> {
-    let old_name = source.volume_tags().remove(tags::NAME)?;
+    let old_name = source.volume_tags.get(tags::NAME)?;
     let name = member_ref
         .etcd_cluster
         .volume_name(member_ref.member.as_str());
-    if old_name == name || source.recorded.is_none() {
+    if *old_name == name || source.recorded.is_none() {
         return None;
     }
-    Some(format!(
-        "`{}` becomes `{name}`",
-        printable::value(&old_name)
-    ))
+    Some(format!("`{}` becomes `{name}`", printable::value(old_name)))
 }
 
 /// Formats the snapshot ID and the value of its volume settings tag, if that value cannot be

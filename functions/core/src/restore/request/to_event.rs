@@ -1,0 +1,88 @@
+//! Converts a validated request back into an event, so that suggested events keep every option.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::restore::{Event, Mode};
+
+use super::validated::{
+    AllowedRisk, RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector,
+};
+
+impl RestoreRequest {
+    /// Returns the event that plans this request under a new ID.
+    pub(crate) fn plan_event(&self) -> Event {
+        let allowed = |risk| self.allows(risk).then_some(true);
+        let overrides = self.overrides.clone();
+        Event {
+            mode: Some(Mode::Plan),
+            zone: self.zone.as_ref().map(ToString::to_string),
+            replace: self.replace.then_some(true),
+            cut_over: (!self.cut_over).then_some(false),
+            others: self.empty_others.then(|| "empty".to_owned()),
+            allow_partial: allowed(AllowedRisk::Partial),
+            allow_attached: allowed(AllowedRisk::Attached),
+            allow_rollback: allowed(AllowedRisk::Rollback),
+            allow_corrupt: allowed(AllowedRisk::Corrupt),
+            allow_unordered: allowed(AllowedRisk::Unordered),
+            allow_foreign: allowed(AllowedRisk::Foreign),
+            volume_type: overrides.volume_type,
+            size: overrides.size,
+            iops: overrides.iops,
+            throughput: overrides.throughput,
+            kms_key: overrides.kms_key,
+            initialization_rate: overrides.initialization_rate,
+            ..selection_event(&self.selector)
+        }
+    }
+}
+
+/// Builds an event with only the fields that select what to restore.
+fn selection_event(selector: &SourceSelector) -> Event {
+    match selector {
+        SourceSelector::Point {
+            etcd_cluster,
+            point,
+            members,
+        } => {
+            let mut event = etcd_cluster.event(Mode::Plan);
+            if let Some(members) = members {
+                event.members = Some(members.iter().map(ToString::to_string).collect());
+            }
+            match point {
+                RestorePointSelector::Slot(slot) => event.recovery_point = Some(slot.to_string()),
+                RestorePointSelector::Latest { verified, at } => {
+                    event.verified = verified.then_some(true);
+                    event.at = at.map(|at| at.to_string());
+                }
+            }
+            event
+        }
+        SourceSelector::Set(set) => Event {
+            snapshots: Some(to_string_map(&set.snapshots)),
+            zones: (!set.zones.is_empty()).then(|| to_string_map(&set.zones)),
+            ..identity_event(&set.identity)
+        },
+        SourceSelector::Snapshot(snapshot, identity) => Event {
+            snapshot: Some(snapshot.to_string()),
+            ..identity_event(identity)
+        },
+    }
+}
+
+fn identity_event(identity: &SnapshotIdentity) -> Event {
+    Event {
+        cluster: identity.cluster.as_ref().map(ToString::to_string),
+        etcd_cluster: identity.etcd_cluster.as_ref().map(ToString::to_string),
+        member: identity.membership.as_ref().map(ToString::to_string),
+        ..Event::default()
+    }
+}
+
+pub(crate) fn to_string_map(
+    by_member: &BTreeMap<impl ToString, impl ToString>,
+) -> BTreeMap<String, String> {
+    by_member
+        .iter()
+        .map(|(member, value)| (member.to_string(), value.to_string()))
+        .collect()
+}
