@@ -1,5 +1,7 @@
 //! Initializes a function and dispatches events to it.
 
+use std::time::{Duration, SystemTime};
+
 use etcd_backup_contract::advice::{Part, Text};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -20,6 +22,8 @@ use super::sink::LambdaSink;
 
 /// The maximum length of the message about an invalid event, which may quote a value of any size.
 const MAX_INVALID_EVENT_CHARS: usize = 700;
+/// Lambda's longest timeout.
+const MAX_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// An operation deployed as a Lambda function.
 pub(crate) trait LambdaHandler: Operation {
@@ -82,7 +86,7 @@ impl<'a> InvocationContext<'a> {
     fn new(context: &'a Context, config_warning: Option<&'a Warning>) -> Self {
         let run = RunContext {
             id: &context.request_id,
-            deadline: Deadline::new(context.deadline()),
+            deadline: Deadline::new(end_time(context.deadline, SystemTime::now())),
             sink: &LambdaSink,
         };
         Self {
@@ -101,6 +105,17 @@ impl<'a> InvocationContext<'a> {
     /// added.
     pub(crate) fn take_viewer(&self, event: &mut Value) -> Option<ViewContext> {
         ViewContext::extract(event, &self.context.invoked_function_arn, time::now())
+    }
+}
+
+/// Converts an invocation's deadline, in milliseconds since 1970. A value that is too small to be
+/// a date is the timeout itself, which is what `cargo lambda watch` sends.
+fn end_time(deadline_ms: u64, now: SystemTime) -> SystemTime {
+    let deadline = Duration::from_millis(deadline_ms);
+    if deadline <= MAX_TIMEOUT {
+        now + deadline
+    } else {
+        SystemTime::UNIX_EPOCH + deadline
     }
 }
 
@@ -196,5 +211,21 @@ fn requested_error_format(context: &Context) -> ErrorFormat {
             ErrorFormat::MessageAndAdvice
         }
         _ => ErrorFormat::Message,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// cargo-lambda 1.9.2 always sends `Lambda-Runtime-Deadline-Ms: 600000`.
+    #[test]
+    fn deadline_is_a_date_or_a_timeout() {
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_800_000_001);
+        assert_eq!(end_time(600_000, now), now + Duration::from_mins(10));
+        assert_eq!(
+            end_time(1_800_000_000_000, now),
+            now - Duration::from_secs(1)
+        );
     }
 }
