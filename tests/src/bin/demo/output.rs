@@ -6,8 +6,6 @@ use serde_json::Value;
 /// Number of response lines to print: the opening brace, the summary, the outcome and the next
 /// event's key.
 const RESPONSE_LINES: usize = 4;
-/// Number of email paragraphs to print: the outcome, the nodes and the data.
-const EMAIL_PARAGRAPHS: usize = 3;
 const COLUMNS: usize = 96;
 
 pub(crate) struct DemoFunction {
@@ -34,7 +32,9 @@ impl DemoFunction {
         println!("\n> {} {label}", self.name);
         let response = self.function.invoke(event).await;
         let response = response.unwrap_or_else(|error| panic!("{error}"));
-        let wrapping = wrap_options().subsequent_indent("    ");
+        let wrapping = textwrap::Options::new(COLUMNS)
+            .word_splitter(textwrap::WordSplitter::NoHyphenation)
+            .subsequent_indent("    ");
         for line in self.function.console_output().lines().take(RESPONSE_LINES) {
             println!("{}", textwrap::fill(line, &wrapping));
         }
@@ -44,15 +44,8 @@ impl DemoFunction {
 }
 
 pub(crate) fn print_email(email: &Value) {
-    let text = |field: &str| email[field].as_str().expect("the email has this field");
-    println!("\n  Subject: {}", text("subject"));
-    let wrapping = wrap_options().initial_indent("  ").subsequent_indent("  ");
-    for paragraph in text("message").split("\n\n").take(EMAIL_PARAGRAPHS) {
-        println!("{}", textwrap::fill(paragraph, &wrapping));
-    }
-    println!("  ...");
-}
-
-fn wrap_options() -> textwrap::Options<'static> {
-    textwrap::Options::new(COLUMNS).word_splitter(textwrap::WordSplitter::NoHyphenation)
+    let subject = email["subject"]
+        .as_str()
+        .expect("the email should have a subject");
+    println!("\n  Email: {subject}");
 }

@@ -22,15 +22,16 @@ pub(crate) async fn replace_member(
     start: Timestamp,
 ) {
     let recover = DemoFunction::start("recover", cluster.recover_function(), account).await;
-    println!("\n# One volume is deleted, but etcd keeps quorum. You replace that member.");
-    println!("# You plan and confirm in the Lambda console, and the result arrives by email.");
+    println!(
+        "# One of three members loses its volume. You replace it, and get the result by email."
+    );
     account.freeze_clock(&start.to_string()).await;
     cluster.destroy_volumes("main", &["b"]).await;
     let replacement = async {
         let planned = recover.send(json!({"replace_member": "b"})).await;
-        recover
-            .send_labeled("(the event under `apply`)", planned["apply"].clone())
-            .await;
+        println!("\n> recover (the event under `apply`)");
+        let started = recover.function.invoke(planned["apply"].clone()).await;
+        started.unwrap_or_else(|error| panic!("{error}"));
         let mut execution = account.wait_for_execution().await;
         execution.finish(&recover.function, STEP_TIMEOUT).await
     };
