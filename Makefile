@@ -14,7 +14,7 @@ include tools/make/release.mk
 include tools/make/benchmarks.mk
 include tools/make/fixtures.mk
 
-demo: check-build-tools ## Runs backups, a member replacement, a recovery and a restore on simulated AWS
+demo: check-build-tools ## Runs backups, pruning, a restore and the optional recoveries on simulated AWS
 	@echo "Building the demo. The first build also compiles the AWS SDK, which can take over ten minutes."
 	@$(TOGETHER) local-aws build-demo
 	@$(TARGET)/debug/demo

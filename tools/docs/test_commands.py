@@ -37,8 +37,8 @@ OWN = {
 # Programs whose arguments nothing here can check.
 OTHERS = set(
     """
-    basename cp crictl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls mount nsenter openssl pgrep
-    pip ps python3 resize2fs rustup sha256sum snapshot_ids tail tar terraform xxd
+    basename cp crictl curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server mount
+    nsenter openssl pgrep pip ps python3 resize2fs rustup sha256sum sleep snapshot_ids tail tar terraform xxd
     """.split()
 )
 
