@@ -46,6 +46,7 @@ pub mod kops;
 pub mod kubernetes;
 pub mod link;
 pub mod local_aws;
+pub mod moto;
 pub mod past_points;
 pub mod patch;
 pub mod raw;

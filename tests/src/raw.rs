@@ -33,6 +33,12 @@ impl RawVolume {
         })
     }
 
+    /// Leaves the volume unencrypted, as kops did before 1.20.
+    pub fn unencrypted(mut self) -> Self {
+        self.0.encrypted = false;
+        self
+    }
+
     /// Sets the size in GiB.
     pub fn size(mut self, gib: u32) -> Self {
         self.0.size_gib = gib;

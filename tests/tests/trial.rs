@@ -283,7 +283,7 @@ async fn stack_trial_covers_notifications_export_and_email() {
 
 /// Every AWS action that a trial calls, with the first step that requires it, or `None` if it is
 /// optional.
-const TRIAL_ACTIONS: [(&str, Option<&str>); 18] = [
+const TRIAL_ACTIONS: [(&str, Option<&str>); 16] = [
     ("DescribeSnapshots", Some("rights to clean up")),
     ("DescribeVolumes", Some("rights to clean up")),
     ("DeleteSnapshot", Some("rights to clean up")),
@@ -303,8 +303,6 @@ const TRIAL_ACTIONS: [(&str, Option<&str>); 18] = [
     ("GetSnapshotBlock", Some("verify")),
     ("DescribeInstances", None),
     ("DescribeLockedSnapshots", None),
-    ("GetEbsDefaultKmsKeyId", None),
-    ("GetEbsEncryptionByDefault", None),
 ];
 
 #[tokio::test]

@@ -28,6 +28,17 @@ impl InvocationError {
         self.error_message.lines().next().unwrap_or_default()
     }
 
+    /// Returns the event that the message says to send to `function`, if any.
+    pub fn suggested_event(&self, function: &str) -> Option<Value> {
+        let (_, rest) = self
+            .summary()
+            .split_once(&format!("send this to the `{function}` function: "))?;
+        serde_json::Deserializer::from_str(rest)
+            .into_iter()
+            .next()?
+            .ok()
+    }
+
     /// Parses the JSON result that follows the first line of the error message.
     pub fn result(&self) -> Value {
         let (_, result) = self

@@ -120,3 +120,18 @@ async fn invalid_configuration_fails_every_invocation_without_calls() {
     }
     assert!(account.all_calls().await.is_empty());
 }
+
+#[tokio::test]
+async fn oversized_event_is_refused_before_parsing() {
+    let account = LocalAws::account();
+    let backup = super::start_backup(&account).await;
+
+    // These 1.4 MB would take 130 MB once parsed.
+    let error = backup
+        .invoke(json!({"cluster": vec![json!({"": 0}); 200_000]}))
+        .await
+        .unwrap_err();
+
+    assert_eq!(error.error_type, "InvalidRequest");
+    assert!(backup.peak_memory().unwrap() < 100 << 20);
+}

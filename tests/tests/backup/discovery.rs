@@ -1,6 +1,7 @@
 //! Discovery of volumes that were modified after kops created them.
 
 use scenarios::{KopsCluster, LocalAws};
+use serde_json::json;
 
 use super::{has_warning, member_fields, scheduled_event, start_backup, start_backup_with};
 
@@ -96,4 +97,55 @@ async fn missing_cluster_tag_on_only_volume_fails_run() {
             "{result:#}"
         );
     }
+}
+
+#[tokio::test]
+async fn unrelated_resources_with_etcd_in_a_tag_key_change_nothing() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder("k8s.example.com")
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    cluster.verified_point("main", &super::hours_ago(2)).await;
+    let backup = start_backup(&account).await;
+    let plan = scenarios::TestFunction::plan()
+        .account(&account)
+        .start()
+        .await;
+    let observe = async || {
+        let backed_up = backup.invoke(json!({"dry_run": true})).await.unwrap();
+        let planned = plan
+            .invoke(json!({"cluster": cluster.name, "replace": true}))
+            .await
+            .unwrap();
+        json!([
+            backed_up["recovery_points"],
+            backed_up["warnings"],
+            planned["apply"]["plan"],
+            planned["warnings"]
+        ])
+    };
+    let before = observe().await;
+
+    let tags = [
+        ("example.com/etcd/main", "a/a,b,c"),
+        ("KubernetesCluster", "k8s.example.com"),
+    ];
+    let volume = scenarios::RawVolume::in_zone("eu-central-1a")
+        .tagged(tags)
+        .create(&account)
+        .await;
+    // Neither resource can be parsed, which would be a warning if it were relevant.
+    account.change_volumes(&volume).state("unheard-of").await;
+    let snapshot = scenarios::RawSnapshot::new("", &super::hours_ago(1)).tagged(tags);
+    account.seed_snapshots(&[snapshot]).await;
+
+    assert_eq!(observe().await, before);
+    account.clear_calls().await;
+    backup.invoke(json!({"dry_run": true})).await.unwrap();
+    assert_eq!(
+        account.all_calls().await.len(),
+        4,
+        "volumes, locks, and snapshots by tag and by description"
+    );
 }

@@ -188,3 +188,44 @@ async fn snapshot_retry_does_not_queue_behind_deletions() {
         .count();
     assert!(before <= 20, "{before} of 40 deletions came first");
 }
+
+/// Failed snapshots count toward `ConcurrentSnapshotLimitExceeded`.
+#[tokio::test]
+async fn repeated_failed_snapshots_are_deleted_although_the_backup_fails() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder("k8s.example.com")
+        .etcd(["main"])
+        .single_node()
+        .create(&account)
+        .await;
+    // These expired points would use up `MAX_PRUNE`.
+    cluster.seed_hourly_points("main", &hours_ago(9), 6).await;
+    let failed_at = |hours| {
+        cluster
+            .past_point("main", &hours_ago(hours))
+            .with_state("a", "error")
+    };
+    failed_at(7).pinned().await;
+    account.lock_snapshot(&failed_at(6).await["a"]).await;
+    failed_at(2).await;
+    let kept = account.snapshots().await;
+    for hours in [5, 4, 3] {
+        failed_at(hours).await;
+    }
+    account
+        .fail_next("CreateSnapshot")
+        .with_error("ConcurrentSnapshotLimitExceeded", 400)
+        .always()
+        .await;
+    let backup = TestFunction::named("backup")
+        .account(&account)
+        .env("RETENTION", "keep-last=1")
+        .env("MAX_PRUNE", "4")
+        .start()
+        .await;
+
+    let error = backup.invoke(scheduled_event(1)).await.unwrap_err();
+
+    assert_eq!(pruned_fields(&error.result(), "snapshot").len(), 3);
+    assert_eq!(account.snapshots().await, kept);
+}

@@ -115,3 +115,27 @@ async fn repeated_scheduled_event_is_idempotent() {
         .unwrap();
     assert!(response["recovery_points"].is_array(), "{response}");
 }
+
+#[tokio::test]
+async fn late_event_suggests_manual_backup_and_counts_only_lost_members() {
+    let account = LocalAws::account();
+    let mut cluster = KopsCluster::builder("k8s.example.com")
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    let backup = start_backup(&account).await;
+    // The time in AWS's sample scheduled event.
+    let late = || backup.invoke(scenarios::events::scheduled("1970-01-01T00:00:00Z"));
+
+    let suggested = late().await.unwrap_err().suggested_event("backup");
+    backup.invoke(suggested.unwrap()).await.unwrap();
+    for member in ["a", "b", "c"] {
+        cluster.destroy_volume("main", member).await;
+        late().await.unwrap_err();
+    }
+
+    assert_eq!(
+        backup.metric("MembersMissing", &[]),
+        [0.0, 0.0, 1.0, 2.0, 3.0]
+    );
+}

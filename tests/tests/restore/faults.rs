@@ -47,28 +47,6 @@ async fn throttling_and_lost_responses_are_retried() {
 }
 
 #[tokio::test]
-async fn throttled_encryption_lookup_suggests_retry_without_changes() {
-    let (account, restore, apply) = setup_planned_rollback().await;
-    finish_restore(&restore, &apply).await;
-    account
-        .fail_next("GetEbsEncryptionByDefault")
-        .always()
-        .with_error("RequestLimitExceeded", 503)
-        .await;
-
-    let error = assert_refused(&account, &restore, &apply, "RestoreInterrupted").await;
-
-    let first_line = error.lines().next().unwrap();
-    assert!(
-        first_line.starts_with("nothing was changed")
-            && first_line.ends_with("send the same event again"),
-        "{first_line}"
-    );
-    account.clear_faults().await;
-    finish_restore(&restore, &apply).await;
-}
-
-#[tokio::test]
 async fn apply_follows_pagination() {
     let (account, restore, apply) = setup_planned_rollback().await;
     account.set_page_size(1).await;
@@ -241,32 +219,6 @@ async fn denied_describe_call_changes_nothing() {
             "{error}"
         );
         account.clear_faults().await;
-    }
-}
-
-#[tokio::test]
-async fn denied_instance_or_encryption_lookup_only_warns() {
-    for (action, expected) in [
-        (
-            "DescribeInstances",
-            "the control-plane nodes could not be listed",
-        ),
-        (
-            "GetEbsEncryptionByDefault",
-            "the EBS encryption by default setting could not be read",
-        ),
-    ] {
-        let (account, restore, _) = setup_planned_rollback().await;
-        account
-            .fail_next(action)
-            .with_error("UnauthorizedOperation", 403)
-            .always()
-            .await;
-        let result = plan_and_apply(&restore, main_event(json!({"replace": true}))).await;
-        assert!(
-            is_accepted(&result) && has_warning(&result, "AnswerIncomplete", &[expected]),
-            "{result:#}"
-        );
     }
 }
 

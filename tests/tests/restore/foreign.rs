@@ -109,3 +109,54 @@ async fn missing_or_wrong_cluster_snapshot_is_refused() {
         "{message}"
     );
 }
+
+#[tokio::test]
+async fn untagged_snapshot_is_identified_by_its_volume_or_a_backup() {
+    for is_backed_up in [true, false] {
+        let account = LocalAws::account();
+        let mut cluster = KopsCluster::builder(CLUSTER)
+            .single_node()
+            .cloud_labels([("team", "red")])
+            .create(&account)
+            .await;
+        let old = cluster.get("events", "a").clone();
+        account
+            .change_volumes(&old.id)
+            .performance("io1", 900, None)
+            .await;
+        let manual = account
+            .ec2()
+            .create_snapshot()
+            .volume_id(&old.id)
+            .send()
+            .await
+            .unwrap();
+        if is_backed_up {
+            let backup = TestFunction::named("backup")
+                .account(&account)
+                .start()
+                .await;
+            backup.invoke(json!({})).await.unwrap();
+            cluster.destroy_volume("events", "a").await;
+        }
+        let restore = TestFunction::named("restore")
+            .account(&account)
+            .env("FOREIGN_SNAPSHOTS", "account")
+            .start()
+            .await;
+
+        let refused = restore
+            .invoke(json!({"snapshot_id": manual.snapshot_id}))
+            .await
+            .unwrap();
+        let apply = plan_restore(&restore, refused["plan"].clone()).await;
+        let result = finish_restore(&restore, &apply).await;
+
+        let new = new_volume(&account, &result).await;
+        assert_eq!(
+            (new.tags, new.zone, new.iops),
+            (old.tags, old.zone, Some(900))
+        );
+        assert_already_applied(&account, &restore, &apply).await;
+    }
+}

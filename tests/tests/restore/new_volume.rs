@@ -67,6 +67,20 @@ async fn create_volume_uses_recorded_settings_unless_overridden() {
     }
 }
 
+#[tokio::test]
+async fn encryption_defaults_are_read_only_if_they_matter() {
+    for (key, needs_setting) in [(None, true), (Some(CUSTOMER_KMS_KEY), false)] {
+        let account = LocalAws::account();
+        let event = setup_lost_volume(&account, key).await;
+
+        plan_and_apply(&start_restore(&account).await, event).await;
+
+        let setting_calls = account.calls("GetEbsEncryptionByDefault").await;
+        assert_eq!(!setting_calls.is_empty(), needs_setting);
+        assert!(account.calls("GetEbsDefaultKmsKeyId").await.is_empty());
+    }
+}
+
 /// Both volume types accept IOPS, and gp3a also accepts throughput (`CreateVolume` in the EC2 model
 /// of botocore 1.45.8).
 #[tokio::test]

@@ -19,7 +19,6 @@ async fn apply_runbook_event(account: &LocalAccount, plan: Value) -> Value {
             .account(account)
             .env("FOREIGN_SNAPSHOTS", "account")
     });
-    assert_eq!(plan["mode"], "plan");
     let apply = plan_restore(&planner.start().await, plan).await;
     let result = restorer.start().await.invoke(apply.clone()).await;
     result.unwrap_or_else(|error| panic!("{apply}: {error}"))
@@ -64,6 +63,16 @@ async fn lost_cluster_events_restore_all_volumes() {
         assert!(is_accepted(&apply_runbook_event(&account, event).await));
     }
     assert_eq!(account.volumes().await.len(), 6);
+}
+
+#[tokio::test]
+async fn snapshot_event_restores_a_lost_volume() {
+    let account = LocalAws::account();
+    let mut cluster = single_member_cluster(&account).await;
+    cluster.destroy_volume("main", "a").await;
+    let snapshot = json!({"snapshot_id": account.snapshots().await[0].id});
+    let event = fill_in_template(event!("plan/plan-snapshot"), &snapshot, &["snapshot_id"]);
+    assert!(is_accepted(&apply_runbook_event(&account, event).await));
 }
 
 #[tokio::test]

@@ -86,6 +86,8 @@ fn template_variables_match_those_read_by_code() {
             minimal_env(name)
         };
         configuration(function, &record_read).unwrap();
+        // Only emulators lack snapshot locks, so the stack must never set this.
+        read.borrow_mut().remove("SNAPSHOT_LOCKS");
         assert_eq!(
             environment(stack, function)
                 .into_keys()

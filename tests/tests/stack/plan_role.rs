@@ -17,6 +17,7 @@ async fn plan_role_has_least_privilege() {
         .verified_point("events", "2026-11-23T02:00:00Z")
         .await;
     cluster.destroy_volume("events", "b").await;
+    super::enable_encryption_after_backups(&account).await;
     let plan = TestFunction::plan().account(&account).start().await;
     account.clear_calls().await;
     for event in [

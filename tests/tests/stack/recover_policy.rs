@@ -24,6 +24,7 @@ fn policy(parameters: &Value) -> Value {
 async fn recovery_requests() -> Vec<IamRequest> {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
+    super::enable_encryption_after_backups(&account).await;
     plane
         .add_group(
             "api.apiservers",

@@ -20,6 +20,7 @@ use crate::recover::start_backed_up_cluster;
 async fn recover_role_has_least_privilege() {
     let account = LocalAws::account();
     let (plane, _) = start_backed_up_cluster(&account, &["main"]).await;
+    super::enable_encryption_after_backups(&account).await;
     let function = plane.recover_function().start().await;
     let send = async |event| {
         function

@@ -35,6 +35,7 @@ async fn restore_role_has_least_privilege() {
         cluster.verified_point(etcd, "2026-11-23T02:00:00Z").await;
     }
     cluster.destroy_volume("events", "b").await;
+    super::enable_encryption_after_backups(&account).await;
     let initial_volumes = account.volumes().await;
     let builder = TestFunction::named("restore")
         .account(&account)

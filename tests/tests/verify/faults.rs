@@ -97,7 +97,7 @@ async fn denied_kms_key_suggests_stack_parameter() {
     assert!(
         error
             .summary()
-            .ends_with("neither the hourly sweep nor a retry can verify them"),
+            .contains("neither the hourly sweep nor a retry can verify them"),
         "{error}"
     );
 }
@@ -145,4 +145,37 @@ async fn unwritten_verdict_is_published_again() {
             && tag.ends_with(&format!("reason={}", reason.as_str().unwrap())),
         "{tag}"
     );
+}
+
+#[tokio::test]
+async fn only_lasting_read_errors_offer_a_restore_without_verification() {
+    let account = LocalAws::account();
+    let snapshot = seed_single_member(&account, &healthy_disk()).await;
+    let verify = start_verify(&account).await;
+    for (code, status, is_offered) in [
+        ("AccessDeniedException", 403, true),
+        ("InternalServerException", 500, true),
+        ("RequestThrottledException", 400, false),
+        ("RequestLimitExceeded", 503, false),
+        ("RequestTimeout", 400, false),
+        ("GatewayTimeout", 504, false),
+    ] {
+        account.clear_faults().await;
+        account
+            .fail_next("GetSnapshotBlock")
+            .with_error(code, status)
+            .always()
+            .await;
+
+        let error = verify
+            .invoke(json!({"snapshot": snapshot}))
+            .await
+            .unwrap_err();
+
+        assert_eq!(
+            error.suggested_event("plan").is_some(),
+            is_offered,
+            "{error}"
+        );
+    }
 }

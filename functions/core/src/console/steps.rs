@@ -24,7 +24,7 @@ pub(super) fn render_first(viewer: &ViewContext, health: &HealthReport) -> Marku
 /// Returns the manual alternative from a step's details, if the step suggests a recovery that this
 /// stack cannot run.
 fn manual_restore(viewer: &ViewContext, step: &Step) -> Option<Text> {
-    if viewer.can_recover() {
+    if viewer.functions.as_ref()?.has_recover {
         return None;
     }
     single_suggested_recovery([&step.what])?;

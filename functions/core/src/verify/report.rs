@@ -275,7 +275,9 @@ struct InspectionAttempt<'a> {
 impl<'a> InspectionAttempt<'a> {
     /// Returns whether the snapshot has no verdict, and retrying may never give it one.
     fn may_stay_unverified(&self) -> bool {
-        self.examination.earlier_verdict.is_none()
+        // During a retry, the tag holds a provisional verdict in case the function crashes.
+        let has_no_verdict = self.examination.is_retry || self.examination.earlier_verdict.is_none();
+        has_no_verdict
             && matches!(
                 self.outcome,
                 InspectionOutcome::Unavailable(_) | InspectionOutcome::Refused(_)

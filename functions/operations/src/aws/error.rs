@@ -50,6 +50,13 @@ impl AwsError {
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
         let request_id = error.raw_response().and_then(request_id);
+        if let SdkError::ResponseError(unparsed) = error {
+            // A proxy or an emulator can report its failure with an HTML page.
+            let status = unparsed.raw().status().as_u16();
+            if SERVER_ERRORS.contains(&status) {
+                return Self::from_response(call, None, None, status, request_id);
+            }
+        }
         let SdkError::ServiceError(service) = error else {
             let kind = match error {
                 SdkError::ConstructionFailure(_) => AwsErrorKind::Refused,

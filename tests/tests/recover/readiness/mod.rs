@@ -374,3 +374,36 @@ async fn aws_request_id_appears_in_error_and_log() {
         account.clear_faults().await;
     }
 }
+
+#[tokio::test]
+async fn summary_says_first_that_a_default_restore_needs_verification() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    let restore = TestFunction::named("restore")
+        .account(&account)
+        .start()
+        .await;
+    cluster
+        .past_point("main", &crate::backup::hours_ago(1))
+        .await;
+    for is_verified in [false, true] {
+        if is_verified {
+            cluster
+                .verified_point("main", &crate::backup::hours_ago(2))
+                .await;
+        }
+
+        let checked = restore.invoke(json!({"check": true})).await.unwrap();
+
+        let planned = restore.invoke(json!({"cluster": CLUSTER})).await;
+        assert_eq!(planned.is_ok(), is_verified);
+        assert_eq!(checked["outcome"], "ready");
+        assert_eq!(
+            checked["summary"].as_str().unwrap().starts_with("Ready"),
+            is_verified
+        );
+    }
+}

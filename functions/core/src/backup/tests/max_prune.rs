@@ -37,19 +37,24 @@ proptest! {
     }
 
     #[test]
-    fn max_prune_deletes_whole_points_oldest_first(
+    fn max_prune_deletes_failed_snapshots_then_whole_points_oldest_first(
         RunInput { points, slot } in run_inputs(), policy in policies(), max in 0..12_usize,
     ) {
         let all = run_prune(&points, slot, &BackupSettings::from_policy(policy)).plan.deletions;
         let capped = run_prune(&points, slot, &BackupSettings::from_policy(policy).with_max_prune(max)).plan;
         prop_assert!(capped.deletions.len() <= max);
         prop_assert!(all.is_sorted_by_key(|deletion| deletion.slot));
-        let (now, later) = all.split_at(capped.deletions.len());
-        prop_assert_eq!((&capped.deletions[..], capped.backlog), (now, later.len()));
+        prop_assert_eq!(capped.deletions.len() + capped.backlog, all.len());
+        let (failed, others): (Vec<_>, Vec<_>) = all.iter().partition(|deletion| deletion.is_unconditional);
+        let (failed_now, now): (Vec<_>, Vec<_>) =
+            capped.deletions.iter().partition(|deletion| deletion.is_unconditional);
+        prop_assert_eq!(&failed_now, &failed[..failed.len().min(max)]);
+        prop_assert!(others.starts_with(&now));
+        let later = &others[now.len()..];
         if let Some(next) = later.first() {
             prop_assert!(now.last().is_none_or(|last| last.slot < next.slot), "a point is cut in two");
             let next_point_size = later.iter().filter(|deletion| deletion.slot == next.slot).count();
-            prop_assert!(now.len() + next_point_size > max, "there was room for one more point");
+            prop_assert!(capped.deletions.len() + next_point_size > max, "there was room for one more point");
         }
         let deferred: BTreeMap<Slot, bool> =
             capped.points.iter().map(|point| (point.slot, point.reasons.contains(&KeepReason::MaxPrune))).collect();

@@ -6,6 +6,7 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
+use crate::model::snapshot::ManagedSnapshot;
 use super::histories::{RunInput, run_inputs};
 use super::plans::{PruneResult, prune_with_protections, run_prune};
 use crate::model::ec2::ids::SnapshotId;
@@ -147,12 +148,18 @@ proptest! {
     ) {
         let deleted = run_prune(&points, slot, &BackupSettings::from_policy(policy)).deleted;
         let newest = intact_points(&points).first().map(|point| point.slot);
+        let has_later_failure = |failed: &ManagedSnapshot| {
+            points.iter().flat_map(|point| &point.snapshots).any(|other| {
+                let is_later = (other.started, &other.id) > (failed.started, &failed.id);
+                other.state == Error && other.volume.id == failed.volume.id && is_later
+            })
+        };
         for point in points.iter().filter(|point| !point.is_pinned() && point.slot != slot) {
             let is_older = newest.is_some_and(|newest| newest > point.slot);
             let is_a_day_older = newest.is_some_and(|newest| newest.since(point.slot).as_hours() >= 24);
             for snapshot in &point.snapshots {
                 let is_deleted = match (snapshot.state, point.state()) {
-                    (Error, _) => is_older,
+                    (Error, _) => is_older || has_later_failure(snapshot),
                     (Completed, PointState::Partial) => is_a_day_older,
                     (Completed, PointState::Pending) => false,
                     _ => continue,

@@ -46,7 +46,7 @@ fn deletions_are_reported_oldest_first_with_reason() {
         describe(0),
         "snap-a-2026-11-22T22:00:00Z k8s.example.com/main a: no rule keeps it"
     );
-    let failed = "the snapshot failed, and a newer recovery point is complete";
+    let failed = "the snapshot failed, and a newer one exists";
     assert_eq!(
         describe(3),
         format!("snap-a-2026-11-22T23:00:00Z k8s.example.com/main a: {failed}")

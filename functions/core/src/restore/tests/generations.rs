@@ -77,3 +77,26 @@ fn manually_created_volume_does_not_determine_generation() {
     let plan = expect_accepted_plan(vec![manual], foreign.collect());
     assert_eq!(plan.members[0].final_tags, kops_tags("a"));
 }
+
+/// etcd-manager filters by `kubernetes.io/cluster/<cluster>=owned` (kops,
+/// `pkg/model/components/etcdmanager/model.go`).
+#[test]
+fn protokube_tags_on_etcd_manager_data_name_the_missing_tag() {
+    for (layout, is_missing) in [("protokube", false), ("etcd-manager", true)] {
+        let mut snapshots = snapshots_with_volume_tags(kops_1_8_tags);
+        for snapshot in &mut snapshots {
+            let verdict = format!("{} layout={layout}", snapshot.tags[tags::VERIFIED]);
+            snapshot.tags.insert(tags::VERIFIED.to_owned(), verdict);
+        }
+
+        let plan = plan_restore(&replace_request(), Vec::new(), snapshots);
+
+        let names_tag = plan.warnings.iter().any(|warning| {
+            warning
+                .message
+                .contains("kubernetes.io/cluster/k8s.example.com=owned")
+        });
+        assert_eq!(names_tag, is_missing, "{layout}");
+        assert_eq!(refusal_kinds(&plan), NO_REFUSALS);
+    }
+}

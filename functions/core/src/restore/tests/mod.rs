@@ -25,6 +25,7 @@ mod required_tags;
 mod resize;
 mod responses;
 mod retirement;
+mod self_listed;
 mod short_plans;
 mod single_snapshot;
 mod sources;

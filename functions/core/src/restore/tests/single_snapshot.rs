@@ -179,11 +179,83 @@ fn missing_identity_fields_are_listed() {
         ),
     ] {
         let reason = "the tags of snap-foreign lack information that a restore needs. Add";
-        assert_eq!(
-            expect_plan_error(&request, vec![snapshot]),
-            (RefusalKind::NotOurs, format!("{reason} {missing}"))
+        let (kind, message) = expect_plan_error(&request, vec![snapshot]);
+        assert_eq!(kind, RefusalKind::NotOurs);
+        assert!(
+            message.starts_with(&format!("{reason} {missing}. ")),
+            "{message}"
+        );
+        assert!(
+            message.contains("`ForeignSnapshots`") && message.contains("allow_foreign"),
+            "{message}"
         );
     }
+}
+
+#[test]
+fn gaps_are_filled_only_from_the_same_member_in_this_account() {
+    let other_member = SnapshotIdentity {
+        membership: Membership::parse("b/b").ok(),
+        ..SnapshotIdentity::default()
+    };
+    let shared = Snapshot {
+        is_owned_by_account: false,
+        ..foreign_snapshot()
+    };
+    for (snapshot, identity, is_filled) in [
+        (foreign_snapshot(), SnapshotIdentity::default(), true),
+        (foreign_snapshot(), other_member, false),
+        (
+            foreign_snapshot().into_copy(),
+            SnapshotIdentity::default(),
+            false,
+        ),
+        (shared, SnapshotIdentity::default(), false),
+    ] {
+        let request = snapshot_request(snapshot.id.as_str(), identity);
+        let volume = old_volume("a").with_id(snapshot.volume.as_str());
+        let result = try_plan(&request, vec![volume], vec![snapshot.clone()]);
+        assert_eq!(result.is_ok(), is_filled, "{snapshot:?}");
+    }
+}
+
+#[test]
+fn guessed_zone_is_only_suggested() {
+    let observed = RestoreObservation {
+        region: Some("eu-west-1".to_owned()),
+        ..observation(Vec::new(), vec![foreign_snapshot()])
+    };
+    let mut request = snapshot_request("snap-foreign", full_identity());
+    request.overrides.size = Some(40);
+
+    let refusal =
+        plan(&observed, &request, &settings(), now()).expect_err("the zone should be missing");
+
+    let suggested = refusal
+        .message
+        .requests()
+        .next()
+        .expect("an event should be suggested")
+        .fields()
+        .0;
+    assert_eq!(suggested["zone"], "eu-west-1a");
+    assert_eq!(suggested["size"], 40);
+}
+
+#[test]
+fn cleanup_mark_is_kept_with_a_warning() {
+    let mark = "Resource does not meet policy: delete@2026/12/01";
+    let request = with_zone(snapshot_request("snap-foreign", full_identity()));
+    let marked = foreign_snapshot().with_tag("maid_status", mark);
+
+    let plan = plan_with_policy(ForeignSnapshots::Account, &request, marked);
+
+    assert_eq!(plan.members[0].final_tags["maid_status"], mark);
+    assert!(
+        plan.warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::VolumeTagsUnclear)
+    );
 }
 
 #[test]

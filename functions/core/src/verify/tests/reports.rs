@@ -153,7 +153,7 @@ fn unread_snapshot_fails_manual_request_without_verdict() {
          verified: access denied; snap-c-{SLOT} (member c {cluster_suffix}, {SLOT}) was not verified: not \
          started before the deadline. Try again, or wait for the next sweep"
     );
-    assert_eq!(report.error, Some(expected));
+    assert_eq!(report.error, Some(expected.into()));
     let nothing = response_json(&manual_report(&[
         failed_outcome(),
         failed_outcome(),
@@ -246,7 +246,7 @@ fn sweep_reports_unreadable_snapshots() {
         [failed_outcome(), refused, failed_outcome()],
     );
     assert!(with_refusal.error.is_some_and(|failure| {
-        failure.ends_with("neither the hourly sweep nor a retry can verify them")
+        failure.contains("neither the hourly sweep nor a retry can verify them")
     }));
 }
 
@@ -435,4 +435,17 @@ fn metrics_count_verdicts_per_etcd_cluster() {
         .iter()
         .map(|entry| (entry.etcd_cluster.name.as_str(), entry.verified));
     assert!(counted.eq([("events", 3), ("main", 3)]), "{metrics:?}");
+}
+
+#[test]
+fn last_resort_is_omitted_for_a_corrupt_point() {
+    for (other, is_offered) in [
+        (intact_findings("a"), true),
+        (intact_findings("a").with_verdict(Verdict::Corrupt, "torn"), false),
+    ] {
+        let denied = InspectionOutcome::Refused("the key is disabled".to_owned());
+        let report = manual_report(&[other.into_outcome(), denied.clone(), denied]);
+        let error = report.error.expect("the run should fail");
+        assert_eq!(error.requests().next().is_some(), is_offered, "{error:?}");
+    }
 }

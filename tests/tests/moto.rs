@@ -1,0 +1,287 @@
+//! Backs up, prunes, restores and undoes on an unmodified moto. Unlike EC2, it requires all values
+//! of a `tag-key` filter to match, and has no snapshot locks, default key or snapshot blocks.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use aws_sdk_ec2::types::{Filter, Volume};
+use jiff::{SignedDuration, Timestamp};
+use scenarios::cli::{LambdaApiStub, TestShell};
+use scenarios::moto::MotoServer;
+use scenarios::tags::{self, TagMap};
+use scenarios::{LocalAccount, REGION, RawVolume, RunningFunction, TestFunction, clock, events};
+use serde_json::{Value, json};
+use tokio::sync::OnceCell;
+
+const ETCD_KEY: &str = "k8s.io/etcd/main";
+const PROTOKUBE_KEYS: [&str; 4] = ["Name", "KubernetesCluster", ETCD_KEY, "k8s.io/role/master"];
+const SETTINGS: [(&str, &str); 2] = [("RETENTION", "keep-last=1"), ("SNAPSHOT_LOCKS", "ignore")];
+/// The snapshot, its whole point, that point without verification, and `replace`.
+const MAX_EVENTS: usize = 4;
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Tagging {
+    /// The four tags that protokube needs, on unencrypted volumes.
+    Protokube,
+    /// Today's kops tags, on encrypted volumes.
+    Kops,
+}
+
+const CASES: [(Tagging, &[&str]); 4] = [
+    (Tagging::Protokube, &["a"]),
+    (Tagging::Protokube, &["a", "b", "c"]),
+    (Tagging::Kops, &["a"]),
+    (Tagging::Kops, &["a", "b", "c"]),
+];
+
+struct MotoCluster<'a> {
+    account: &'a LocalAccount,
+    name: String,
+    /// The original volumes' tags, by volume ID.
+    original: BTreeMap<String, TagMap>,
+}
+
+impl<'a> MotoCluster<'a> {
+    async fn create(account: &'a LocalAccount, tagging: Tagging, members: &[&str]) -> Self {
+        let name = format!("{tagging:?}-{}.example.com", members.len()).to_lowercase();
+        let members: Vec<String> = members.iter().map(ToString::to_string).collect();
+        let mut original = BTreeMap::new();
+        for member in &members {
+            let mut tags = tags::kops(&name, "main", member, &members);
+            let mut volume = RawVolume::in_zone(&format!("{REGION}{member}"));
+            if tagging == Tagging::Protokube {
+                tags.retain(|key, _| PROTOKUBE_KEYS.contains(&key.as_str()));
+                volume = volume.unencrypted();
+            }
+            original.insert(volume.tags(&tags).create(account).await, tags);
+        }
+        Self {
+            account,
+            name,
+            original,
+        }
+    }
+
+    fn filter(&self, key: &str) -> Filter {
+        Filter::builder()
+            .name(format!("tag:{key}"))
+            .values(&self.name)
+            .build()
+    }
+
+    /// Returns the volumes that kops would find.
+    async fn live_volumes(&self) -> Vec<Volume> {
+        let call = self
+            .account
+            .ec2()
+            .describe_volumes()
+            .filters(self.filter("KubernetesCluster"));
+        call.send().await.unwrap().volumes.unwrap_or_default()
+    }
+
+    async fn live_tags(&self) -> BTreeMap<String, TagMap> {
+        let volumes = self.live_volumes().await;
+        volumes
+            .iter()
+            .map(|volume| (volume.volume_id.clone().unwrap(), tags_of(volume)))
+            .collect()
+    }
+
+    /// Asserts that only the snapshots of these backups exist.
+    async fn assert_only_kept(&self, backups: &[Value]) {
+        let call = self
+            .account
+            .ec2()
+            .describe_snapshots()
+            .filters(self.filter("etcd-backup/cluster"));
+        let listed = call.send().await.unwrap();
+        let mut found: Vec<&str> = listed
+            .snapshots()
+            .iter()
+            .filter_map(|snapshot| snapshot.snapshot_id())
+            .collect();
+        let mut expected: Vec<&str> = backups
+            .iter()
+            .flat_map(members)
+            .map(|member| text(&member["snapshot"]))
+            .collect();
+        found.sort_unstable();
+        expected.sort_unstable();
+        assert_eq!(found, expected);
+        assert_eq!(found.len(), backups.len() * self.original.len());
+    }
+
+    /// Asserts that each member's only volume comes from this backup, with the old tags and zone.
+    async fn assert_restored(&self, backup: &Value) {
+        let live = self.live_volumes().await;
+        assert_eq!(live.len(), self.original.len());
+        for member in members(backup) {
+            let restored = live
+                .iter()
+                .find(|volume| volume.snapshot_id() == member["snapshot"].as_str());
+            let restored = restored.expect("every member should be restored");
+            assert_eq!(tags_of(restored), self.original[text(&member["volume"])]);
+            assert_eq!(restored.availability_zone(), member["zone"].as_str());
+        }
+    }
+
+    /// Restores and undoes with the old volumes present, and again after deleting them.
+    async fn assert_restore_and_undo(
+        &self,
+        backup: &Value,
+        restore: impl AsyncFn(&str) -> Value,
+        undo: impl AsyncFn(Value),
+    ) {
+        let snapshot = text(&members(backup)[0]["snapshot"]);
+        let applied = restore(snapshot).await;
+        self.assert_restored(backup).await;
+        undo(applied["undo"].clone()).await;
+        assert_eq!(self.live_tags().await, self.original);
+
+        for id in self.original.keys() {
+            self.account
+                .ec2()
+                .delete_volume()
+                .volume_id(id)
+                .send()
+                .await
+                .unwrap();
+        }
+        let applied = restore(snapshot).await;
+        self.assert_restored(backup).await;
+        undo(applied["undo"].clone()).await;
+        assert_eq!(self.live_tags().await, BTreeMap::new());
+    }
+
+    async fn start(&self, name: &str) -> RunningFunction {
+        let mut function = if name == "plan" {
+            TestFunction::plan()
+        } else {
+            TestFunction::named(name)
+        };
+        for (name, value) in SETTINGS {
+            function = function.env(name, value);
+        }
+        function
+            .env("CLUSTERS", &self.name)
+            .account(self.account)
+            .start()
+            .await
+    }
+}
+
+fn members(backup: &Value) -> &[Value] {
+    backup["recovery_points"][0]["members"]
+        .as_array()
+        .expect("the backup should find the volumes")
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}
+
+fn tags_of(volume: &Volume) -> TagMap {
+    tags::from_pairs(
+        volume
+            .tags()
+            .iter()
+            .filter_map(|tag| tag.key().zip(tag.value())),
+    )
+}
+
+#[tokio::test]
+async fn functions_back_up_prune_restore_and_undo() {
+    let moto = MotoServer::start().await;
+    for (tagging, members) in CASES {
+        let cluster = MotoCluster::create(&moto.account, tagging, members).await;
+        let (backup, plan) = (cluster.start("backup").await, cluster.start("plan").await);
+        let (verify, restore) = (
+            cluster.start("verify").await,
+            cluster.start("restore").await,
+        );
+        let send = async |function: &RunningFunction, event| {
+            function
+                .invoke_with_timeout(Duration::from_mins(15), event)
+                .await
+        };
+
+        let now = Timestamp::now();
+        let mut backups = Vec::new();
+        for hours in [2, 1, 0] {
+            let time = now - SignedDuration::from_hours(hours);
+            backups.push(
+                send(&backup, events::scheduled(&time.to_string()))
+                    .await
+                    .unwrap(),
+            );
+        }
+        cluster.assert_only_kept(&backups[1..]).await;
+
+        // `verify` retries for several seconds, so ask it only once.
+        let last_resort = OnceCell::new();
+        let follow_summaries = async |snapshot: &str| {
+            let mut event = json!({"snapshot_id": snapshot});
+            for _ in 0..MAX_EVENTS {
+                let response = send(&plan, event).await.unwrap();
+                if response["verify"].is_object() {
+                    let from_error = async || {
+                        let error = send(&verify, response["verify"].clone()).await.unwrap_err();
+                        error
+                            .suggested_event("plan")
+                            .unwrap_or_else(|| panic!("expected a last resort: {error}"))
+                    };
+                    event = last_resort.get_or_init(from_error).await.clone();
+                } else if response["apply"].is_object() {
+                    return send(&restore, response["apply"].clone()).await.unwrap();
+                } else {
+                    event = response["plan"].clone();
+                }
+            }
+            panic!("the summaries should lead to a restore, but ended at {event}");
+        };
+        let undo = async |event| {
+            send(&restore, event).await.unwrap();
+        };
+        Box::pin(cluster.assert_restore_and_undo(&backups[2], follow_summaries, undo)).await;
+    }
+}
+
+#[tokio::test]
+async fn cli_backs_up_prunes_restores_and_undoes() {
+    let moto = MotoServer::start().await;
+    for (tagging, members) in CASES {
+        let cluster = MotoCluster::create(&moto.account, tagging, members).await;
+        // Only the deployed function deletes snapshots.
+        let function = ("etcd-volume-backup-backup", cluster.start("backup").await);
+        let deployed = LambdaApiStub::serve([function], json!(BTreeMap::from(SETTINGS))).await;
+        let mut shell = TestShell::new(&moto.account)
+            .env("CLUSTERS", &cluster.name)
+            .env("AWS_ENDPOINT_URL_LAMBDA", &deployed.url);
+        for (name, value) in SETTINGS {
+            shell = shell.env(name, value);
+        }
+
+        let mut backups = Vec::new();
+        for command in ["backup", "backup", "backup --prune --invoke"] {
+            // Manual backups within one second share a recovery point.
+            clock::sleep(Duration::from_secs(2)).await;
+            backups.push(shell.run_json(command).await);
+        }
+        cluster.assert_only_kept(&backups[1..]).await;
+
+        let restore = async |snapshot: &str| {
+            let mut arguments = format!("plan --snapshot {snapshot} --replace");
+            if members.len() > 1 {
+                let refused = shell.run(&arguments).await;
+                let whole_point = refused.next_command().trim_start_matches("etcd-backup ");
+                arguments = format!("{whole_point} --allow-unordered");
+            }
+            let plan = shell.run_json(&arguments).await;
+            shell.run_json(&format!("apply {}", plan["apply"])).await
+        };
+        let undo = async |event: Value| {
+            shell.run_json(&format!("undo {event}")).await;
+        };
+        Box::pin(cluster.assert_restore_and_undo(&backups[2], restore, undo)).await;
+    }
+}
