@@ -213,20 +213,24 @@ async fn lookup_that_fails_only_in_the_apply_is_retryable() {
 }
 
 #[tokio::test]
-async fn plan_without_the_default_key_predicts_encryption_and_stays_valid() {
-    let fixture = Fixture::new(Job::Plan).await;
-    fixture
-        .account
-        .fail_next("GetEbsDefaultKmsKeyId")
-        .always()
-        .await;
-    let planned = fixture.run(Job::Plan).await.unwrap();
-    assert_eq!(planned["steps"][0]["settings"]["encrypted"], true);
+async fn plan_without_an_encryption_default_stays_valid() {
+    for (action, predicts_encryption) in [
+        ("GetEbsEncryptionByDefault", false),
+        ("GetEbsDefaultKmsKeyId", true),
+    ] {
+        let fixture = Fixture::new(Job::Plan).await;
+        fixture.account.fail_next(action).always().await;
+        let planned = fixture.run(Job::Plan).await.unwrap();
+        assert_eq!(
+            planned["steps"][0]["settings"]["encrypted"],
+            predicts_encryption
+        );
 
-    fixture.account.clear_faults().await;
-    let applied = fixture
-        .send(TestFunction::named("restore"), planned["apply"].clone())
-        .await;
+        fixture.account.clear_faults().await;
+        let applied = fixture
+            .send(TestFunction::named("restore"), planned["apply"].clone())
+            .await;
 
-    assert_eq!(applied.unwrap()["outcome"], "applied");
+        assert_eq!(applied.unwrap()["outcome"], "applied");
+    }
 }

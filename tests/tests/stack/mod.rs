@@ -106,7 +106,15 @@ async fn read_only_requests(account: &LocalAccount, tags: &TagMap) -> Vec<IamReq
 /// Makes the snapshots so far predate default encryption, so that restores look up its settings.
 async fn enable_encryption_after_backups(account: &LocalAccount) {
     for snapshot in account.snapshots().await {
-        account.change_snapshots(&snapshot.id).encrypted_with(None).await;
+        account
+            .change_snapshots(&snapshot.id)
+            .encrypted_with(None)
+            .await;
     }
-    account.ec2().enable_ebs_encryption_by_default().send().await.unwrap();
+    account
+        .ec2()
+        .enable_ebs_encryption_by_default()
+        .send()
+        .await
+        .unwrap();
 }

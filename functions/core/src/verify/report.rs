@@ -276,7 +276,8 @@ impl<'a> InspectionAttempt<'a> {
     /// Returns whether the snapshot has no verdict, and retrying may never give it one.
     fn may_stay_unverified(&self) -> bool {
         // During a retry, the tag holds a provisional verdict in case the function crashes.
-        let has_no_verdict = self.examination.is_retry || self.examination.earlier_verdict.is_none();
+        let has_no_verdict =
+            self.examination.is_retry || self.examination.earlier_verdict.is_none();
         has_no_verdict
             && matches!(
                 self.outcome,

@@ -6,7 +6,6 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use crate::model::snapshot::ManagedSnapshot;
 use super::histories::{RunInput, run_inputs};
 use super::plans::{PruneResult, prune_with_protections, run_prune};
 use crate::model::ec2::ids::SnapshotId;

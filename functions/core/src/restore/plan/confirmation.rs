@@ -21,7 +21,12 @@ use crate::restore::request::validated::{ConfirmedPlan, RestoreRequest};
 const DIGEST_VERSION: u8 = 2;
 
 /// Extracts the parts of a plan that its apply event must carry.
-pub(super) fn confirmed_plan(plan: &RestorePlan) -> ConfirmedPlan {
+pub(super) fn confirmed_plan(plan: &RestorePlan, observed: &RestoreObservation) -> ConfirmedPlan {
+    let digest = if observed.encryption_error.is_some() {
+        digest(&without_encryption(plan, Some(UNKNOWN_KEY)), &plan.retire)
+    } else {
+        digest(plan, &plan.retire)
+    };
     ConfirmedPlan {
         snapshots: plan
             .members
@@ -34,7 +39,7 @@ pub(super) fn confirmed_plan(plan: &RestorePlan) -> ConfirmedPlan {
             })
             .collect(),
         retire: plan.retire.clone(),
-        digest: Some(digest(plan, &plan.retire)),
+        digest: Some(digest),
         is_legacy: false,
     }
 }
@@ -106,28 +111,36 @@ fn find_plan_change(
     find_retirement_change(plan, confirmed)
 }
 
-/// Returns whether the plan has the confirmed digest. The confirmed plan may lack the default key,
-/// if that lookup failed at the time. EC2 chooses the key either way, so that is no change.
+/// Stands for the key in the digest of a plan that could not read the encryption defaults.
+const UNKNOWN_KEY: &str = "unknown";
+
+/// Returns whether the plan has the confirmed digest. A plan that could not read the encryption
+/// defaults matches whatever they turn out to be.
 fn matches_digest(
     plan: &RestorePlan,
     confirmed: &ConfirmedPlan,
     observed: &RestoreObservation,
 ) -> bool {
-    let default_key = observed
-        .encryption
-        .as_ref()
-        .and_then(|default| default.key.as_ref());
-    let mut without_key = plan.clone();
-    for member in &mut without_key.members {
-        member
-            .new
-            .settings
-            .kms_key
-            .take_if(|key| Some(&*key) == default_key);
+    let matches = |plan: &RestorePlan| confirmed.digest == Some(digest(plan, &confirmed.retire));
+    if matches(plan) {
+        return true;
     }
-    [plan, &without_key]
-        .into_iter()
-        .any(|plan| confirmed.digest == Some(digest(plan, &confirmed.retire)))
+    if plan.apply.kms_key.is_some() {
+        return false;
+    }
+    // Version 0.9 predicted no encryption if either lookup was denied.
+    let is_from_0_9 =
+        observed.encryption_error.is_some() && matches(&without_encryption(plan, None));
+    is_from_0_9 || matches(&without_encryption(plan, Some(UNKNOWN_KEY)))
+}
+
+fn without_encryption(plan: &RestorePlan, key: Option<&str>) -> RestorePlan {
+    let mut plan = plan.clone();
+    for member in &mut plan.members {
+        member.new.settings.encrypted = false;
+        member.new.settings.kms_key = key.map(str::to_owned);
+    }
+    plan
 }
 
 fn has_started(plan: &RestorePlan) -> bool {

@@ -4,6 +4,8 @@ use etcd_backup_contract::restore::{Event, Mode};
 
 use super::restore_plan::RestorePlan;
 use crate::model::restores::events::{stage_member_names, volume_id_strings};
+use crate::model::snapshot::backup_tags::ResourceIdentity;
+use crate::model::volume_plan::source::RestoreSource;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::to_event::to_string_map;
 use crate::restore::request::validated::{ConfirmedPlan, RestoreRequest, SourceSelector};
@@ -39,13 +41,22 @@ pub(super) fn apply_event(
                 );
             }
         }
-        SourceSelector::Set(_) => event = sources.etcd_cluster.event(Mode::Apply).or(event),
-        SourceSelector::Snapshot(..) => {}
+        // Names that came from the snapshots' volumes stay out. Otherwise the apply would have no
+        // gap to fill, and would not take those volumes' settings as the plan did.
+        SourceSelector::Set(_) if sources.members.iter().all(names_etcd_cluster) => {
+            event = sources.etcd_cluster.event(Mode::Apply).or(event);
+        }
+        SourceSelector::Set(_) | SourceSelector::Snapshot(..) => {}
     }
     if request.cut_over && sources.members.len() > 1 {
         event.stages = Some(stage_member_names(&stages.0));
     }
     event
+}
+
+fn names_etcd_cluster(source: &RestoreSource<'_>) -> bool {
+    ResourceIdentity::from_tags(&source.snapshot.tags)
+        .is_some_and(|tagged| tagged.etcd_cluster().is_some())
 }
 
 /// Builds the event for the next stage, to be sent once the members tagged so far are healthy. That

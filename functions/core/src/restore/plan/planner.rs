@@ -132,7 +132,7 @@ pub fn plan(
         selection.superseded.as_deref(),
         observed,
     );
-    let confirmed = confirmed_plan(&plan);
+    let confirmed = confirmed_plan(&plan, observed);
     plan.apply = with_confirmed_plan(plan.apply, &confirmed);
     plan.next_stage = next_stage_event(&plan, &confirmed);
     plan.suggestion = suggest(&plan, &context, &selection, &others);

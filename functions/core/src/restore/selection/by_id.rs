@@ -15,9 +15,10 @@ use super::selected::RestoreSelection;
 use super::source_volume::SourceVolume;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags;
+use crate::model::ec2::tags::{self, Tags};
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::same_backup;
+use crate::model::kops::discovery::live_member_volumes;
 use crate::model::raft::startup::{PositionUnknown, StartupAssessment};
 use crate::model::raft::{RaftPosition, quorum};
 use crate::model::settings::RestoreSettings;
@@ -146,18 +147,29 @@ fn unlisted_peers(
 ) -> Vec<Member> {
     if let Some(volume) = SourceVolume::find(source.snapshot, observed)
         && let Some(point) = volume.backup.and_then(|id| points.containing(&id))
-        && point.is_self_listed
+        && (point.is_self_listed || only_listed_member(&volume.tags).is_some())
     {
         return point.expected_members().into_iter().cloned().collect();
     }
     let classified: ClassifiedSnapshots = observed.snapshots.iter().collect();
-    same_backup(&classified, &source.snapshot.id)
+    let backed_up_together = same_backup(&classified, &source.snapshot.id)
         .into_values()
         .filter_map(|id| find_snapshot(id, &observed.snapshots).ok())
-        .filter_map(|snapshot| parse_identity(&snapshot.tags)?.membership)
-        .filter(|membership| membership.members.len() == 1)
-        .map(|membership| membership.member)
+        .map(|snapshot| &snapshot.tags);
+    let existed_together = live_member_volumes(&observed.volumes, &points.etcd_cluster)
+        .filter(|(volume, _)| {
+            !source.snapshot.is_copy() && volume.created <= source.snapshot.started
+        })
+        .map(|(volume, _)| &volume.tags);
+    backed_up_together
+        .chain(existed_together)
+        .filter_map(only_listed_member)
         .collect()
+}
+
+fn only_listed_member(tags: &Tags) -> Option<Member> {
+    let membership = parse_identity(tags)?.membership?;
+    (membership.members.len() == 1).then_some(membership.member)
 }
 
 /// Returns the Raft position from the snapshot's verdict tag. This also works for a copied

@@ -124,6 +124,9 @@ impl<'a> NamedSnapshot<'a> {
     /// Takes the missing values from the volume, unless it belongs to a different member.
     fn fill_gaps(&mut self, volume: SourceVolume) {
         let found = parse_identity(&volume.tags).unwrap_or_default();
+        // Any other snapshot's tags describe the snapshot, and do not belong on a volume.
+        let has_copied_tags =
+            parse_identity(&self.snapshot.tags).is_some_and(|tagged| tagged.membership.is_some());
         let known = &mut self.identity;
         if conflicts(known.cluster.as_ref(), found.cluster.as_ref())
             || conflicts(known.etcd_cluster.as_ref(), found.etcd_cluster.as_ref())
@@ -137,7 +140,11 @@ impl<'a> NamedSnapshot<'a> {
         self.zone
             .get_or_insert_with(|| volume.recorded.zone.clone());
         self.recorded.get_or_insert(volume.recorded);
-        self.volume_tags = volume.tags;
+        if has_copied_tags {
+            self.volume_tags.extend(volume.tags);
+        } else {
+            self.volume_tags = volume.tags;
+        }
     }
 
     pub(super) fn is_complete(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, text};
 
 use super::foreign::missing_consent;
@@ -23,6 +23,18 @@ pub(super) fn missing_fields_refusal(
 ) -> Refusal {
     let incomplete = named.iter().filter(|named| !named.is_complete());
     let ids = join(incomplete.map(|named| &named.snapshot.id));
+    if request.apply.is_some() {
+        let message = text![
+            "neither the tags nor the volumes of {ids} identify their members and zones any more; ",
+            Remedy::plan_again(),
+            ". To see whether this restore has started and must be undone first, ",
+            Remedy::send(Event {
+                mode: Some(Mode::List),
+                ..Event::default()
+            })
+        ];
+        return Refusal::new(RefusalKind::NotOurs, message);
+    }
     let mut message = text![
         "the tags of {ids} lack information that a restore needs. Add ",
         Text::join(missing_fields(named, &request.selector), ", ")

@@ -80,3 +80,18 @@ fn copy_has_the_members_of_its_whole_backup() {
         ["MemberRollback"]
     );
 }
+
+#[test]
+fn hand_made_snapshot_keeps_its_live_peers() {
+    let mut snapshot = backup(SLOT).remove(1);
+    snapshot.tags.clear();
+    snapshot.description.clear();
+    let request = request_for_b()
+        .with_replace()
+        .allow(AllowedRisk::Rollback)
+        .allow(AllowedRisk::Foreign);
+
+    let plan = plan_restore(&request, volumes(&MEMBERS), vec![snapshot]);
+
+    assert_eq!(Vec::from_iter(plan.retire), [old_volume("b").id]);
+}

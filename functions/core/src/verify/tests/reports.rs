@@ -441,7 +441,10 @@ fn metrics_count_verdicts_per_etcd_cluster() {
 fn last_resort_is_omitted_for_a_corrupt_point() {
     for (other, is_offered) in [
         (intact_findings("a"), true),
-        (intact_findings("a").with_verdict(Verdict::Corrupt, "torn"), false),
+        (
+            intact_findings("a").with_verdict(Verdict::Corrupt, "torn"),
+            false,
+        ),
     ] {
         let denied = InspectionOutcome::Refused("the key is disabled".to_owned());
         let report = manual_report(&[other.into_outcome(), denied.clone(), denied]);
