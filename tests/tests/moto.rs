@@ -274,6 +274,7 @@ async fn cli_backs_up_prunes_restores_and_undoes() {
             if members.len() > 1 {
                 let refused = shell.run(&arguments).await;
                 let whole_point = refused.next_command().trim_start_matches("etcd-backup ");
+                let (whole_point, _) = whole_point.split_once(" --save").unwrap();
                 arguments = format!("{whole_point} --allow-unordered");
             }
             let plan = shell.run_json(&arguments).await;

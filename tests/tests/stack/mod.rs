@@ -28,7 +28,7 @@ use std::collections::BTreeSet;
 use scenarios::resources::RecordedCall;
 use scenarios::stack::{IamRequest, IamRole};
 use scenarios::tags::TagMap;
-use scenarios::{LocalAccount, TemplateStack};
+use scenarios::{KopsCluster, LocalAccount, TemplateStack};
 use serde_json::{Value, json};
 
 const CLUSTER: &str = "k8s.example.com";
@@ -103,11 +103,15 @@ async fn read_only_requests(account: &LocalAccount, tags: &TagMap) -> Vec<IamReq
         .collect()
 }
 
-/// Makes the snapshots so far predate default encryption, so that restores look up its settings.
-async fn enable_encryption_after_backups(account: &LocalAccount) {
-    for snapshot in account.snapshots().await {
+/// Creates a cluster that predates default encryption, so that restores look up its settings.
+async fn unencrypted_cluster<'a>(account: &'a LocalAccount, etcd: &[&str]) -> KopsCluster<'a> {
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(etcd.iter().copied())
+        .create(account)
+        .await;
+    for volume in account.volumes().await {
         account
-            .change_snapshots(&snapshot.id)
+            .change_volumes(&volume.id)
             .encrypted_with(None)
             .await;
     }
@@ -117,4 +121,5 @@ async fn enable_encryption_after_backups(account: &LocalAccount) {
         .send()
         .await
         .unwrap();
+    cluster
 }

@@ -1,23 +1,23 @@
 //! Tests the read-only IAM role of the `plan` function.
 
 use scenarios::tags::TagMap;
-use scenarios::{KopsCluster, LocalAws, TemplateStack, TestFunction};
+use scenarios::{LocalAws, TemplateStack, TestFunction};
 use serde_json::json;
 
 use super::{
     CLUSTER, KMS_KEY, STORE_KMS_KEY, assert_least_privilege, read_only_requests, stack_with_store,
+    unencrypted_cluster,
 };
 
 #[tokio::test]
 async fn plan_role_has_least_privilege() {
     let account = LocalAws::account();
-    let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    let mut cluster = unencrypted_cluster(&account, &["main", "events"]).await;
     let point = cluster.verified_point("main", "2026-11-23T02:00:00Z").await;
     cluster
         .verified_point("events", "2026-11-23T02:00:00Z")
         .await;
     cluster.destroy_volume("events", "b").await;
-    super::enable_encryption_after_backups(&account).await;
     let plan = TestFunction::plan().account(&account).start().await;
     account.clear_calls().await;
     for event in [

@@ -12,8 +12,7 @@ use super::iam_requests::{
     INSTANCE_ARN, SNAPSHOT_ARN, VOLUME_ARN, backup_snapshot_tags, iam_request, merge_tags,
     requests_for_call, resize_group_request,
 };
-use super::{CLUSTER, guardrails, stack_with_recover};
-use crate::recover::start_backed_up_cluster;
+use super::{CLUSTER, guardrails, stack_with_recover, unencrypted_cluster};
 
 fn policy(parameters: &Value) -> Value {
     TemplateStack::with_parameters(parameters).properties("RecoverPolicy")["PolicyDocument"].clone()
@@ -23,8 +22,9 @@ fn policy(parameters: &Value) -> Value {
 /// fails.
 async fn recovery_requests() -> Vec<IamRequest> {
     let account = LocalAws::account();
-    let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
-    super::enable_encryption_after_backups(&account).await;
+    let plane = unencrypted_cluster(&account, &["main"]).await.start().await;
+    let shell = plane.cli();
+    shell.run_json("backup").await;
     plane
         .add_group(
             "api.apiservers",

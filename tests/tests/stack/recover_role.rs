@@ -13,14 +13,16 @@ use super::iam_requests::{
 };
 use super::recover_policy::distinct_requests;
 use super::state_machine::{EXECUTION_ARN, FUNCTION_ARN, STATE_MACHINE_ARN};
-use super::{CLUSTER, OTHER_CLUSTER, assert_least_privilege, stack_with_recover, stack_with_store};
-use crate::recover::start_backed_up_cluster;
+use super::{
+    CLUSTER, OTHER_CLUSTER, assert_least_privilege, stack_with_recover, stack_with_store,
+    unencrypted_cluster,
+};
 
 #[tokio::test]
 async fn recover_role_has_least_privilege() {
     let account = LocalAws::account();
-    let (plane, _) = start_backed_up_cluster(&account, &["main"]).await;
-    super::enable_encryption_after_backups(&account).await;
+    let plane = unencrypted_cluster(&account, &["main"]).await.start().await;
+    plane.cli().run_json("backup").await;
     let function = plane.recover_function().start().await;
     let send = async |event| {
         function

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use scenarios::stack::IamRequest;
 use scenarios::tag_history::VolumeTagState;
 use scenarios::tags::{self, TagMap};
-use scenarios::{KopsCluster, LocalAws, TemplateStack, TestFunction, events};
+use scenarios::{LocalAws, TemplateStack, TestFunction, events};
 use serde_json::json;
 
 use super::iam_requests::{
@@ -13,7 +13,7 @@ use super::iam_requests::{
     merge_tags, requests_for_call, use_snapshot_request, with_condition,
 };
 use super::node_role::allow_all_policy;
-use super::{CLUSTER, KMS_KEY, OTHER_CLUSTER, assert_least_privilege};
+use super::{CLUSTER, KMS_KEY, OTHER_CLUSTER, assert_least_privilege, unencrypted_cluster};
 
 /// EC2 [uses the KMS
 /// key](https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html) with the
@@ -30,12 +30,11 @@ const IMPLICIT_ACTIONS: [&str; 6] = [
 #[tokio::test]
 async fn restore_role_has_least_privilege() {
     let account = LocalAws::account();
-    let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    let mut cluster = unencrypted_cluster(&account, &["main", "events"]).await;
     for etcd in ["main", "events"] {
         cluster.verified_point(etcd, "2026-11-23T02:00:00Z").await;
     }
     cluster.destroy_volume("events", "b").await;
-    super::enable_encryption_after_backups(&account).await;
     let initial_volumes = account.volumes().await;
     let builder = TestFunction::named("restore")
         .account(&account)
