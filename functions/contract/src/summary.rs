@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::nothing::NothingResult;
 use crate::advice::{Part, Remedy, Span, Text};
 use crate::humanize::count;
 use crate::recover::Recover;
@@ -56,6 +57,13 @@ impl Summary {
             verify: None,
             then: None,
         }
+    }
+
+    /// Creates the summary of a run that had nothing to do.
+    #[must_use]
+    pub fn from_no_op(result: &NothingResult) -> Self {
+        let reason = result.reason.as_str();
+        Self::new(format!("Nothing to do: {reason}."))
     }
 
     /// Creates a summary from the headline of the most urgent etcd cluster. If etcd is at risk,

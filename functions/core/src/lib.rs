@@ -42,4 +42,5 @@ pub mod objects;
 pub mod recover;
 pub mod restore;
 pub mod status;
+pub mod summary;
 pub mod verify;

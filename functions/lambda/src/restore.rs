@@ -1,5 +1,6 @@
 //! The `restore` and `plan` functions.
 
+use etcd_backup_operations::aws::time;
 use etcd_backup_contract::restore::{Event, Response};
 use etcd_backup_core::console;
 use etcd_backup_operations::aws::truncate::response_json;
@@ -45,7 +46,7 @@ impl LambdaHandler for RestoreService {
         let Some(viewer) = viewer else {
             let event = event?;
             let result = respond(self, event.clone(), invocation).await?;
-            let summary = summary::restore::summarize(&result, &event);
+            let summary = summary::restore::summarize(&result, &event, time::now());
             return Ok(with_summary(response_json(&result), summary));
         };
         let result = async { respond(self, event?, invocation).await }.await;

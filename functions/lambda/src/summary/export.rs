@@ -4,7 +4,6 @@ use etcd_backup_contract::export::{Listed, Outcome, Response, RestoreResponse};
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::summary::Summary;
 
-use super::summarize_no_op;
 
 pub(crate) fn summarize(response: &Response) -> Summary {
     match response {
@@ -25,7 +24,7 @@ pub(crate) fn summarize(response: &Response) -> Summary {
         Response::Watch(result) => {
             Summary::new(format!("Checked {}.", count(result.stores.len(), "store")))
         }
-        Response::Nothing(nothing) => summarize_no_op(nothing),
+        Response::Nothing(nothing) => Summary::from_no_op(nothing),
     }
 }
 

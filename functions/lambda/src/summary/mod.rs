@@ -3,23 +3,14 @@
 
 pub(super) mod backup;
 pub(super) mod email;
-mod events;
 pub(super) mod export;
 pub(super) mod objects;
 pub(super) mod readiness;
 pub(super) mod recover;
-pub(super) mod restore;
-pub(super) mod status;
-pub(super) mod verify;
 
-use etcd_backup_contract::nothing::NothingResult;
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
-
-fn summarize_no_op(result: &NothingResult) -> Summary {
-    let reason = result.reason.as_str();
-    Summary::new(format!("Nothing to do: {reason}."))
-}
+pub(super) use etcd_backup_core::summary::{restore, status, verify};
 
 /// Adds the warnings that an operator must read before confirming a plan.
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {

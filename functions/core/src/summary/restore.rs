@@ -4,7 +4,7 @@ use etcd_backup_contract::advice::{Remedy, Request};
 use etcd_backup_contract::restore::{Event, Mode, NextAction, Outcome, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{UNVERIFIED_VOLUMES_CAUTION, WarningType};
-use etcd_backup_operations::aws::time;
+use jiff::Timestamp;
 
 use super::events::with_suggestion;
 use super::status;
@@ -51,12 +51,13 @@ const CAUTIONS: [(WarningType, &str); 10] = [
 ];
 
 /// Summarizes a restore response, given the event that produced it.
-pub(crate) fn summarize(response: &Response, event: &Event) -> Summary {
+#[must_use]
+pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary {
     let result = match response {
         Response::Restore(result) => result,
         Response::List(list) => return status::summarize_list(list),
     };
-    let mut summary = Summary::new(format!("{}.", result.headline(time::now()).text.as_str()));
+    let mut summary = Summary::new(format!("{}.", result.headline(now).text.as_str()));
     if result.outcome == Outcome::Planned {
         for (kind, caution) in CAUTIONS {
             if result.warnings.iter().any(|warning| warning.kind == kind) {

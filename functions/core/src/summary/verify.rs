@@ -7,9 +7,10 @@ use etcd_backup_contract::verify::{Response, VerifyResult};
 use etcd_backup_contract::warning::{WarningType, earlier_data_advice};
 
 use super::events::{list_event, plan_event, with_suggestion};
-use super::summarize_no_op;
 
-pub(crate) fn summarize(response: &Response) -> Summary {
+/// Summarizes a `verify` response.
+#[must_use]
+pub fn summarize(response: &Response) -> Summary {
     match response {
         Response::Point(point) => summarize_point(point),
         Response::Sweep(sweep) => Summary::new(format!(
@@ -17,7 +18,7 @@ pub(crate) fn summarize(response: &Response) -> Summary {
             count(sweep.recovery_points.len(), "recovery point"),
             count(sweep.left, "snapshot")
         )),
-        Response::Nothing(nothing) => summarize_no_op(nothing),
+        Response::Nothing(nothing) => Summary::from_no_op(nothing),
     }
 }
 

@@ -8,11 +8,13 @@ use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType, earlier_data_advice};
 use etcd_backup_contract::{defaults, text, verify};
-use etcd_backup_core::model::raft::verdict::is_outdated;
 
 use super::events::{plan_event, suggested_restore, with_suggestion};
+use crate::model::raft::verdict::is_outdated;
 
-pub(crate) fn summarize(status: &Status) -> Summary {
+/// Summarizes the status of all etcd clusters.
+#[must_use]
+pub fn summarize(status: &Status) -> Summary {
     match status.etcd_clusters.split_first() {
         Some((most_urgent, others)) => Summary::from_status(most_urgent, others),
         None => Summary::new("No etcd cluster was found in this account and region."),
