@@ -43,7 +43,7 @@ RANDOM_MODULES = $(shell grep -rl 'proptest!' functions/*/src | sed -E 's,^funct
 # would otherwise block the other tests for minutes.
 long-checks:
 	$(LINTED) MAKEFLAGS= cargo test --quiet --workspace --locked --test volumes --test memory -- among_a_million hostile::
-	$(LINTED) MAKEFLAGS= LIVES=30 cargo test --quiet --workspace --locked --lib -- $(LONG) $(RANDOM_MODULES) following_advice_recovers
+	$(LINTED) MAKEFLAGS= LIVES=30 cargo test --quiet --workspace --locked --lib -- $(LONG) $(RANDOM_MODULES) life::following_
 	RUSTDOCFLAGS=-Dwarnings MAKEFLAGS= cargo doc --quiet --workspace --locked --lib --no-deps --document-private-items \
 		--target-dir $(TARGET)/comments
 

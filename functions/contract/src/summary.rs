@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::nothing::NothingResult;
 use crate::advice::{Part, Remedy, Span, Text};
 use crate::humanize::count;
+use crate::nothing::NothingResult;
 use crate::recover::Recover;
 use crate::status::{EtcdClusterStatus, Need};
 use crate::{restore, verify};

@@ -1,8 +1,8 @@
 //! The `restore` and `plan` functions.
 
-use etcd_backup_operations::aws::time;
 use etcd_backup_contract::restore::{Event, Response};
 use etcd_backup_core::console;
+use etcd_backup_operations::aws::time;
 use etcd_backup_operations::aws::truncate::response_json;
 use etcd_backup_operations::restore::RestoreService;
 use etcd_backup_operations::{Operation, OperationError, PartialResult};

@@ -4,7 +4,6 @@ use etcd_backup_contract::export::{Listed, Outcome, Response, RestoreResponse};
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::summary::Summary;
 
-
 pub(crate) fn summarize(response: &Response) -> Summary {
     match response {
         Response::Export(result) => Summary::new(format!(

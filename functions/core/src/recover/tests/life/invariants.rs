@@ -46,7 +46,7 @@ impl ClusterLifecycle {
     }
 
     /// Returns the last write that a correct recovery should preserve.
-    fn expected_write(&self, etcd: &str) -> WriteId {
+    pub(super) fn expected_write(&self, etcd: &str) -> WriteId {
         let etcds = self.etcds();
         match self.emptied.get(etcd) {
             Some(&lost)

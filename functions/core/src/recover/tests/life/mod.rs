@@ -13,6 +13,7 @@ mod functions;
 mod interpreter;
 mod invariants;
 mod kops;
+mod lambda_console;
 mod maintenance;
 mod monitoring;
 mod month;
@@ -153,14 +154,13 @@ fn env_number(variable: &str) -> Option<u64> {
     Some(std::env::var(variable).ok()?.parse().expect(variable))
 }
 
-#[test]
-fn following_advice_recovers_newest_data() {
+fn simulate_each_seed(simulate: impl Fn(&mut ClusterLifecycle) -> LifecycleResult) {
     let first = env_number("LIFE_SEED").unwrap_or(0);
     let seed_count = env_number("LIVES").unwrap_or(DEFAULT_SEED_COUNT);
     let mut failures = Vec::new();
     for seed in first..first + seed_count {
         let mut lifecycle = ClusterLifecycle::from_seed(seed);
-        let outcome = catch_unwind(AssertUnwindSafe(|| lifecycle.simulate()));
+        let outcome = catch_unwind(AssertUnwindSafe(|| simulate(&mut lifecycle)));
         if let Err(violation) = outcome.unwrap_or_else(|_| Err("it panics".to_owned())) {
             failures.push(format!(
                 "LIFE_SEED={seed}: {violation}\n{}",
@@ -169,4 +169,14 @@ fn following_advice_recovers_newest_data() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn following_advice_recovers_newest_data() {
+    simulate_each_seed(ClusterLifecycle::simulate);
+}
+
+#[test]
+fn following_summaries_loses_no_data_needlessly() {
+    simulate_each_seed(ClusterLifecycle::simulate_console_operator);
 }

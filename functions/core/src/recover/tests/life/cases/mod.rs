@@ -14,6 +14,7 @@ mod readiness;
 mod replacement;
 mod same_second;
 mod shared_nodes;
+mod summaries;
 
 use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::backup;

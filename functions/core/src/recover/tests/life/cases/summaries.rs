@@ -1,0 +1,148 @@
+//! Cases for the operator who only follows summaries.
+
+use super::*;
+use crate::recover::tests::life::lambda_console::{LARGER_SIZE, Reply, cluster_event};
+use crate::restore::Event;
+
+impl ClusterLifecycle {
+    /// Follows the summaries, with a verified backup after every event.
+    fn expect_summaries(&mut self, typed: &Event) -> Vec<Reply> {
+        self.follow_summaries(typed, Self::create_verified_point)
+            .unwrap_or_else(|violation| panic!("{violation}\n{}", self.event_log.join("\n")))
+    }
+
+    /// Follows the summaries, and returns each restored etcd cluster with its point's time of day.
+    fn restored_by_summaries(&mut self, typed: &Event) -> Vec<String> {
+        let replies = self.expect_summaries(typed).into_iter();
+        replies
+            .filter_map(|reply| reply.result)
+            .filter(|result| result.outcome == crate::restore::Outcome::Applied)
+            .map(|result| {
+                format!(
+                    "{} {}",
+                    result.etcd_cluster,
+                    result.recovery_point.unwrap().strftime("%R")
+                )
+            })
+            .collect()
+    }
+
+    fn latest_snapshot_event(&self, member: &str) -> Event {
+        let volume = self.member_volume("main", member).unwrap();
+        let mut snapshots = self.sim.aws.snapshots.iter();
+        let latest = snapshots
+            .rfind(|snapshot| snapshot.volume == volume)
+            .unwrap();
+        Event {
+            snapshot: Some(latest.id.to_string()),
+            ..Event::default()
+        }
+    }
+
+    fn lose_all_volumes(&mut self, etcd: &str) {
+        for member in self.sim.members.clone() {
+            self.inject_fault(MemberFault::VolumeLost, etcd, member);
+        }
+        self.settle();
+    }
+}
+
+#[test]
+fn stalled_members_snapshot_leads_to_no_rollback() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    life.fail_members(MemberFault::EtcdStops, &["b"]);
+    life.advance_hours(7);
+    let typed = life.latest_snapshot_event("b");
+    assert_eq!(life.expect_summaries(&typed).len(), 1);
+}
+
+#[test]
+fn cluster_name_leads_to_the_lost_etcd_cluster() {
+    let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
+    life.lose_all_volumes("events");
+    let typed = Event {
+        size: Some(LARGER_SIZE),
+        ..cluster_event()
+    };
+    assert_eq!(life.restored_by_summaries(&typed), ["events 05:00"]);
+}
+
+#[test]
+fn backup_while_the_nodes_stop_does_not_change_the_point() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    let typed = Event {
+        replace: Some(true),
+        ..cluster_event()
+    };
+    assert_eq!(life.restored_by_summaries(&typed), ["main 05:00"]);
+}
+
+#[test]
+fn options_survive_verification() {
+    let mut life = ClusterLifecycle::with_members(1, ONLY_MAIN);
+    life.advance_hours(1);
+    let typed = Event {
+        zone: Some("eu-central-1c".to_owned()),
+        size: Some(LARGER_SIZE),
+        ..life.latest_snapshot_event("a")
+    };
+    life.lose_all_volumes("main");
+
+    let replies = life.expect_summaries(&typed);
+
+    assert!(replies[0].summary.verify.is_some());
+    let applied = replies.last().unwrap().result.as_ref().unwrap();
+    assert_eq!(applied.members[0].zone, typed.zone);
+}
+
+#[test]
+fn later_point_with_a_quorum_is_offered_unless_a_point_was_named() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    let named = life.latest_snapshot_event("b");
+    life.fail_members(MemberFault::VolumeLost, &["b"]);
+    life.advance_hours(7);
+    life.lose_all_volumes("main");
+    let limited = Event {
+        at: Some("2026-11-23T09:30:00Z".to_owned()),
+        ..cluster_event()
+    };
+
+    for (typed, expected) in [
+        (Event::default(), "main 12:00"),
+        (cluster_event(), "main 12:00"),
+        (limited, "main 09:00"),
+        (named, "main 05:00"),
+    ] {
+        assert_eq!(
+            life.clone().restored_by_summaries(&typed),
+            [expected],
+            "{typed}"
+        );
+    }
+}
+
+#[test]
+fn later_point_with_replaced_data_is_not_restored() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    life.wipe_data("main");
+    life.fail_members(MemberFault::VolumeLost, &["b"]);
+    life.advance_hours(2);
+    life.lose_all_volumes("main");
+    assert_eq!(life.restored_by_summaries(&cluster_event()), ["main 05:00"]);
+}
+
+#[test]
+fn next_etcd_cluster_keeps_the_time_limit() {
+    let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
+    life.advance_hours(3);
+    life.lose_all_volumes("main");
+    life.lose_all_volumes("events");
+    let typed = Event {
+        at: Some("2026-11-23T06:30:00Z".to_owned()),
+        ..cluster_event()
+    };
+    assert_eq!(
+        life.restored_by_summaries(&typed),
+        ["main 06:00", "events 06:00"]
+    );
+}
