@@ -422,6 +422,13 @@ impl ControlPlane<'_> {
         self.account.control.post("etcd/damaged", &target).await;
     }
 
+    /// Makes a real member skip `count` log entries, so that its database diverges. The first
+    /// member takes the writes meanwhile, so it must be another one.
+    pub async fn skip_entries(&self, etcd: &str, member: &str, count: u32) {
+        let target = json!({"name": etcd, "member": member, "count": count});
+        self.account.control.post("etcd/skipped", &target).await;
+    }
+
     /// Returns the name of a real etcd cluster's leader.
     pub async fn leader(&self, etcd: &str) -> String {
         let leader = self.account.control.post("etcd/leader", &json!(etcd)).await;

@@ -259,6 +259,7 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("POST", "etcd/voter"): lambda owner, name: owner.groups.members.add_voter(name),
     ("POST", "etcd/restored"): lambda owner, name: owner.groups.members.restore(name),
     ("POST", "etcd/damaged"): lambda owner, request: owner.groups.members.damage(**request),
+    ("POST", "etcd/skipped"): lambda owner, request: owner.groups.members.skip_entries(**request),
     ("POST", "etcd/leader"): lambda owner, name: owner.groups.members.leader(name),
     ("POST", "etcd/state"): lambda owner, request: owner.groups.members.state(**request),
 }

@@ -277,6 +277,24 @@ class Etcds(Members):
         database.unlink()
         database.write_bytes(damaged)
 
+    def skip_entries(self, name: str, member: str, count: int) -> None:
+        """Restarts a member with a consistent index that is too high, as after the crash in etcd-io/etcd#13766."""
+        [key] = [key for key, (server, _) in self.processes.items() if (server.name, server.member) == (name, member)]
+        server, process = self.processes[key]
+        process.terminate()
+        process.wait()
+        self.write(name, "skipped", 2 * count)
+        database = self.data_dir(server.volume) / "member/snap/db"
+        first, *rest = database.read_bytes().split(b"consistent_index")
+        raised = [(int.from_bytes(part[:8], "big") + count).to_bytes(8, "big") + part[8:] for part in rest]
+        database.write_bytes(b"consistent_index".join([first, *raised]))
+        self.processes[key] = (server, self.start(server))
+        self.call(server, "kv/put", {"key": to_base64("health"), "value": to_base64(member)})
+        for running in self.cluster_members(name):
+            # The read waits until the member has applied everything, and defragmenting commits that.
+            self.call(running, "kv/range", {"key": to_base64("health")})
+            self.call(running, "maintenance/defragment", {})
+
     def leader(self, name: str) -> str:
         statuses = {server.member: self.call(server, "maintenance/status", {}) for server in self.cluster_members(name)}
         return next(member for member, status in statuses.items() if status["leader"] == status["header"]["member_id"])

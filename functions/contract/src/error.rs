@@ -220,6 +220,17 @@ pub struct Refusal {
     pub message: Text,
 }
 
+impl RefusalKind {
+    /// Returns whether a restore needs another recovery point, or fewer of its members.
+    #[must_use]
+    pub fn rules_out_point(self) -> bool {
+        matches!(
+            self,
+            Self::CorruptSnapshot | Self::SetContradicts | Self::IncompleteRecoveryPoint
+        )
+    }
+}
+
 impl Refusal {
     /// Creates a refusal with a user-facing message.
     pub fn new(kind: RefusalKind, message: impl Into<Text>) -> Self {

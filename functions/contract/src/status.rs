@@ -94,7 +94,8 @@ names! {
         /// etcd-manager cannot start the member, because its `state` file or keys are empty or
         /// damaged.
         Unstartable = "unstartable",
-        /// The latest inspected snapshot of the member's volume is corrupt.
+        /// The latest inspected snapshot of the member's volume is corrupt, or its database has
+        /// diverged from the other members'.
         Damaged = "damaged",
         /// The member's Raft log did not grow while the other members' logs did.
         Stalled = "stalled",

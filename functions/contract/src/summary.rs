@@ -127,24 +127,10 @@ impl Summary {
         self
     }
 
-    /// Sets the suggested `plan` event.
-    #[must_use]
-    pub fn with_plan(mut self, event: restore::Event) -> Self {
-        self.plan = Some(event);
-        self
-    }
-
     /// Sets the suggested `recover` event.
     #[must_use]
     pub fn with_recover(mut self, event: Recover) -> Self {
         self.recover = Some(event);
-        self
-    }
-
-    /// Sets the suggested `verify` event.
-    #[must_use]
-    pub fn with_verify(mut self, event: verify::Event) -> Self {
-        self.verify = Some(event);
         self
     }
 }

@@ -5,7 +5,7 @@ use etcd_backup_core::verify::{
     Delivery, Event, MessageBatch, QueueMessage, Record, Response, SnapshotNotice, VerifyRequest,
 };
 use etcd_backup_operations::aws::truncate::response_json;
-use etcd_backup_operations::verify::{VerifyService, nothing_verified_error};
+use etcd_backup_operations::verify::{VerifyService, nothing_verified_error, with_plan_options};
 use etcd_backup_operations::{Operation, OperationError, PartialResult, RunContext};
 use serde_json::{Value, json};
 
@@ -40,19 +40,25 @@ impl LambdaHandler for VerifyService {
         if event["source"] == "aws.ec2" {
             return handle_notification(self, &event, run).await;
         }
+        let mut plan = None;
         let result = if is_scheduled(&event) {
             self.run(VerifyRequest::Sweep, run).await
         } else {
-            match EVENT_PARSER.parse_normalized(event) {
-                Ok(event) => self.respond(event, run).await,
+            match EVENT_PARSER.parse_normalized::<Event>(event) {
+                Ok(event) => {
+                    plan.clone_from(&event.plan);
+                    self.respond(event, run).await
+                }
                 Err(error) => Err(error),
             }
         };
+        let plan = plan.as_deref();
+        let result = result.map_err(|error| with_plan_options(error, plan));
         let Some(viewer) = viewer else {
             let result = result?;
             return Ok(with_summary(
                 response_json(&result),
-                summary::verify::summarize(&result),
+                summary::verify::summarize(&result, plan),
             ));
         };
         match result {

@@ -89,10 +89,23 @@ impl CommandLine {
                     ..Self::new("plan")
                 },
             },
-            Request::Verify(_) => Self {
-                invoke: InvokePolicy::IfDeployed,
-                ..Self::new("verify")
-            },
+            Request::Verify(event) => {
+                if let Some(plan) = &event.plan {
+                    // The other flags already name the point.
+                    let options = restore::Event {
+                        mode: None,
+                        cluster: None,
+                        etcd_cluster: None,
+                        recovery_point: None,
+                        ..(**plan).clone()
+                    };
+                    flags.0[field!(verify.plan).as_str()] = json!(options).to_string().into();
+                }
+                Self {
+                    invoke: InvokePolicy::IfDeployed,
+                    ..Self::new("verify")
+                }
+            }
             Request::Export(event) if event.mode == Some(export::Mode::Apply) => {
                 return Self::with_json("apply", &flags);
             }

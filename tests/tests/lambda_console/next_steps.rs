@@ -184,3 +184,62 @@ async fn suggestions_from_snapshot_preserve_other_event_fields() {
     .await;
     assert_eq!(ready["apply"]["size"], 50);
 }
+
+#[tokio::test]
+async fn plan_names_a_volume_that_has_only_lost_its_tags() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(["main"])
+        .single_node()
+        .create(&account)
+        .await;
+    cluster.verified_point("main", &hours_ago(1)).await;
+    let volume = cluster.volume("main", "a");
+    account
+        .untag(volume, &["Name", "KubernetesCluster", "k8s.io/etcd/main"])
+        .await;
+    let plan = TestFunction::plan().account(&account).start().await;
+
+    for replace in [false, true] {
+        let planned = plan
+            .invoke(json!({"cluster": CLUSTER, "replace": replace}))
+            .await
+            .unwrap();
+
+        assert!(summary(&planned).contains(volume), "{planned}");
+        assert!(has_warning(&planned, "WritesLost", &["create-tags"]));
+        assert_eq!(Invocation::named_in(&planned).is_some(), replace);
+    }
+}
+
+#[tokio::test]
+async fn verify_only_returns_the_plan_event_even_if_it_fails() {
+    let account = LocalAws::account();
+    let snapshot =
+        crate::etcds::seed_single_member(&account, &DiskFixture::load("clean-3.5").blocks).await;
+    let verify = TestFunction::named("verify")
+        .account(&account)
+        .start()
+        .await;
+    let send = |plan: Value| verify.invoke(json!({"snapshot": snapshot, "plan": plan}));
+    for invalid in [
+        json!({"mode": "apply"}),
+        json!({"retire": []}),
+        json!({"sise": 40}),
+        json!("plan"),
+    ] {
+        assert_eq!(
+            send(invalid).await.unwrap_err().error_type,
+            "InvalidRequest"
+        );
+    }
+
+    let plan = json!({"mode": "plan", "snapshot": snapshot, "size": 40});
+    account
+        .fail_next("ListSnapshotBlocks")
+        .with_error("AccessDeniedException", 403)
+        .await;
+    let error = send(plan.clone()).await.unwrap_err();
+    assert_eq!(error.suggested_event("plan").unwrap()["size"], 40);
+    assert_eq!(send(plan.clone()).await.unwrap()["plan"], plan);
+}

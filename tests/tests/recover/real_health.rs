@@ -97,3 +97,27 @@ async fn survivor_of_intentional_restore_keeps_all_writes() {
     assert_no_writes_lost(&plane, "main", 3, acknowledged).await;
     account.close().await;
 }
+
+/// Reproduces etcd-io/etcd#13766.
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn diverged_member_is_named_and_raises_the_alarm() {
+    let account = LocalAws::real_time_account();
+    let (plane, shell) = verified_cluster(&account, 3).await;
+    plane.skip_entries("main", "b", 8).await;
+
+    assert_eq!(status_after_backup(&shell).await, json!(["repair", null]));
+
+    let listed = shell.run_json("list").await;
+    assert_eq!(
+        listed["etcd_clusters"][0]["troubles"],
+        json!([{"member": "b", "zone": "eu-central-1b", "trouble": "damaged"}])
+    );
+    let backup = scenarios::TestFunction::named("backup")
+        .account(&account)
+        .start()
+        .await;
+    backup.invoke(json!({})).await.unwrap();
+    assert_eq!(backup.metric("MembersNotWorking", &[]), [1.0]);
+    account.close().await;
+}

@@ -90,3 +90,28 @@ async fn diverged_member_is_excluded_from_suggested_restore() {
         restore.invoke(agreeing["apply"].clone()).await.unwrap()["acceptance"]["protokube"] == "ok"
     );
 }
+
+#[tokio::test]
+async fn skew_between_healthy_members_is_no_divergence() {
+    for set in ["3.5-close-0", "3.5-skewed-1", "3.7-skewed-0"] {
+        let account = LocalAws::account();
+        let (_cluster, snapshots) = seed_three_members(&account).await;
+        for (member, snapshot) in &snapshots {
+            account
+                .put_disk(snapshot, &DiskFixture::from_set(set, member).blocks)
+                .await;
+        }
+        start_verify(&account)
+            .await
+            .invoke(json!({"cluster": CLUSTER}))
+            .await
+            .unwrap();
+
+        let plan = TestFunction::plan().account(&account).start().await;
+        let listed = plan.invoke(json!({})).await.unwrap();
+
+        let main = &listed["etcd_clusters"][0];
+        assert_eq!(main["verified"], POINT, "{set}");
+        assert!(main["troubles"][0].is_null(), "{set}: {main}");
+    }
+}

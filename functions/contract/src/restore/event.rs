@@ -107,6 +107,21 @@ event! {
 }
 
 impl Event {
+    /// Returns whether the event has no mode but `plan`, and no field of another mode.
+    #[must_use]
+    pub fn is_plan(&self) -> bool {
+        let as_plan = Self {
+            mode: self.mode.and(Some(Mode::Plan)),
+            id: self.id.clone(),
+            dry_run: self.dry_run,
+            limit: None,
+            volumes: None,
+            old_volumes: None,
+            ..self.to_plan()
+        };
+        *self == as_plan
+    }
+
     /// Converts an apply event into one that plans the same restore again.
     #[must_use]
     pub fn to_plan(&self) -> Self {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::advice::Text;
 use crate::point::{PointState, SetReport, Verdict};
 use crate::status::{EtcdClusterStatus, Need};
 use crate::warning::Warning;
@@ -29,6 +30,9 @@ pub struct ListResult {
     /// listed.
     #[serde(default)]
     pub etcd_clusters: Vec<EtcdClusterStatus>,
+    /// How to start a manual restore of the first etcd cluster, unless it needs a repair instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suggestion: Option<Text>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }

@@ -3,11 +3,13 @@
 mod event;
 mod list;
 mod messages;
+mod resolved;
 mod result;
 
 pub use event::{Event, Mode};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 pub use messages::{Headline, NextAction, Tone, foreign_snapshot_caution};
+pub use resolved::ResolvedRequest;
 pub use result::{
     Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
     VolumeSettings,

@@ -62,6 +62,9 @@ pub struct RestoreResult {
     /// The reasons why the plan cannot be applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<Refusal>,
+    /// In a plan: the etcd cluster's current state, any newer point, and what was not checked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub diagnosis: Option<String>,
     /// What to do next, if that is not simply to follow the steps. It contains at most one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,

@@ -1,11 +1,11 @@
 //! The event for a manual invocation.
 
-use crate::defaults;
+use crate::{defaults, restore};
 
 event! {
     /// A manual event: it names a snapshot, or a recovery point of an etcd cluster.
     pub struct Event {
-        /// The ID of a single snapshot to verify. Can be combined only with `deep`.
+        /// The ID of a single snapshot to verify. Can be combined only with `deep` and `plan`.
         snapshot: String,
         /// The kops cluster name.
         cluster: String = Described("required, unless you give a `snapshot`"),
@@ -18,6 +18,9 @@ event! {
         at: String,
         /// Reads every database page and WAL record, instead of a subset.
         deep: bool = Switch(false),
+        /// An event for the `plan` function, whose options the suggested plan then keeps. It is only
+        /// returned, and never run.
+        plan: Box<restore::Event>,
         /// Rejected if `true`, because verifying always records its verdicts.
         dry_run: bool = Switch(false),
     }

@@ -10,12 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberBackupOutcome};
 use super::plan::{EtcdClusterBackupPlan, MemberBackupPlan, SnapshotAction};
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::point::symptom::MemberSymptom;
+use crate::model::members::diagnosis::{EtcdClusterDiagnosis, diagnose};
 
 /// The metrics of one etcd cluster after a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -140,15 +140,32 @@ impl EtcdClusterMetrics {
     }
 }
 
-/// Counts the members that have their volumes but are unhealthy, as far as `backup` can tell.
-/// Stalled members have a separate metric.
-pub(super) fn count_not_working(state: &EtcdClusterState<'_>, now: Timestamp) -> usize {
-    let mut not_working = BTreeSet::new();
-    for problem in state.health.faults() {
-        if !matches!(problem.symptom, None | Some(MemberSymptom::Stalled { .. })) {
-            not_working.insert(&problem.member);
-        }
-    }
+/// Counts each etcd cluster's members that have their volumes but are unhealthy. `stopped` holds the
+/// kops clusters whose nodes may be stopped for a restore.
+pub(super) fn not_working_counts(
+    states: &[EtcdClusterState<'_>],
+    stopped: &BTreeSet<Cluster>,
+    now: Timestamp,
+) -> Vec<usize> {
+    let diagnoses = diagnose(
+        states
+            .iter()
+            .map(|state| (&state.health, state.lifecycle())),
+    );
+    states
+        .iter()
+        .zip(&diagnoses)
+        .map(|(state, diagnosis)| count_not_working(state, diagnosis, stopped, now))
+        .collect()
+}
+
+fn count_not_working(
+    state: &EtcdClusterState<'_>,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    stopped: &BTreeSet<Cluster>,
+    now: Timestamp,
+) -> usize {
+    let mut not_working = diagnosis.faulty_members();
     // A restore stops the nodes on purpose.
     if state.is_exempt_from_monitoring(now) {
         return not_working.len();
@@ -165,7 +182,9 @@ pub(super) fn count_not_working(state: &EtcdClusterState<'_>, now: Timestamp) ->
     // detaches one volume at a time. Detached members therefore count only if the remaining members
     // have no quorum.
     let detached = state.health.detached();
-    if !state.health.has_quorum_without(detached.len()) {
+    if !stopped.contains(&state.etcd_cluster.cluster)
+        && !state.health.has_quorum_without(detached.len())
+    {
         not_working.extend(detached);
     }
     not_working.len()

@@ -7,7 +7,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::members::MemberBackupPlanner;
-use super::metrics::count_not_working;
+use super::metrics::not_working_counts;
 use super::plan::{
     BackupPlan, EtcdClusterBackupPlan, MemberBackupPlan, PreviousBackup, SnapshotAction,
 };
@@ -16,6 +16,7 @@ use super::warnings;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::account::AccountInventory;
+use crate::model::inventory::exemption::clusters_stopped_for_restore;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::new_snapshot::BackupTrigger;
 use crate::model::inventory::problem::MemberProblem;
@@ -35,6 +36,7 @@ pub fn plan(
     now: Timestamp,
 ) -> BackupPlan {
     let locks_warning = listing.locks_warning();
+    let stopped = clusters_stopped_for_restore(&listing, now);
     let inventory = AccountInventory::new(
         HealthSignals::from_volumes(&listing.volumes),
         listing.snapshots,
@@ -61,8 +63,9 @@ pub fn plan(
         locks_unknown: listing.locks_error.is_some(),
     };
     let mut etcd_clusters = Vec::new();
-    for state in states {
-        etcd_clusters.push(planner.plan_etcd_cluster(state, &mut warnings));
+    let not_working = not_working_counts(&states, &stopped, now);
+    for (state, not_working) in states.into_iter().zip(not_working) {
+        etcd_clusters.push(planner.plan_etcd_cluster(state, not_working, &mut warnings));
     }
 
     if request.prune && settings.prune {
@@ -122,6 +125,7 @@ impl BackupPlanner<'_> {
     fn plan_etcd_cluster(
         &self,
         state: EtcdClusterState<'_>,
+        not_working: usize,
         warnings: &mut Vec<Warning>,
     ) -> EtcdClusterBackupPlan {
         let etcd_cluster = &state.etcd_cluster;
@@ -161,7 +165,7 @@ impl BackupPlanner<'_> {
             first_pending: self.first_pending(state.own_points()),
             previous_backup: self.previous_backup(&state.points),
             ignored_snapshots_error: state.ignored_snapshots_advice(),
-            not_working: count_not_working(&state, self.now),
+            not_working,
             oldest_volume: state.oldest_volume,
             stalled: stalled.len(),
 

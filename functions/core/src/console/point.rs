@@ -303,7 +303,12 @@ pub fn render_verification(
         }
         (render_startup_order(&result.set))
         (table("Members", &["Member", "Snapshot", "Result"], &rows))
-        div class="actions" { (viewer.open_button(&view_event, ButtonStyle::Primary, "Back to the point")) }
+        div class="actions" {
+            (viewer.open_button(&view_event, ButtonStyle::Primary, "Back to the point"))
+            @if let Some(plan) = viewer.event.get(field!(verify.plan).as_str()) {
+                (viewer.call_button(ViewFunction::Plan, plan, ButtonStyle::Normal, "Continue the restore"))
+            }
+        }
         (render_warnings(viewer, &result.warnings))
     };
     render_page(viewer, &view_event, &title, &viewer.home_button(), &body)

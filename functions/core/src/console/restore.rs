@@ -4,8 +4,8 @@ use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{
-    Acceptance, Event, Headline, MemberReport, NextAction, Outcome, RestoreResult, StepName,
-    StepReport, StepState, Tone,
+    Acceptance, Event, Headline, MemberReport, NextAction, Outcome, ResolvedRequest, RestoreResult,
+    StepName, StepReport, StepState, Tone,
 };
 use etcd_backup_contract::warning::earlier_data_advice;
 use maud::{Markup, html};
@@ -22,7 +22,14 @@ use super::view::ViewContext;
 /// Renders a `plan` or `restore` response.
 #[must_use]
 pub fn render_restore(viewer: &ViewContext, result: &RestoreResult) -> String {
-    render_result(viewer, result, &html! {})
+    let mut viewer = viewer.clone();
+    // The buttons that plan again must keep the point that this view shows.
+    if result.outcome == Outcome::Planned
+        && let Ok(event) = serde_json::from_value(viewer.event.clone())
+    {
+        viewer.event = to_payload(&ResolvedRequest::from_plan(event, result).plan());
+    }
+    render_result(&viewer, result, &html! {})
 }
 
 /// Renders an interrupted restore.
@@ -60,6 +67,7 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
     let body = html! {
         (banner)
         (render_state(viewer, result))
+        @if let Some(diagnosis) = &result.diagnosis { p { (diagnosis) } }
         // Show warnings above the buttons, since they may be a reason not to proceed.
         (render_warnings(viewer, &result.warnings))
         @if let NextAction::Suggestion(advice) = result.next_action() {

@@ -6,6 +6,7 @@
 //!
 //! - `request` validates the event.
 //! - `selection` finds the snapshots to restore.
+//! - `evidence` prepares the diagnosis of the cluster.
 //! - `steps` describes the operator's manual steps.
 //! - `plan` makes all decisions, using [`crate::model::volume_plan`].
 //! - `apply` turns the plan into tag changes, and `undo` plans their reversal.
@@ -14,6 +15,7 @@
 
 mod apply;
 pub mod check;
+mod evidence;
 mod observed;
 mod plan;
 mod request;
@@ -32,7 +34,9 @@ pub use etcd_backup_contract::restore::{
     Acceptance, Event, ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
     MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings,
 };
+pub use evidence::lost_volumes;
 pub use observed::{ControlPlaneNode, RestoreObservation};
+pub use plan::other_point::suggest_restore;
 pub use plan::planner::plan;
 pub use plan::restore_plan::RestorePlan;
 pub use request::parse::accepts_field;

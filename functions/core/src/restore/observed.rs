@@ -19,6 +19,8 @@ pub struct RestoreObservation {
     pub snapshots: Vec<Snapshot>,
     /// The volumes that the event's snapshots were taken of, if nothing else identifies them.
     pub source_volumes: Vec<Volume>,
+    /// The lost members' last volumes, if they still exist without their tags.
+    pub untagged_volumes: Vec<Volume>,
     /// The cluster's control-plane nodes.
     pub nodes: Vec<ControlPlaneNode>,
     /// The EBS default encryption settings, or `None` if they were not read.

@@ -25,10 +25,9 @@ use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::tag_limit_problem;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::inventory::unmigrated;
+use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::lost::MemberLoss;
-use crate::model::members::{
-    HealthFault, HealthSignals, MembershipHealth, QuorumState, SharedNodes,
-};
+use crate::model::members::{HealthFault, HealthSignals, MembershipHealth, QuorumState};
 use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal;
@@ -63,7 +62,8 @@ pub struct HealthReport {
     pub verified: Option<Slot>,
     /// Details of the problem. For [`Need::Migrate`], [`Need::Compare`] and [`Need::Recount`], this
     /// is the warning text with its remedy. For [`Need::Verify`], it holds the findings for the
-    /// newest point, if that was read. For [`Need::Correct`], it holds the latest findings.
+    /// newest point, if that was read. For [`Need::Correct`], it holds the latest findings. For
+    /// [`Need::Backup`], it says why the latest points are unusable, if they are.
     pub(super) explanation: Option<Text>,
     /// The state of each expected member.
     pub members: Vec<MemberHealth>,
@@ -120,7 +120,7 @@ pub(super) struct Urgency {
     need: Need,
     cluster: Cluster,
     /// Whether another etcd cluster must be repaired first.
-    pub is_waiting: bool,
+    is_waiting: bool,
     is_not_main: bool,
 }
 
@@ -226,22 +226,33 @@ impl<'a> HealthAssessor<'a> {
             out_of_scope = self.states_in(&whole_clusters);
             out_of_scope.retain(|state| !self.scope.contains(&state.etcd_cluster));
         }
-        let all_states: Vec<_> = states.iter().chain(&out_of_scope).collect();
-        let mut all: Vec<HealthReport> = all_states
-            .iter()
-            .map(|state| self.health(state, &all_states))
-            .collect();
-        for index in 0..states.len() {
-            let cluster = &all[index].etcd_cluster.cluster;
-            let mut siblings: Vec<&HealthReport> = all
-                .iter()
-                .filter(|other| other.etcd_cluster.cluster == *cluster)
-                .collect();
-            siblings.sort_by_key(|other| &other.urgency);
-            all[index].steps = next_steps(&all[index], &siblings);
+        let all_states = states.iter().chain(&out_of_scope);
+        let diagnoses = diagnose(all_states.map(|state| (&state.health, self.lifecycle(state))));
+        let mut reports = Vec::new();
+        for (state, diagnosis) in states.iter().zip(&diagnoses) {
+            let mut report = self.health(state, diagnosis);
+            report.steps = next_steps(&report, diagnosis.wait.as_ref());
+            reports.push(report);
         }
-        all.truncate(states.len());
-        all
+        reports
+    }
+
+    fn last_recovery(&self, state: &EtcdClusterState<'_>) -> Option<FinishedRecovery> {
+        last_finished_recovery(
+            &self.listing.snapshots.recoveries,
+            &state.etcd_cluster,
+            &self.listing.volumes,
+        )
+    }
+
+    fn lifecycle(&self, state: &EtcdClusterState<'_>) -> Lifecycle {
+        let finished = self
+            .restores
+            .finished(state, self.last_recovery(state).as_ref());
+        if finished.iter().any(|restore| restore.is_undo_started) {
+            return Lifecycle::Restoring;
+        }
+        state.lifecycle()
     }
 
     /// Each member's health, and whether a backup would fail for one of them.
@@ -274,23 +285,22 @@ impl<'a> HealthAssessor<'a> {
         (members, has_member_problem)
     }
 
-    fn health(&self, state: &EtcdClusterState<'_>, all: &[&EtcdClusterState<'_>]) -> HealthReport {
+    fn health(
+        &self,
+        state: &EtcdClusterState<'_>,
+        diagnosis: &EtcdClusterDiagnosis<'_>,
+    ) -> HealthReport {
         let faults: Vec<HealthFault> = state.health.faults().cloned().collect();
         let (members, has_member_problem) = self.members(state, &faults);
         let restores = self.restores.unfinished(state);
-        let last_recovery = last_finished_recovery(
-            &self.listing.snapshots.recoveries,
-            &state.etcd_cluster,
-            &self.listing.volumes,
-        );
+        let last_recovery = self.last_recovery(state);
         let finished = self.restores.finished(state, last_recovery.as_ref());
-        let is_being_undone = finished.iter().any(|restore| restore.is_undo_started);
         let migration = self.migrations.get(&state.etcd_cluster);
         let replaced_data = state.replaced_data_warning();
         let damage = latest_damage(state);
         let symptoms = Symptoms {
             has_member_problem,
-            is_being_restored: state.recovery.is_some() || !restores.is_empty() || is_being_undone,
+            diagnosed: diagnosis.need,
             migration,
             replaced_data: replaced_data.as_ref().map(|warning| &warning.message),
             damage: damage.as_ref(),
@@ -300,26 +310,24 @@ impl<'a> HealthAssessor<'a> {
             Need::Migrate => symptoms.migration.cloned(),
             Need::Compare => symptoms.replaced_data.cloned(),
             Need::Recount => state.ignored_snapshots_advice(),
+            Need::Backup => super::need::repeated_failure(state),
             Need::Verify => findings_in_newest_point(state),
             Need::Correct => symptoms.damage.cloned(),
             _ => None,
         };
-        let (repair, prerequisite) = repair_steps(state, need, all);
+        let prerequisite = diagnosis.prerequisite;
 
         HealthReport {
             etcd_cluster: state.etcd_cluster.clone(),
             need,
             steps: Vec::new(),
-            finding: state
-                .health
-                .finding_kind()
-                .filter(|_| matches!(need, Need::Restore | Need::Outage)),
+            finding: diagnosis.finding(),
             newest: state.newest_complete(),
             verified: state.newest_verified(),
             explanation,
             members,
             lost: state.lost.clone(),
-            repair,
+            repair: diagnosis.repair.clone(),
             urgency: Urgency {
                 need: prerequisite
                     .and_then(MembershipHealth::need)
@@ -380,36 +388,6 @@ impl<'a> HealthAssessor<'a> {
             newest.state() == PointState::Pending && age < SNAPSHOT_COPY_TIMEOUT
         })
     }
-}
-
-/// The steps that repair the members, and the etcd cluster to repair before them, if any.
-fn repair_steps<'s>(
-    state: &'s EtcdClusterState<'_>,
-    need: Need,
-    all: &[&'s EtcdClusterState<'_>],
-) -> (Vec<Text>, Option<&'s MembershipHealth<'s>>) {
-    if state.health.need() != Some(need) {
-        return (Vec::new(), None);
-    }
-    let on_same_nodes = all
-        .iter()
-        .filter(|other| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
-    let awaits_restore = |other: &EtcdClusterState<'_>| {
-        other.is_being_restored()
-            || (!other.is_deleted() && other.health.quorum() == QuorumState::Lost)
-    };
-    if matches!(need, Need::Start | Need::Attach)
-        && let Some(other) = on_same_nodes.clone().find(|other| awaits_restore(other))
-    {
-        let other = &other.etcd_cluster;
-        return (
-            vec![text!["Do not start any node until {other} is restored"]],
-            None,
-        );
-    }
-    let nodes = SharedNodes::new(&state.health, on_same_nodes.map(|other| &other.health));
-    let (steps, prerequisite) = nodes.steps_or_wait(state.health.repair());
-    (nodes.with_replacement_offer(steps), prerequisite)
 }
 
 fn verify_first_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {

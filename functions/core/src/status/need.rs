@@ -8,6 +8,8 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::ec2::slot::SlotInterval;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::startable::known_flaw;
+use crate::model::point::survivor::is_survivor_point;
 
 /// Maximum age of the newest recovery point, in backup intervals.
 const MAX_AGE_INTERVALS: i32 = 3;
@@ -20,8 +22,8 @@ const MAX_VERIFICATION_LAG: SignedDuration = SignedDuration::from_hours(24);
 pub(super) struct Symptoms<'a> {
     /// Whether a backup would fail for a member.
     pub has_member_problem: bool,
-    /// Whether a recovery, a restore or an undo is not finished.
-    pub is_being_restored: bool,
+    /// What the diagnosis of the members asks for.
+    pub diagnosed: Option<Need>,
     /// Migration advice, if there are recovery points from version 0.1.
     pub migration: Option<&'a Text>,
     /// A description of the change, if etcd's data was replaced without a volume restore.
@@ -37,13 +39,9 @@ pub(super) fn most_urgent_need(
     period: SlotInterval,
     now: Timestamp,
 ) -> Need {
-    if symptoms.is_being_restored {
-        Need::FinishRestore
-    } else if state.ignored_snapshots_advice().is_some() {
+    if symptoms.diagnosed == Some(Need::Deleted) && state.ignored_snapshots_advice().is_some() {
         Need::Recount
-    } else if state.is_deleted() {
-        Need::Deleted
-    } else if let Some(need) = state.health.need() {
+    } else if let Some(need) = symptoms.diagnosed {
         need
     } else if symptoms.has_member_problem {
         Need::Mend
@@ -55,9 +53,39 @@ pub(super) fn most_urgent_need(
         Need::Compare
     } else if symptoms.damage.is_some() {
         Need::Correct
+    } else if repeated_failure(state).is_some() {
+        Need::Backup
+    } else if last_two_unusable(state, |point| !point.lacks_verdict()).is_some() {
+        // A newer point is complete, but may have the same fault.
+        Need::Verify
     } else {
         Need::Nothing
     }
+}
+
+/// Returns why the latest point is unusable, if the last one before it that was checked is too.
+pub(super) fn repeated_failure(state: &EtcdClusterState<'_>) -> Option<Text> {
+    let mut points = state.own_points().iter();
+    known_flaw(points.find(|point| is_settled_backup(point))?)?;
+    last_two_unusable(state, |point| !point.lacks_verdict() || !point.is_valid())
+}
+
+fn last_two_unusable(
+    state: &EtcdClusterState<'_>,
+    counts: impl Fn(&RecoveryPoint) -> bool,
+) -> Option<Text> {
+    let mut points = state
+        .own_points()
+        .iter()
+        .filter(|point| is_settled_backup(point) && counts(point))
+        .take_while(|point| !state.health.member_list.is_restored_since(point));
+    let latest = known_flaw(points.next()?)?;
+    known_flaw(points.next()?)?;
+    Some(latest)
+}
+
+fn is_settled_backup(point: &RecoveryPoint) -> bool {
+    point.state() != PointState::Pending && !is_survivor_point(point)
 }
 
 /// Returns the overdue action, if any: a backup if there is no recent point, or else a

@@ -10,41 +10,19 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::members::{confirm_fix_step, unverified_volumes_advice};
 use crate::model::point::advice::{
-    accept_members, manual_restore_advice, verify_event, verify_newest,
+    accept_members, back_up_and_verify, manual_restore_advice, verify_event, verify_newest,
 };
 
-/// Returns the operator's next steps. `siblings` lists all etcd clusters of the same cluster,
-/// most urgent first.
-pub(super) fn next_steps(health: &HealthReport, siblings: &[&HealthReport]) -> Vec<Step> {
-    let need = health.need;
-    if let Some(step) = &health.verify_first {
+/// Returns the operator's next steps. `wait` is the advice to deal with another etcd cluster first.
+pub(super) fn next_steps(health: &HealthReport, wait: Option<&Text>) -> Vec<Step> {
+    if let Some(step) = health.verify_first.as_ref().or(wait) {
         return vec![Step::new(step)];
-    }
-    // The steps for these needs run kops, which creates blank volumes for all etcd clusters at
-    // once. They must therefore wait while any of those etcd clusters has an outage or a more
-    // urgent need.
-    if matches!(need, Need::Rejoin | Need::Enlarge | Need::Repair)
-        && let Some(more_urgent) = siblings
-            .iter()
-            .find(|other| other.need <= Need::Outage && !other.urgency.is_waiting)
-    {
-        return vec![wait_step(more_urgent)];
-    }
-    // The steps for these needs run kops or start nodes. All etcd clusters share the same nodes, so
-    // first handle any old node that a restore of one of them has left in an excluded zone.
-    if matches!(
-        need,
-        Need::Start | Need::Rejoin | Need::Enlarge | Need::Repair
-    ) && siblings.iter().all(|other| other.need > Need::Restore)
-        && let Some(steps) = siblings.iter().copied().find_map(stranded_node_steps)
-    {
-        return steps;
     }
     let with_details = |summary: &str| {
         let explanation = health.explanation.clone().unwrap_or_default();
         vec![Step::new(summary).with_details(text!["Details: ", explanation])]
     };
-    match need {
+    match health.need {
         Need::FinishRestore => finish_restores(health),
         Need::Restore => vec![restore_step(health)],
         Need::Rejoin => replace_lost_members(health),
@@ -89,35 +67,6 @@ pub(super) fn next_steps(health: &HealthReport, siblings: &[&HealthReport]) -> V
             Remedy::send(health.etcd_cluster.event(Mode::Plan)),
         ])],
         Need::CorrectStore | Need::Nothing => Vec::new(),
-    }
-}
-
-/// Returns the steps that apply after a restore has excluded a zone, until the old node in that
-/// zone is terminated.
-fn stranded_node_steps(health: &HealthReport) -> Option<Vec<Step>> {
-    if !health.lost.as_ref()?.has_stranded_nodes() {
-        return None;
-    }
-    if !matches!(health.need, Need::Start | Need::Rejoin) {
-        return Some(vec![wait_step(health)]);
-    }
-    Some(health.repair.iter().map(Step::new).collect())
-}
-
-fn wait_step(other: &HealthReport) -> Step {
-    let etcd_cluster = &other.etcd_cluster;
-    if other.need == Need::Start {
-        Step::new(format!(
-            "Do nothing until the nodes of {etcd_cluster} are running"
-        ))
-    } else if other.need == Need::Attach {
-        Step::new(format!(
-            "Do nothing until the volumes of {etcd_cluster} are attached"
-        ))
-    } else if other.need == Need::Outage {
-        Step::new(format!("Do nothing until {etcd_cluster} has quorum again"))
-    } else {
-        Step::new(format!("Do nothing until {etcd_cluster} is restored"))
     }
 }
 
@@ -235,6 +184,14 @@ fn backup_step(health: &HealthReport) -> Step {
         return step.with_details(format!(
             "If there is still no backup after that, {check_stack}"
         ));
+    }
+    if let Some(reason) = &health.explanation {
+        return Step::new(text![
+            "The last two recovery points cannot be restored: ",
+            reason,
+            ". When that is fixed, ",
+            back_up_and_verify(&health.etcd_cluster)
+        ]);
     }
     let step = Step::new(text![
         "To take a backup now and see any error, ",

@@ -1,7 +1,9 @@
 //! The summary of a plan, an apply and an undo.
 
 use etcd_backup_contract::advice::{Remedy, Request};
-use etcd_backup_contract::restore::{Event, Mode, NextAction, Outcome, Response, RestoreResult};
+use etcd_backup_contract::restore::{
+    Event, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
+};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{UNVERIFIED_VOLUMES_CAUTION, WarningType};
 use jiff::Timestamp;
@@ -10,12 +12,8 @@ use super::events::with_suggestion;
 use super::status;
 
 /// The gist of each warning that may be a reason not to apply a plan.
-const CAUTIONS: [(WarningType, &str); 10] = [
+const CAUTIONS: [(WarningType, &str); 9] = [
     (WarningType::VolumesUnread, UNVERIFIED_VOLUMES_CAUTION),
-    (
-        WarningType::WritesLost,
-        "A surviving member probably has newer data, which `recover` can keep with etcd 3.",
-    ),
     (
         WarningType::TimeInFuture,
         "`at` is in the future: check the time zone, which is UTC by default.",
@@ -59,17 +57,22 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
     };
     let mut summary = Summary::new(format!("{}.", result.headline(now).text.as_str()));
     if result.outcome == Outcome::Planned {
+        if let Some(diagnosis) = &result.diagnosis {
+            summary = summary.with_sentence(diagnosis);
+        }
+        for warning in &result.warnings {
+            if warning.kind == WarningType::WritesLost {
+                summary = summary
+                    .with_sentence("Warning:")
+                    .with_advice(&warning.message.first_step());
+            }
+        }
         for (kind, caution) in CAUTIONS {
             if result.warnings.iter().any(|warning| warning.kind == kind) {
                 summary = summary.with_sentence(caution);
             }
         }
-        if is_planned_again(result) {
-            summary = summary.with_plan(Event {
-                mode: Some(Mode::Plan),
-                ..event.clone()
-            });
-        }
+        summary.plan = plan_again(result, &ResolvedRequest::from_plan(event.clone(), result));
     }
     if result.undo.is_some() {
         summary = summary.with_sentence("Save this response, which has the `undo` event.");
@@ -77,26 +80,28 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
     with_next_action(summary, result)
 }
 
-/// Returns whether the operator will need the same event again: to check policies, after stopping
-/// the nodes, or after verifying the point.
-fn is_planned_again(result: &RestoreResult) -> bool {
+/// Returns the event with which the operator plans again: to check policies, after stopping the
+/// nodes, or after verifying a point.
+fn plan_again(result: &RestoreResult, request: &ResolvedRequest) -> Option<Event> {
     match result.next_action() {
-        NextAction::Steps(_) => true,
-        NextAction::Suggestion(advice) => {
-            result.apply.is_some()
-                || advice
-                    .requests()
-                    .any(|request| matches!(request, Request::Verify(_)))
-        }
-        NextAction::Decide(_) | NextAction::FixVolumes => false,
+        NextAction::Steps(_) => Some(request.plan()),
+        NextAction::Suggestion(advice) => match advice.requests().next() {
+            Some(Request::Verify(verify)) => Some(request.plan_after(verify)),
+            _ => result.apply.is_some().then(|| request.plan()),
+        },
+        NextAction::Decide(_) | NextAction::FixVolumes => None,
     }
 }
 
 fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
     match result.next_action() {
-        NextAction::Suggestion(advice) if advice.requests().next().is_none() => summary
-            .with_advice(advice)
-            .with_sentence("See `next_steps`."),
+        NextAction::Suggestion(advice)
+            if advice.requests().next().is_none() && result.apply.is_none() =>
+        {
+            summary
+                .with_advice(advice)
+                .with_sentence("See `next_steps`.")
+        }
         NextAction::Suggestion(advice) => with_suggestion(summary, advice),
         NextAction::Steps(Some(Remedy::Apply)) => summary.with_sentence(
             "Follow `next_steps` in order. They say when to send the event under `apply` to the \
@@ -115,9 +120,19 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
         NextAction::Decide(refusal) if refusal.message.requests().next().is_some() => {
             summary.with_sentence("Decide between the options in `refusals`.")
         }
-        NextAction::Decide(refusal) => summary
-            .with_sentence("Decide how to continue:")
-            .with_advice(&refusal.message),
+        NextAction::Decide(refusal) => {
+            let summary = summary
+                .with_sentence("Decide how to continue:")
+                .with_advice(&refusal.message);
+            if result
+                .refusals
+                .iter()
+                .all(|other| other.kind == refusal.kind)
+            {
+                return summary;
+            }
+            summary.with_sentence("`refusals` lists what else is needed.")
+        }
         NextAction::FixVolumes => summary.with_sentence("See `acceptance`."),
     }
 }

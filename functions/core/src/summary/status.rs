@@ -3,14 +3,13 @@
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::point::PointState;
-use etcd_backup_contract::restore::{ListResult, ListedPoint, Mode, foreign_snapshot_caution};
+use etcd_backup_contract::restore::{ListResult, Mode, foreign_snapshot_caution};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType, earlier_data_advice};
-use etcd_backup_contract::{defaults, text, verify};
+use etcd_backup_contract::{defaults, text};
 
-use super::events::{plan_event, suggested_restore, with_suggestion};
-use crate::model::raft::verdict::is_outdated;
+use super::events::{suggested_restore, with_suggestion};
 
 /// Summarizes the status of all etcd clusters.
 #[must_use]
@@ -63,39 +62,19 @@ fn with_restore_advice(
         return with_suggestion(summary, &advice);
     }
 
-    let mut recent_points = list.recovery_points.iter().filter(|point| {
+    let pending = list.recovery_points.iter().find(|point| {
         (&point.cluster, &point.etcd_cluster) == (cluster, etcd_cluster)
+            && point.state == PointState::Pending
             && newest.is_none_or(|newest| point.recovery_point >= newest)
     });
-    let is_pending = |point: &&ListedPoint| point.state == PointState::Pending;
-    if let Some(pending) = recent_points.clone().find(is_pending) {
+    if let Some(pending) = pending {
         let time = pending.recovery_point;
         summary = summary.with_sentence(&format!("EBS is still copying recovery point {time}."));
     }
-    if let Some(unverified) = recent_points.find(|point| needs_verification(point)) {
-        return summary
-            .with_sentence(
-                "To restore the newest point manually, first send the event under `verify` to the \
-                 `verify` function.",
-            )
-            .with_verify(verify::Event {
-                cluster: Some(cluster.clone()),
-                etcd_cluster: Some(etcd_cluster.clone()),
-                recovery_point: Some(unverified.recovery_point.to_string()),
-                ..verify::Event::default()
-            });
+    match &list.suggestion {
+        Some(advice) => with_suggestion(summary, advice),
+        None => with_copies(summary, list, Some(cluster)),
     }
-    let Some(newest) = newest else {
-        return with_copies(summary, list, Some(cluster));
-    };
-    // Without a verified point, `latest` may be an error. The plan for a named point says what to do.
-    let point = state.verified.is_none().then_some(*newest);
-    summary
-        .with_sentence(&format!(
-            "The newest recovery point is {newest}. To plan a manual restore, send the event \
-             under `plan` to the `plan` function."
-        ))
-        .with_plan(plan_event(cluster, etcd_cluster, point))
 }
 
 /// Offers to restore from copies, for a cluster that has no usable recovery point.
@@ -125,14 +104,4 @@ fn with_copies(summary: Summary, list: &ListResult, cluster: Option<&String>) ->
         Remedy::send(event)
     ];
     with_suggestion(summary, &advice)
-}
-
-/// Returns whether the recovery point is complete and valid, but has a missing or outdated verdict.
-fn needs_verification(point: &ListedPoint) -> bool {
-    let mut verdicts = point
-        .members
-        .iter()
-        .filter_map(|member| member.verified.as_deref());
-    let lacks_verdict = point.verified.is_none() || verdicts.any(is_outdated);
-    point.state == PointState::Complete && point.flaw.is_none() && lacks_verdict
 }

@@ -1,18 +1,23 @@
 //! Summarizes `verify` responses.
 
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::text;
 use etcd_backup_contract::verify::{Response, VerifyResult};
 use etcd_backup_contract::warning::{WarningType, earlier_data_advice};
 
-use super::events::{list_event, plan_event, with_suggestion};
+use super::events::with_suggestion;
 
-/// Summarizes a `verify` response.
+/// Summarizes a `verify` response. `plan` is the event's field of that name.
 #[must_use]
-pub fn summarize(response: &Response) -> Summary {
+pub fn summarize(response: &Response, plan: Option<&Event>) -> Summary {
     match response {
-        Response::Point(point) => summarize_point(point),
+        Response::Point(point) => {
+            summarize_point(point, &ResolvedRequest::from_verification(plan, point))
+        }
         Response::Sweep(sweep) => Summary::new(format!(
             "Verified {}, and left {} for the next run.",
             count(sweep.recovery_points.len(), "recovery point"),
@@ -22,7 +27,7 @@ pub fn summarize(response: &Response) -> Summary {
     }
 }
 
-fn summarize_point(point: &VerifyResult) -> Summary {
+fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
     let VerifyResult {
         cluster,
         etcd_cluster,
@@ -49,19 +54,17 @@ fn summarize_point(point: &VerifyResult) -> Summary {
     {
         return summary.with_sentence("A verdict was not saved, so `plan` cannot use it. Fix that, or decide on another point.");
     }
-    if worst == Verdict::Corrupt {
-        return summary
-            .with_sentence(
-                "To find another point, send the event under `plan` to the `plan` function.",
-            )
-            .with_plan(list_event(cluster, etcd_cluster));
-    }
     if let Some(advice) = earlier_data_advice(&point.warnings) {
-        return with_suggestion(summary, &advice);
+        return with_suggestion(summary, &request.carry_into(&advice));
     }
-    // Suggest a plan even if the members have no safe startup order. The plan is then refused, and
-    // the refusal lists the remedies.
-    summary
-        .with_sentence("To plan a restore, send the event under `plan` to the `plan` function.")
-        .with_plan(plan_event(cluster, etcd_cluster, Some(*recovery_point)))
+    // The plan for an unusable point offers the next best data that is no later.
+    let purpose = if worst == Verdict::Corrupt || point.members_contradict() {
+        "see the alternatives"
+    } else {
+        "plan a restore"
+    };
+    with_suggestion(
+        summary,
+        &text!["To {purpose}, ", Remedy::send(request.plan())],
+    )
 }

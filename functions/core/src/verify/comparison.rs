@@ -55,10 +55,7 @@ pub(super) fn compare(
         };
     };
 
-    // The suggested remedies must not set `replace`, because the operator has not agreed to retire
-    // live volumes.
-    let replace = false;
-    let remedies = contradiction_remedies(etcd_cluster, inspection.slot, contradiction, replace);
+    let remedies = contradiction_remedies(etcd_cluster, inspection.slot, contradiction);
     let message = text![
         "the members must not be restored together: {contradiction}. ",
         remedies

@@ -61,11 +61,18 @@ impl VerifyRequest {
                 "`verify` has no dry run, because it records its verdicts; omit this field";
             return Err(field_error(field!(verify.dry_run), reason));
         }
+        if event.plan.as_ref().is_some_and(|plan| !plan.is_plan()) {
+            return Err(field_error(
+                field!(verify.plan),
+                "must be an event that only plans a restore",
+            ));
+        }
         let deep = event.deep.unwrap_or_default();
         if let Some(id) = &event.snapshot {
             let accepted = [
                 field!(verify.snapshot),
                 field!(verify.deep),
+                field!(verify.plan),
                 field!(verify.dry_run),
             ];
             if let Some(invalid_field) = event.present().find(|field| !accepted.contains(field)) {

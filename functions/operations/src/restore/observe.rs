@@ -9,8 +9,8 @@ use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::model::snapshot::provenance::{Provenance, provenance};
 use etcd_backup_core::model::volume_plan::encryption::NeededDefaults;
 use etcd_backup_core::restore::{
-    RestoreObservation, RestoreRequest, UndoRequest, needed_defaults, target_etcd_cluster,
-    unidentified_volumes,
+    RestoreObservation, RestoreRequest, UndoRequest, lost_volumes, needed_defaults,
+    target_etcd_cluster, unidentified_volumes,
 };
 use futures::future::try_join_all;
 
@@ -38,6 +38,9 @@ pub(crate) async fn for_restore(
     observed.warnings.extend(named.warnings);
     observed.snapshots = merge(named.snapshots, observed.snapshots);
     observed.source_volumes = named.source_volumes;
+    if request.apply.is_none() && request.cut_over {
+        add_untagged_volumes(&mut observed, ec2, &etcd_cluster).await;
+    }
 
     let needed = needed_defaults(request, &observed, settings, time::now());
     add_encryption_defaults(&mut observed, ec2, &etcd_cluster, needed).await;
@@ -209,6 +212,24 @@ async fn observe_resources(
         ))),
     }
     Ok(observed)
+}
+
+/// Looks up the lost members' volumes by ID, in case they have only lost their tags.
+async fn add_untagged_volumes(
+    observed: &mut RestoreObservation,
+    ec2: &Ec2Client,
+    etcd_cluster: &EtcdClusterId,
+) {
+    let ids = lost_volumes(observed, etcd_cluster);
+    match optional_lookup("DescribeVolumes", Box::pin(ec2.volumes_by_id(&ids))).await {
+        Ok(volumes) => observed.untagged_volumes = volumes,
+        Err(error) => {
+            let message = format!("the lost volumes may only have lost their tags: {error}");
+            observed
+                .warnings
+                .push(etcd_cluster.warning(WarningType::AnswerIncomplete, message));
+        }
+    }
 }
 
 /// Reads the default EBS encryption settings. They only predict what EC2 will do, so a failure is a

@@ -115,6 +115,7 @@ impl RestoreRunner<'_> {
         } else {
             Vec::new()
         };
+        let suggestion = restore::suggest_restore(&observed, &etcd_clusters);
         let max_skew = config.settings.max_skew;
         let listed = list_points(
             observed,
@@ -127,6 +128,7 @@ impl RestoreRunner<'_> {
         );
         Ok(ListResult {
             etcd_clusters,
+            suggestion,
             ..listed
         })
     }

@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::FailureKind;
+use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_core::verify::{Outcome, Response, SweepResult};
 
 use crate::{OperationError, PartialResult};
@@ -16,4 +17,13 @@ pub fn nothing_verified_error(reason: impl Into<Text>) -> OperationError {
     };
     OperationError::failed(FailureKind::VerifyIncomplete, reason)
         .with_partial_result(PartialResult::Verify(Response::Sweep(empty_result)))
+}
+
+/// Adds the options from a `verify` event's `plan` field to the restore that its error suggests.
+#[must_use]
+pub fn with_plan_options(mut error: OperationError, plan: Option<&Event>) -> OperationError {
+    if let Some(PartialResult::Verify(Response::Point(point))) = error.partial_result.as_deref() {
+        error.message = ResolvedRequest::from_verification(plan, point).carry_into(&error.message);
+    }
+    error
 }

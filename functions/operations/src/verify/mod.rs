@@ -13,7 +13,7 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_core::verify::{Event, Response, VerifyRequest};
 
 pub use self::clients::VerifyService;
-pub use self::error::nothing_verified_error;
+pub use self::error::{nothing_verified_error, with_plan_options};
 use self::run::VerifyRunner;
 use super::{Operation, OperationError, RunContext};
 use crate::aws::clients::SdkConfig;

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, Response};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_operations::OperationError;
@@ -168,6 +168,7 @@ impl CliCommand for PlanCommand {
         // Set this first, so that an error while resolving the recovery point can suggest the
         // command.
         session.related.current = CommandLine::from_request(event.clone()).save_to(save.as_deref());
+        let named_etcd_cluster = event.etcd_cluster.clone();
         let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();
         if !names_snapshots || at.is_some() {
             let mut fields = point_fields!(event);
@@ -179,11 +180,21 @@ impl CliCommand for PlanCommand {
         session.related =
             plan_follow_ups(CommandLine::from_request(event.clone()), save.as_deref());
 
+        // Only a default `main` lets the plan lead to another etcd cluster. Early stacks have none.
+        if !session.options.invoke {
+            event.etcd_cluster = named_etcd_cluster;
+        }
         let response = if invokes_restore_function {
             session.invoke_typed("restore", &event).await?
         } else {
-            session.run_operation::<RestoreService>(event).await?
+            session
+                .run_operation::<RestoreService>(event.clone())
+                .await?
         };
+        if let Response::Restore(result) = &response.response {
+            let pinned = ResolvedRequest::from_plan(event, result).plan();
+            session.related = plan_follow_ups(CommandLine::from_request(pinned), save.as_deref());
+        }
         render_response(response, session, if_refused)
     }
 }

@@ -5,12 +5,14 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::restore::{self, ResolvedRequest};
 use etcd_backup_contract::text;
 use etcd_backup_contract::verify::{Event, MemberReport, Response, VerifyResult};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::VerifyConfig;
 use etcd_backup_operations::aws::time;
+use etcd_backup_operations::verify::{VerifyService, with_plan_options};
 
 use super::list::suggest_plan;
 use crate::command::CliCommand;
@@ -42,6 +44,9 @@ pub(crate) struct VerifyCommand {
     /// Reads every page of the database and every record of the WAL
     #[arg(long)]
     deep: Option<bool>,
+    /// Options to keep in the suggested `plan` command, as an event for the `plan` function
+    #[arg(long, value_name = "JSON", value_parser = trimmed(parse_plan), hide_short_help = true)]
+    plan: Option<Box<restore::Event>>,
     /// Exits with 1 unless every verdict is ok
     #[arg(long)]
     exit_code: bool,
@@ -76,6 +81,7 @@ impl CliCommand for VerifyCommand {
             etcd_cluster: to_field(self.which.etcd_cluster),
             recovery_point: self.when.recovery_point(),
             deep: self.deep,
+            plan: self.plan,
             ..Event::default()
         };
         let mut event = event.or(parse_normalized_event(saved, Event::FIELDS)?);
@@ -89,12 +95,16 @@ impl CliCommand for VerifyCommand {
                 .await?;
             session.related.current = CommandLine::from_request(event.clone());
         }
+        // A 0.9 stack would reject the field, and `verify` only returns it anyway.
+        let plan = event.plan.take_if(|plan| plan.is_plan());
+        let plan = plan.as_deref();
         let ResponseWithJson { response, json } = session
-            .run_operation::<etcd_backup_operations::verify::VerifyService>(event)
-            .await?;
+            .run_operation::<VerifyService>(event)
+            .await
+            .map_err(|error| with_plan_options(error, plan))?;
         let is_ok = matches!(&response, Response::Point(point) if is_verified(point));
         let screen = match &response {
-            Response::Point(point) => render_result(point, names_point),
+            Response::Point(point) => render_result(point, plan, names_point),
             Response::Nothing(nothing) => Screen::new(
                 HeadlineTone::Attention,
                 text!["Nothing was verified: ", &*nothing.reason],
@@ -109,6 +119,10 @@ impl CliCommand for VerifyCommand {
     }
 }
 
+fn parse_plan(json: &str) -> serde_json::Result<Box<restore::Event>> {
+    serde_json::from_str(json)
+}
+
 /// Whether every member is `ok`, and none contradicts another.
 fn is_verified(point: &VerifyResult) -> bool {
     point.worst_verdict() == Verdict::Ok && !point.members_contradict()
@@ -116,7 +130,7 @@ fn is_verified(point: &VerifyResult) -> bool {
 
 /// Renders a verification result. Suggests a restore plan if the user specified the point, since
 /// that usually precedes a restore.
-fn render_result(point: &VerifyResult, names_point: bool) -> Screen {
+fn render_result(point: &VerifyResult, plan: Option<&restore::Event>, names_point: bool) -> Screen {
     let VerifyResult {
         cluster,
         etcd_cluster,
@@ -125,7 +139,10 @@ fn render_result(point: &VerifyResult, names_point: bool) -> Screen {
     } = point;
     let mut screen = render_headline(point);
     render_findings(&mut screen, point);
-    if !point.worst_verdict().is_restorable() || point.members_contradict() {
+    if plan.is_some() {
+        let event = ResolvedRequest::from_verification(plan, point).plan();
+        screen.command("To continue the restore", CommandLine::from_request(event));
+    } else if !point.worst_verdict().is_restorable() || point.members_contradict() {
         screen.fallback_command(
             "To see the other recovery points",
             CommandLine::list(cluster, etcd_cluster),

@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use scenarios::control_plane::ControlPlane;
-use scenarios::{KopsCluster, LocalAccount, TestFunction, events, wait};
+use scenarios::{DiskFixture, KopsCluster, LocalAccount, TestFunction, events, wait};
 use serde_json::json;
 
 use crate::CLUSTER;
@@ -16,7 +16,7 @@ pub(crate) async fn show(account: &LocalAccount, this_hour: Timestamp) {
         .single_node()
         .create(account)
         .await
-        .start()
+        .start_with_disks(|_| DiskFixture::load("clean-3.5"))
         .await;
     println!(
         "# A kops cluster on simulated AWS keeps etcd on an EBS volume, which is found by its tags."

@@ -67,3 +67,12 @@ pub(crate) fn start(instance: &InstanceId) -> Shell {
         ],
     )
 }
+
+/// Returns the command that replaces all worker nodes.
+pub(crate) fn replace_workers(cluster: &Cluster) -> Shell {
+    kops(
+        "rolling-update",
+        cluster,
+        &["--instance-group-roles", "node", "--force", "--yes"],
+    )
+}

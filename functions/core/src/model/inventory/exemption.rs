@@ -1,12 +1,19 @@
 //! How long an unfinished restore or recovery silences monitoring.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::text;
 use jiff::{SignedDuration, Timestamp};
 
+use super::listing::Ec2Listing;
 use super::state::EtcdClusterState;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
+use crate::model::ec2::volume::Volume;
+use crate::model::recovery::unfinished::{UnfinishedRecovery, unfinished_recoveries};
 use crate::model::restores::finished::{finished_restores, trusted_volumes};
+use crate::model::restores::in_progress::restores_in_progress;
 
 /// The longest that a restore can silence monitoring. Equals the timeout of a recovery's Step
 /// Functions execution.
@@ -17,10 +24,7 @@ impl EtcdClusterState<'_> {
     /// outage. Only metrics and the readiness check use this. For everything else, a restore stays
     /// [unfinished](Self::is_being_restored) however old it is.
     pub(crate) fn is_exempt_from_monitoring(&self, now: Timestamp) -> bool {
-        // Ignore future start times, which only a forged tag can have.
-        let is_recent =
-            |start| (-MAX_CLOCK_SKEW..MAX_EXEMPTION).contains(&now.duration_since(start));
-        self.restore_start_times().into_iter().any(is_recent)
+        has_recent_start(&self.restore_start_times(), now)
     }
 
     /// Returns advice on finishing or undoing each unfinished operation that is now too old to
@@ -56,21 +60,60 @@ impl EtcdClusterState<'_> {
     }
 
     fn restore_start_times(&self) -> Vec<Timestamp> {
-        let volumes = self.health.signals.volumes;
-        let mut starts = Vec::new();
-        if let Some(recovery) = &self.recovery {
-            starts.push(recovery.started_at);
-        }
-        for volume in volumes {
-            if let Some((member, _)) = volume.target_member()
-                && member.etcd_cluster == self.etcd_cluster
-            {
-                starts.push(volume.created);
-            }
-        }
-        for restore in finished_restores(&self.etcd_cluster, volumes) {
-            starts.extend(restore.undo_started_at(volumes).map(Slot::time));
-        }
-        starts
+        restore_start_times(
+            &self.etcd_cluster,
+            self.recovery.as_ref(),
+            self.health.signals.volumes,
+        )
     }
+}
+
+/// Returns the kops clusters whose nodes may be stopped for a recent restore of any etcd cluster.
+pub(crate) fn clusters_stopped_for_restore(
+    listing: &Ec2Listing,
+    now: Timestamp,
+) -> BTreeSet<Cluster> {
+    let recoveries = unfinished_recoveries(&listing.snapshots.recoveries, &listing.volumes);
+    let restores = restores_in_progress(&listing.volumes);
+    let mut etcd_clusters: BTreeSet<&EtcdClusterId> = restores
+        .iter()
+        .map(|restore| &restore.etcd_cluster)
+        .collect();
+    etcd_clusters.extend(listing.snapshots.etcd_clusters());
+    etcd_clusters
+        .into_iter()
+        .filter(|id| {
+            has_recent_start(
+                &restore_start_times(id, recoveries.get(*id), &listing.volumes),
+                now,
+            )
+        })
+        .map(|id| id.cluster.clone())
+        .collect()
+}
+
+fn has_recent_start(starts: &[Timestamp], now: Timestamp) -> bool {
+    // Ignore future start times, which only a forged tag can have.
+    starts
+        .iter()
+        .any(|start| (-MAX_CLOCK_SKEW..MAX_EXEMPTION).contains(&now.duration_since(*start)))
+}
+
+fn restore_start_times(
+    etcd_cluster: &EtcdClusterId,
+    recovery: Option<&UnfinishedRecovery>,
+    volumes: &[Volume],
+) -> Vec<Timestamp> {
+    let mut starts = Vec::from_iter(recovery.map(|recovery| recovery.started_at));
+    for volume in volumes {
+        if let Some((member, _)) = volume.target_member()
+            && member.etcd_cluster == *etcd_cluster
+        {
+            starts.push(volume.created);
+        }
+    }
+    for restore in finished_restores(etcd_cluster, volumes) {
+        starts.extend(restore.undo_started_at(volumes).map(Slot::time));
+    }
+    starts
 }

@@ -71,6 +71,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         outcome: ListOutcome::Listed,
         recovery_points,
         etcd_clusters: Vec::new(),
+        suggestion: None,
         warnings,
     }
 }

@@ -22,7 +22,7 @@ mod shrinking;
 
 // The state of each etcd cluster.
 pub(crate) mod account;
-mod exemption;
+pub(crate) mod exemption;
 pub(crate) mod slot_snapshots;
 pub(crate) mod state;
 

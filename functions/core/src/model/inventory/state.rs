@@ -17,6 +17,7 @@ use super::slot_snapshots::SlotSnapshots;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 use crate::model::members::data::latest_point_with_data;
+use crate::model::members::diagnosis::Lifecycle;
 use crate::model::members::lost::MemberLoss;
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::advice::{accept_deletion, accept_members};
@@ -268,6 +269,16 @@ impl<'a> EtcdClusterState<'a> {
     /// Returns whether this etcd cluster has an unfinished restore or recovery.
     pub(crate) fn is_being_restored(&self) -> bool {
         !self.restores.is_empty() || self.recovery.is_some()
+    }
+
+    pub(crate) fn lifecycle(&self) -> Lifecycle {
+        if self.is_being_restored() {
+            Lifecycle::Restoring
+        } else if self.is_deleted() {
+            Lifecycle::Deleted
+        } else {
+            Lifecycle::Running
+        }
     }
 
     /// Returns the slot of the latest point that is a valid backup.

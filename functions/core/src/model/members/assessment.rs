@@ -33,7 +33,7 @@ use crate::model::snapshot::ManagedSnapshot;
 enum MemberCondition {
     /// The member is presumed to count toward quorum, though its volume or database may be full.
     Working(Option<HealthFault>),
-    /// The member is not running, but can return with its data.
+    /// The member is not running or has diverged, but etcd can start from its volume.
     Stopped(HealthFault),
     /// etcd could not restart from the member's volume, though it may still be running.
     CannotStart(HealthFault),
@@ -49,6 +49,9 @@ impl MemberCondition {
         };
         if fault.is_damaged() {
             return Self::CannotStart(fault);
+        }
+        if fault.has_diverged() {
+            return Self::Stopped(fault);
         }
         match fault.kind() {
             TroubleKind::Full | TroubleKind::DatabaseFull => Self::Working(Some(fault)),
@@ -245,6 +248,19 @@ impl<'a> MembershipHealth<'a> {
                 self.signals
                     .detect_absence(&self.etcd_cluster.cluster, member, volume)
             })
+            .collect()
+    }
+
+    /// Names the kinds of evidence that were not available.
+    pub(crate) fn missing_evidence(&self) -> Vec<&'static str> {
+        let kinds = [
+            ("Auto Scaling groups", self.signals.groups.is_none()),
+            ("status checks", self.signals.status_checks.is_none()),
+            ("fresh snapshots", self.seen_writing.is_none()),
+        ];
+        kinds
+            .into_iter()
+            .filter_map(|(name, is_missing)| is_missing.then_some(name))
             .collect()
     }
 

@@ -247,7 +247,9 @@ impl HealthFault {
             FaultCause::Detached => TroubleKind::Detached,
             FaultCause::Unhealthy(MemberSymptom::DatabaseFull) => TroubleKind::DatabaseFull,
             FaultCause::Unhealthy(MemberSymptom::Unstartable { .. }) => TroubleKind::Unstartable,
-            FaultCause::Unhealthy(MemberSymptom::Damaged { .. }) => TroubleKind::Damaged,
+            FaultCause::Unhealthy(
+                MemberSymptom::Damaged { .. } | MemberSymptom::Diverged { .. },
+            ) => TroubleKind::Damaged,
             FaultCause::Unhealthy(MemberSymptom::Stalled { .. }) => TroubleKind::Stalled,
         }
     }
@@ -261,7 +263,11 @@ impl HealthFault {
             self.symptom,
             Some(Damaged { .. } | Stalled { .. } | Unstartable { .. })
         );
-        is_broken || self.kind() == TroubleKind::Impaired
+        is_broken || self.has_diverged() || self.kind() == TroubleKind::Impaired
+    }
+
+    pub(super) fn has_diverged(&self) -> bool {
+        matches!(self.symptom, Some(MemberSymptom::Diverged { .. }))
     }
 
     pub(crate) fn is_damaged(&self) -> bool {

@@ -17,11 +17,13 @@ pub(crate) mod replacement;
 mod assessment;
 
 // Remedies chosen by the assessment.
+pub(crate) mod diagnosis;
 mod finding;
 mod offer;
 mod outage;
 mod shared_nodes;
 mod steps;
+pub(crate) mod untagged;
 
 pub(crate) use assessment::{MembershipHealth, QuorumState};
 pub use fault::HealthFault;

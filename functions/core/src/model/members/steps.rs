@@ -141,6 +141,10 @@ impl MembershipHealth<'_> {
                 "{EARLY_SNAPSHOT_NOTE}. Do not repair the files: the WAL on that volume may no longer \
                  match the other members'"
             )
+        } else if faults.iter().any(|fault| fault.has_diverged()) {
+            "A diverged member passes the health check. The fault persists if `endpoint status` \
+             shows it with the others' Raft index, but a different revision"
+                .to_owned()
         } else {
             "Fix the cause if you can".to_owned()
         };

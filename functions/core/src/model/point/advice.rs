@@ -12,12 +12,10 @@ use crate::model::raft::ConsistentSubset;
 use crate::model::raft::startup::{MemberContradiction, VoterShortfall};
 
 /// Returns the options for a point whose members are inconsistent, to append to a message.
-/// `replace` is whether the operator allows live volumes to be retired.
 pub(crate) fn contradiction_remedies(
     etcd_cluster: &EtcdClusterId,
     slot: Slot,
     contradiction: &MemberContradiction,
-    replace: bool,
 ) -> Text {
     let ConsistentSubset { best, quorum } = &contradiction.consistent;
     let plan = |members: &[Member]| Event {
@@ -29,9 +27,6 @@ pub(crate) fn contradiction_remedies(
     if !quorum.is_empty() {
         let mut event = plan(quorum);
         event.others = Some("empty".to_owned());
-        if replace {
-            event.replace = Some(true);
-        }
         options.push(text![
             "Or, to restore the members that agree and replace the others afterwards, ",
             Remedy::send(event),
@@ -66,8 +61,8 @@ pub(crate) fn voters_missing_warning(
     etcd_cluster.warning(WarningType::VotersMissing, message)
 }
 
-/// Returns advice on restoring a point that `verify` cannot read. See [`contradiction_remedies`]
-/// for `replace`.
+/// Returns advice on restoring a point that `verify` cannot read. `replace` is whether the event
+/// may retire live volumes.
 pub(crate) fn unsupported_point_advice(
     etcd_cluster: &EtcdClusterId,
     slot: Slot,

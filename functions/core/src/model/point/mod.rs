@@ -3,6 +3,7 @@
 
 pub(crate) mod advice;
 pub mod by_time;
+pub(crate) mod candidate;
 pub mod deletion;
 pub mod failed_backup;
 pub mod fresh;

@@ -132,7 +132,7 @@ impl<'a> PointFindings<'a> {
 
 /// Returns whether a member's cluster ID has changed or its position has regressed. Unknown values
 /// are not compared.
-fn is_data_replaced(old: &RaftPosition, new: &RaftPosition) -> bool {
+pub(super) fn is_data_replaced(old: &RaftPosition, new: &RaftPosition) -> bool {
     if let (Some(old_id), Some(new_id)) = (old.cluster, new.cluster)
         && old_id != new_id
     {

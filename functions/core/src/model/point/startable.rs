@@ -23,6 +23,20 @@ pub(crate) fn startup_blocker(point: &RecoveryPoint) -> Option<Text> {
     }
 }
 
+/// Returns why the point cannot be restored as a whole. `None` if it can, or if that is not known.
+pub(crate) fn known_flaw(point: &RecoveryPoint) -> Option<Text> {
+    if point.has_outdated_verdict() {
+        return None;
+    }
+    if let Some(reason) = point.unusable_reason() {
+        return Some(reason.to_string().into());
+    }
+    if matches!(point.assess_startup(), StartupAssessment::Unknown { .. }) {
+        return None;
+    }
+    startup_blocker(point)
+}
+
 /// Returns whether verification is all that the point needs to determine its start order.
 pub(crate) fn needs_only_verification(point: &RecoveryPoint) -> bool {
     if point.has_outdated_verdict() {

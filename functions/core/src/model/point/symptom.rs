@@ -5,10 +5,12 @@ use std::fmt;
 use jiff::SignedDuration;
 
 use super::recovery_point::RecoveryPoint;
+use super::replaced_data::is_data_replaced;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::verdict::Verdict;
+use crate::model::raft::{has_diverged, quorum};
 use crate::model::snapshot::ManagedSnapshot;
 
 /// The maximum time between two members' snapshots for their logs to be compared. With a larger
@@ -48,6 +50,11 @@ pub enum MemberSymptom {
         /// The recovery point that shows the damage.
         point: Slot,
     },
+    /// The member's database has a revision that contradicts a quorum's (etcd-io/etcd#13766).
+    Diverged {
+        /// The recovery point that shows the contradiction.
+        point: Slot,
+    },
     /// The member's log did not grow while another member's did (etcd-manager#263).
     Stalled {
         /// An earlier inspected point with the same log position.
@@ -73,6 +80,11 @@ impl fmt::Display for MemberSymptom {
                     "its volume is damaged, according to its snapshot from {point}"
                 )
             }
+            Self::Diverged { point } => write!(
+                f,
+                "its database has diverged from the other members', according to recovery point \
+                 {point}"
+            ),
             Self::Stalled { from, to } => write!(
                 f,
                 "its log did not advance from {from} to {to}, while the other members' logs did"
@@ -120,8 +132,13 @@ pub(crate) fn detect_symptom(
     }
     // Search all earlier points, so that the member is still reported as stalled after the other
     // members lose quorum and their logs stop growing too.
-    if let Some(stalled) = earlier.find_map(|earlier| detect_stall(earlier, later)) {
-        return Some(stalled);
+    let stalled = earlier
+        .clone()
+        .find_map(|earlier| detect_stall(earlier, later));
+    if let Some(symptom) = stalled.or_else(|| detect_divergence(later))
+        && !has_outlived_peers(std::iter::once(later).chain(earlier))
+    {
+        return Some(symptom);
     }
 
     // Check the NOSPACE alarm last, because a stalled member still shows the alarm after the other
@@ -228,6 +245,45 @@ pub(crate) fn log_progress(
 fn has_same_log(earlier: MemberSample<'_>, later: MemberSample<'_>) -> Option<bool> {
     let (earlier, later) = (earlier.snapshot.position()?, later.snapshot.position()?);
     Some(earlier.cluster == later.cluster && earlier.last == later.last)
+}
+
+fn detect_divergence(sample: MemberSample<'_>) -> Option<MemberSymptom> {
+    let snapshots = sample.point.selected_snapshots().into_values();
+    let positions: Vec<_> = snapshots.filter_map(ManagedSnapshot::position).collect();
+    has_diverged(&sample.snapshot.position()?, &positions).then_some(MemberSymptom::Diverged {
+        point: sample.point.slot,
+    })
+}
+
+/// Returns whether a quorum's data was replaced while this member kept its own, and no operator has
+/// accepted that. The member may then hold the only copy, so its peers prove nothing against it.
+fn has_outlived_peers<'a>(newest_first: impl Iterator<Item = MemberSample<'a>>) -> bool {
+    let is_replaced = |old: &ManagedSnapshot, new: &ManagedSnapshot| {
+        let positions = old.position().zip(new.position());
+        old.member_ref == new.member_ref
+            && positions.is_some_and(|(old, new)| is_data_replaced(&old, &new))
+    };
+    let samples: Vec<_> = newest_first.collect();
+    for (later, earlier) in samples.iter().zip(samples.iter().skip(1)) {
+        if later.snapshot.data_accepted || is_replaced(earlier.snapshot, later.snapshot) {
+            return false;
+        }
+        let replaced = later
+            .point
+            .selected_snapshots()
+            .into_values()
+            .filter(|new| {
+                earlier
+                    .point
+                    .snapshots
+                    .iter()
+                    .any(|old| is_replaced(old, new))
+            });
+        if replaced.count() >= quorum(later.point.expected_members().len()) {
+            return true;
+        }
+    }
+    false
 }
 
 fn detect_stall(earlier: MemberSample<'_>, later: MemberSample<'_>) -> Option<MemberSymptom> {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::position::{RaftPosition, Voters};
+use super::start_order::quorum;
 use crate::model::ec2::ids::Member;
 
 /// Returns one message per contradiction between the members. Unknown values are not compared.
@@ -167,6 +168,32 @@ pub(super) fn can_share_history(first: &RaftPosition, second: &RaftPosition) -> 
     let behind = first.min(second);
     let ahead = first.max(second);
     behind.can_advance_to(ahead)
+}
+
+/// Returns whether a member's revision contradicts a quorum of the same etcd cluster. `point` holds
+/// all known positions in its recovery point.
+pub(crate) fn has_diverged(member: &RaftPosition, point: &[RaftPosition]) -> bool {
+    let (Some(_), Some(voters)) = (member.cluster, member.voters) else {
+        return false;
+    };
+    let outvoting: Vec<&RaftPosition> = point
+        .iter()
+        .filter(|peer| peer.cluster == member.cluster && peer.voters == member.voters)
+        .filter(|peer| check_self_consistency(peer).is_none() && !can_share_history(member, peer))
+        .collect();
+    let peers_agree = outvoting
+        .iter()
+        .all(|peer| outvoting.iter().all(|other| can_share_history(peer, other)));
+    // protokube gives an empty etcd the same IDs as before. A member with more revisions may be its
+    // only survivor, unless its log is within a peer's current term.
+    let is_comparable = outvoting.iter().any(|peer| {
+        member.revision <= peer.revision
+            || (member.last.term == peer.last.term && member.last <= peer.last)
+    });
+    outvoting.len() >= quorum(voters.count)
+        && peers_agree
+        && is_comparable
+        && check_self_consistency(member).is_none()
 }
 
 /// A database's applied index and revision, ordered by index first.

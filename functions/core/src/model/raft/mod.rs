@@ -19,7 +19,7 @@ mod tests;
 pub mod verdict;
 
 pub use consistent_subset::ConsistentSubset;
-pub(crate) use contradictions::can_start_alone;
+pub(crate) use contradictions::{can_start_alone, has_diverged};
 pub use position::{InvalidPosition, LogEnd, RaftPosition, Voters};
 pub(crate) use ranking::MemberRank;
 pub use start_order::{StartOrder, StartOrderResult, plan_start_order, quorum};

@@ -3,6 +3,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -279,16 +280,31 @@ impl PointCatalog<'_> {
                 && is_within_time_limit(point, at)
                 && !is_survivor_point(point)
         };
-        let newer = match self.all.iter().filter(is_newer).count() {
-            0 => return Ok(None),
-            1 => "1 newer recovery point".to_owned(),
-            several => format!("{several} newer recovery points"),
-        };
+        let (pending, unusable): (Vec<_>, Vec<_>) = self
+            .all
+            .iter()
+            .filter(is_newer)
+            .partition(|point| point.state() == PointState::Pending);
         let name = self.name();
-        let message = text![
-            "{name} has {newer} from which not every member can start: snapshots are incomplete, \
-             damaged or blank, or voting members are missing"
-        ];
+        let mut sentences = Vec::new();
+        if let Some(point) = pending.first() {
+            let slot = point.slot;
+            sentences.push(text![
+                "{name} has a newer recovery point, {slot}, which is still pending. To use it, \
+                 wait until EBS has copied it"
+            ]);
+        }
+        if !unusable.is_empty() {
+            let newer = count(unusable.len(), "newer recovery point");
+            sentences.push(text![
+                "{name} has {newer} from which not every member can start: snapshots are \
+                 incomplete, damaged or blank, or voting members are missing"
+            ]);
+        }
+        if sentences.is_empty() {
+            return Ok(None);
+        }
+        let message = Text::join(sentences, ". ");
         let advice = self
             .intact_quorum_advice(Some(selected.slot), at)?
             .or_else(|| self.unsupported_point_advice(Some(selected.slot), at));

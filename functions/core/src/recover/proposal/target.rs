@@ -5,6 +5,7 @@ use super::proposer::Proposer;
 use super::request::RecoveryRequest;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::data::is_blank;
+use crate::model::members::diagnosis::Treatment;
 use crate::model::members::{MembershipHealth, QuorumState};
 use crate::recover::points::PointCatalog;
 
@@ -47,12 +48,7 @@ impl<'a> RecoveryTarget<'a> {
     /// request allows a survivor rebuild and a survivor exists. Otherwise the recovery would roll
     /// them back, which requires `--replace`.
     pub(super) fn is_lost(&self, request: &RecoveryRequest) -> bool {
-        match self.members.quorum() {
-            QuorumState::Lost => true,
-            QuorumState::Damaged => {
-                request.wants_newest_data() && !self.members.survivors().is_empty()
-            }
-            QuorumState::Down | QuorumState::Available => false,
-        }
+        let can_rebuild = self.members.treatment() == Some(Treatment::Rebuild);
+        self.members.quorum() == QuorumState::Lost || (can_rebuild && request.wants_newest_data())
     }
 }

@@ -9,7 +9,8 @@ use etcd_backup_contract::text;
 use super::outcome::ProposalError;
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
-use crate::model::members::{MembershipHealth, SharedNodes};
+use crate::model::members::MembershipHealth;
+use crate::model::members::diagnosis::{Lifecycle, diagnose};
 use crate::recover::observed::ObservedCluster;
 use crate::recover::stores::control_file_refusals;
 
@@ -49,12 +50,16 @@ pub(super) fn refuse_if_unhealthy(
 /// Returns the repair steps for an etcd cluster, or `None` if all members are working.
 pub(super) fn remedy(observed: &ObservedCluster, members: &MembershipHealth<'_>) -> Option<Text> {
     let etcd_cluster = &members.etcd_cluster;
-    let need = members.need()?;
-    let all = observed.assess_live_clusters();
-    let nodes = SharedNodes::new(members, &all);
-    let mut steps = nodes.steps();
+    let live = observed.assess_live_clusters();
+    let others = live
+        .iter()
+        .filter(|other| other.etcd_cluster != *etcd_cluster);
+    let all = std::iter::once(members).chain(others);
+    let diagnosis = diagnose(all.map(|health| (health, Lifecycle::Running))).swap_remove(0);
+    let need = diagnosis.need?;
+    let mut steps = diagnosis.standalone_steps();
     if control_file_refusals(observed, &observed.live_etcd_clusters()).is_empty() {
-        steps = nodes.with_replacement_offer(steps);
+        steps = diagnosis.nodes.with_replacement_offer(steps);
     }
     let steps = Text::from_steps(steps);
     if need == Need::Rejoin

@@ -18,11 +18,7 @@ pub(super) fn worker_replacement_steps(
     observed: &ObservedCluster,
     record: &RecoveryRecord,
 ) -> Vec<Step> {
-    let rolling_update = commands::kops(
-        "rolling-update",
-        &record.cluster,
-        &["--instance-group-roles", "node", "--force", "--yes"],
-    );
+    let rolling_update = commands::replace_workers(&record.cluster);
     let Some(known_until) = restored_data_time(record) else {
         return Vec::from_iter(stale_survivors_step(record, rolling_update));
     };

@@ -1,19 +1,17 @@
 //! The shared inputs for planning a restore's members.
 
-use std::collections::BTreeSet;
-
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::restore::ResolvedRequest;
+use etcd_backup_contract::status::Need;
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::volume::Volume;
-use crate::model::inventory::account::volume_etcd_cluster;
+use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
-use crate::model::members::{HealthSignals, MembershipHealth, SharedNodes};
-use crate::model::restores::in_progress::restores_in_progress;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::Snapshot;
-use crate::model::volume_plan::point::RecoveryPoints;
 use crate::model::volume_plan::source::RestoreSources;
+use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::RestoreRequest;
 
@@ -24,92 +22,63 @@ pub(super) struct RestoreContext<'a> {
     pub volumes: &'a [Volume],
     pub snapshots: &'a [Snapshot],
     pub observed: &'a RestoreObservation,
-    /// The members' current health. `None` where health does not matter: for an inspection, or once
-    /// any restore of this etcd cluster has started.
-    pub members: Option<MembershipHealth<'a>>,
+    /// The operator's request, from which suggested events are derived.
+    pub resolved: ResolvedRequest,
+    /// The etcd cluster's recovery points, newest first.
+    pub points: &'a [RecoveryPoint],
+    /// `None` where health does not matter: for an inspection, or once any restore of this etcd
+    /// cluster has started.
+    pub diagnosis: Option<EtcdClusterDiagnosis<'a>>,
     /// The cluster's other etcd clusters.
-    others: Vec<MembershipHealth<'a>>,
+    pub others: Vec<EtcdClusterDiagnosis<'a>>,
     pub now: Timestamp,
 }
 
 impl<'a> RestoreContext<'a> {
     pub(super) fn new(
         observed: &'a RestoreObservation,
+        evidence: &'a ClusterEvidence<'a>,
         request: &'a RestoreRequest,
+        resolved: ResolvedRequest,
         sources: &'a RestoreSources<'a>,
         now: Timestamp,
     ) -> Self {
+        let (diagnosis, others) = evidence.diagnose();
+        let has_started = request.apply.is_some() || evidence.own.lifecycle == Lifecycle::Restoring;
         Self {
             request,
             sources,
             volumes: &observed.volumes,
             snapshots: &observed.snapshots,
             observed,
-            members: assess_members(observed, request, sources),
-            others: assess_other_clusters(observed, &sources.etcd_cluster),
+            resolved,
+            points: &evidence.own.points,
+            diagnosis: (request.cut_over && !has_started).then_some(diagnosis),
+            others,
             now,
         }
     }
 
-    pub(super) fn shared_nodes(&self) -> Option<SharedNodes<'_>> {
-        Some(SharedNodes::new(self.members.as_ref()?, &self.others))
+    /// Returns the steps that would repair the etcd cluster without a restore, if any.
+    pub(super) fn repair_steps(&self) -> Vec<Text> {
+        let Some(diagnosis) = &self.diagnosis else {
+            return Vec::new();
+        };
+        let is_stopped_for_rollback =
+            self.request.replace && diagnosis.need == Some(Need::Attach) && self.lost().is_none();
+        if diagnosis.treatment != Some(Treatment::Repair) || is_stopped_for_rollback {
+            return Vec::new();
+        }
+        diagnosis.standalone_steps()
     }
 
-    /// Returns the steps that replace the lost members. Empty unless the remaining members have
-    /// quorum.
-    pub(super) fn replacement_steps(&self) -> Vec<Text> {
-        match (self.shared_nodes(), self.lost()) {
-            (Some(nodes), Some(lost)) => nodes.steps_for(lost.repair(&self.sources.etcd_cluster)),
-            _ => Vec::new(),
-        }
+    pub(super) fn is_lost(&self) -> bool {
+        self.diagnosis
+            .as_ref()
+            .is_some_and(EtcdClusterDiagnosis::is_lost)
     }
 
     pub(super) fn lost(&self) -> Option<MemberLoss> {
-        self.members.as_ref()?.member_loss()
+        self.diagnosis.as_ref()?.health.member_loss()
     }
-}
-
-fn assess_members<'a>(
-    observed: &'a RestoreObservation,
-    request: &RestoreRequest,
-    sources: &RestoreSources<'_>,
-) -> Option<MembershipHealth<'a>> {
-    let volumes = &observed.volumes;
-    let etcd_cluster = &sources.etcd_cluster;
-    let has_started = request.apply.is_some()
-        || restores_in_progress(volumes)
-            .iter()
-            .any(|restore| restore.etcd_cluster == *etcd_cluster);
-    if !request.cut_over || has_started {
-        return None;
-    }
-    Some(assess_cluster(observed, etcd_cluster))
-}
-
-fn assess_other_clusters<'a>(
-    observed: &'a RestoreObservation,
-    own: &EtcdClusterId,
-) -> Vec<MembershipHealth<'a>> {
-    let others: BTreeSet<EtcdClusterId> = observed
-        .volumes
-        .iter()
-        .filter_map(volume_etcd_cluster)
-        .filter(|other| other.cluster == own.cluster && other != own)
-        .collect();
-    others
-        .iter()
-        .map(|other| assess_cluster(observed, other))
-        .collect()
-}
-
-fn assess_cluster<'a>(
-    observed: &'a RestoreObservation,
-    etcd_cluster: &EtcdClusterId,
-) -> MembershipHealth<'a> {
-    let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
-    MembershipHealth::assess(
-        etcd_cluster,
-        HealthSignals::from_volumes(&observed.volumes),
-        &points.newest_first,
-    )
 }

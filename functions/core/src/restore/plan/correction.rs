@@ -40,7 +40,7 @@ pub(super) fn corrected_plan(plan: &RestorePlan, context: &RestoreContext<'_>) -
     }
     let mut correction = Correction {
         context,
-        event: plan.apply.to_plan(),
+        event: context.resolved.plan(),
         explanations: Vec::new(),
         resolved: vec![RefusalKind::VolumeAttached],
     };
@@ -100,9 +100,27 @@ impl Correction<'_> {
         ]);
         self.resolved.push(RefusalKind::MemberRollback);
         if let Some(managed) = sources.members.first()?.snapshot.to_managed() {
-            self.clear_selection();
-            self.event.recovery_point = Some(managed.slot.to_string());
-            return Some(());
+            if request
+                .zone
+                .as_ref()
+                .is_none_or(|zone| *zone == managed.volume.zone)
+            {
+                self.event = self.context.resolved.plan_point(&managed.slot.to_string());
+                self.event.zone = None;
+                return Some(());
+            }
+            // Only `snapshots` can move one of several members.
+            let point = self
+                .context
+                .points
+                .iter()
+                .find(|point| point.slot == managed.slot)?;
+            let selected = point.selected_snapshots().into_iter();
+            return self.name_snapshots(
+                &selected
+                    .map(|(member, snapshot)| (member, &snapshot.id))
+                    .collect(),
+            );
         }
         let classified: ClassifiedSnapshots = snapshots.iter().collect();
         let backup = same_backup(&classified, id);
@@ -138,7 +156,7 @@ impl Correction<'_> {
                     guess_zone(observed, &sources.member_ref(member), original)?
                 }
             };
-            if found.as_ref() != Some(&zone) {
+            if found.as_ref() != Some(&zone) || known != Some(&zone) {
                 zones.insert(member, zone);
             }
         }

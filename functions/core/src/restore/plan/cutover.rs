@@ -1,12 +1,13 @@
 //! Refusals and warnings about the cutover. None apply to inspection volumes, which no member uses.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
 
 use super::context::RestoreContext;
-use crate::model::ec2::commands;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::kops::discovery::claiming_volumes;
@@ -76,7 +77,6 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
     if !request.cut_over {
         return warnings;
     }
-    warnings.extend(survivor_data_warning(context));
     warnings.extend(omitted_members_warning(volumes, sources));
     if let Some(changed) = ChangedMembers::find(volumes, &request.id, sources) {
         warnings.push(changed.warning());
@@ -92,7 +92,7 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
                 .warning(WarningType::RefusalOverridden, message),
         );
     }
-    warnings.extend(blank_volume_warnings(context));
+    warnings.extend(blank_volume_warning(context));
     warnings.extend(volume_difference_warnings(sources, overrides));
     warnings.extend(changed_settings_warnings(
         &sources.etcd_cluster,
@@ -106,50 +106,38 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
     warnings
 }
 
-/// Returns a warning if some members still have their data although quorum is lost, since that data
-/// is probably newer than any snapshot.
-fn survivor_data_warning(context: &RestoreContext<'_>) -> Option<Warning> {
-    let members = context.members.as_ref()?;
-    let etcd_cluster = &context.sources.etcd_cluster;
-    let survivors = members.survivors();
-    if !members.needs_recovery() || survivors.is_empty() {
-        return None;
-    }
-    let survivors = join(&survivors);
-    let message = text![
-        "the surviving data of {etcd_cluster} (member {survivors}) is probably newer than any \
-         snapshot, but this restore does not use it. A recovery rebuilds etcd 3 from that data if \
-         it is intact, and otherwise saves it in a snapshot. To recover, ",
-        commands::recover(&etcd_cluster.cluster)
-    ];
-    Some(etcd_cluster.warning(WarningType::WritesLost, message))
-}
-
-/// Returns warnings about members to be restored whose current volume was created blank after their
+/// Returns a warning about members to be restored whose current volume was created blank after their
 /// snapshot was taken.
-fn blank_volume_warnings(context: &RestoreContext<'_>) -> Vec<Warning> {
+fn blank_volume_warning(context: &RestoreContext<'_>) -> Option<Warning> {
     // No warning is needed if the etcd cluster still has quorum, because a member that was given a
     // blank volume has then rejoined the others.
     if context.lost().as_ref().is_some_and(MemberLoss::has_quorum) {
-        return Vec::new();
+        return None;
     }
-    let mut blank = SharedWarnings::new();
+    let mut blank = BTreeSet::new();
     for source in &context.sources.members {
         let member_ref = context.sources.member_ref(source.member());
         for volume in claiming_volumes(context.volumes, &member_ref) {
             if is_blank(volume, source.snapshot.started) {
-                blank.add((), &member_ref.member, &volume.id);
+                blank.insert((source.member(), &volume.id));
             }
         }
     }
-    let etcd_cluster = &context.sources.etcd_cluster;
-    blank.into_warnings(etcd_cluster, WarningType::VolumeReplaced, |(), volumes| {
-        let was = volumes.pluralize("was", "were");
-        text![
-            "{volumes} {was} created blank after the backup, which kops does when a volume is \
-             missing. Starting etcd on a blank volume creates a new etcd cluster. Stop all \
-             members of that cluster before a restored member starts"
-        ]
+    let (first, _) = blank.first()?;
+    let only_member = (blank.len() == 1).then(|| first.to_string());
+    let was = if only_member.is_some() { "was" } else { "were" };
+    let volumes = join(blank.iter().map(|(_, volume)| volume));
+    let message = text![
+        "{volumes} {was} created blank after the backup, which kops does when a volume is \
+         missing. Starting etcd on a blank volume creates a new etcd cluster. Stop all members of \
+         that cluster before a restored member starts"
+    ];
+    Some(Warning {
+        member: only_member,
+        ..context
+            .sources
+            .etcd_cluster
+            .warning(WarningType::VolumeReplaced, message)
     })
 }
 

@@ -8,7 +8,6 @@ use super::context::RestoreContext;
 use super::progress::{DetectedProgress, detect_progress, is_newer_than_plan};
 use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
-use crate::model::members::MembershipHealth;
 use crate::model::restore_tags::retirement::is_retired_for;
 use crate::model::volume_plan::blockers;
 use crate::model::volume_plan::member_plan::{
@@ -232,10 +231,6 @@ fn member_claimed_refusal(
     member_ref: &MemberRef,
     volume: &Volume,
 ) -> Refusal {
-    let has_lost_quorum = context
-        .members
-        .as_ref()
-        .is_some_and(MembershipHealth::needs_recovery);
     let replace = text![
         Remedy::PlanAgain(enabled_flag(field!(restore.replace))),
         ", which retires this volume"
@@ -249,7 +244,7 @@ fn member_claimed_refusal(
             ", and ",
             Remedy::plan_again(),
         ]
-    } else if has_lost_quorum {
+    } else if context.is_lost() {
         text![
             "Too few members still have their data to form a quorum. To restore all members, ",
             replace

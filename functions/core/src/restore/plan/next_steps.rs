@@ -9,18 +9,18 @@ use crate::restore::steps::planned::PlannedStep;
 
 impl RestorePlan {
     /// Returns the operator's steps before and after the apply. They are omitted if the plan is
-    /// blocked by anything other than attached volumes. Advice to replace lost members instead of
+    /// blocked by anything other than attached volumes. Advice to repair the members instead of
     /// restoring always comes first.
     pub(crate) fn next_steps(&self) -> Steps {
         if !self.can_apply_once_detached() {
-            return self.replacement_steps.iter().map(Step::new).collect();
+            return self.repair_steps.iter().map(Step::new).collect();
         }
         let mut steps = Vec::new();
-        if !self.replacement_steps.is_empty() {
+        if !self.repair_steps.is_empty() {
             let step = Step::new("Follow the next steps only if you need to roll etcd back");
             steps.push(step.with_details(text![
                 "Otherwise: ",
-                Text::from_steps(self.replacement_steps.clone())
+                Text::from_steps(self.repair_steps.clone())
             ]));
         }
         let created = self.created_volumes();

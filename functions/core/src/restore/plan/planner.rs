@@ -16,11 +16,10 @@ use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
 use super::stages::{StagePlan, plan_stages};
 use super::suggestion::suggest;
-use super::{cutover, later_stage, zones};
+use super::{cutover, diagnosis, later_stage, zones};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
-use crate::model::members::MembershipHealth;
 use crate::model::settings::RestoreSettings;
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestorePlans};
 use crate::model::volume_plan::planned_volume::{VolumePurpose, VolumeTemplate};
@@ -30,6 +29,7 @@ use crate::model::volume_plan::stages::Stages;
 use crate::model::volume_plan::warnings::{
     custom_tag_warnings, discovery_warning, predict_discovery,
 };
+use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
 use crate::restore::selection::select::{select, survivor_data_warning, target_etcd_cluster};
@@ -50,11 +50,14 @@ pub fn plan(
     let sources = &selection.sources;
     let staging = plan_stages(request, &selection)?;
 
+    let resolved = request.resolve(&sources.etcd_cluster, selection.trusted_slot());
+    let evidence = ClusterEvidence::collect(observed, &sources.etcd_cluster);
+
     // Work on a copy of the request, because `resolve_size` may add a larger size for the new
     // volumes.
     let mut request = request.clone();
     let size_warning = resolve_size(&mut request, sources, &observed.volumes);
-    let context = RestoreContext::new(observed, &request, sources, now);
+    let context = RestoreContext::new(observed, &evidence, &request, resolved, sources, now);
     let template = volume_template(&context, observed, settings, &staging.stages);
 
     let mut refusals = Vec::new();
@@ -87,14 +90,15 @@ pub fn plan(
         warnings.extend(discovery_warning(&sources.etcd_cluster, &forecast));
     }
 
-    let others = OtherEtcdClusters::find(observed, sources);
+    let others =
+        OtherEtcdClusters::find(observed, &request, &selection, &evidence, &context.others);
     let steps = operator_steps(
         observed,
         &request,
         &selection,
         &plans,
         &staging.stages,
-        context.shared_nodes(),
+        context.diagnosis.as_ref().map(|diagnosis| &diagnosis.nodes),
         &others,
     );
     let mut plan = RestorePlan {
@@ -114,7 +118,8 @@ pub fn plan(
         stage: request.apply.as_ref().map_or(1, |apply| apply.stage),
         start_order: selection.start_order.clone(),
         lost: context.lost(),
-        replacement_steps: context.replacement_steps(),
+        diagnosis: diagnosis::describe(&context, &selection),
+        repair_steps: context.repair_steps(),
         refusals,
         warnings,
         forecast,
@@ -135,6 +140,7 @@ pub fn plan(
     let confirmed = confirmed_plan(&plan, observed);
     plan.apply = with_confirmed_plan(plan.apply, &confirmed);
     plan.next_stage = next_stage_event(&plan, &confirmed);
+    plan.carry_options(&context.resolved);
     plan.suggestion = suggest(&plan, &context, &selection, &others);
     Ok(plan)
 }
@@ -145,7 +151,7 @@ fn selection_warnings(
     observed: &RestoreObservation,
     selection: &RestoreSelection<'_>,
 ) -> Vec<Warning> {
-    let mut warnings = Vec::from_iter(context.members.as_ref().and_then(MembershipHealth::warning));
+    let mut warnings = diagnosis::warnings(context);
     warnings.extend_from_slice(&observed.warnings);
     warnings.extend_from_slice(&selection.warnings);
     warnings.extend(survivor_data_warning(
@@ -165,9 +171,12 @@ fn select_snapshots<'a>(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
-    select(request, observed, settings, now).map_err(|refusal| {
+    select(request, observed, settings, now).map_err(|mut refusal| {
         match target_etcd_cluster(request, observed, settings) {
             Ok(etcd_cluster) => {
+                refusal.message = request
+                    .resolve(&etcd_cluster, None)
+                    .carry_into(&refusal.message);
                 with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster)
             }
             Err(_) => refusal,

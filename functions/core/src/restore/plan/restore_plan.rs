@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::restore::{Acceptance, Event};
+use etcd_backup_contract::restore::{Acceptance, Event, ResolvedRequest};
 use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
 
@@ -52,9 +52,10 @@ pub struct RestorePlan {
     pub start_order: Option<StartupAssessment>,
     /// The members that have lost their data, which shows whether the restore is needed at all.
     pub lost: Option<MemberLoss>,
-    /// The steps to replace the lost members instead of restoring. Empty unless the remaining
-    /// members have quorum.
-    pub(crate) replacement_steps: Vec<Text>,
+    /// The etcd cluster's current state, as the plan reports it.
+    pub(crate) diagnosis: Option<String>,
+    /// The steps that would repair the etcd cluster without a restore, if any.
+    pub(crate) repair_steps: Vec<Text>,
     /// All refusals that block the restore.
     pub refusals: Vec<Refusal>,
     /// Whether the only refusal may be due to a failed lookup, so that a retry could succeed.
@@ -79,6 +80,15 @@ pub struct RestorePlan {
 }
 
 impl RestorePlan {
+    /// Adds the operator's options to the events that the refusals and warnings suggest.
+    pub(super) fn carry_options(&mut self, request: &ResolvedRequest) {
+        let refusals = self.refusals.iter_mut().map(|refusal| &mut refusal.message);
+        let warnings = self.warnings.iter_mut().map(|warning| &mut warning.message);
+        for message in refusals.chain(warnings) {
+            *message = request.carry_into(message);
+        }
+    }
+
     /// Returns the volumes created by earlier attempts.
     #[must_use]
     pub fn created_volumes(&self) -> NewVolumeIds {

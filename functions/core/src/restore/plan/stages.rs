@@ -58,7 +58,7 @@ impl StagePlan {
             Some(StartupAssessment::Ordered(order)) => self.stages = Stages(order.stages.clone()),
             Some(StartupAssessment::Inconsistent(contradiction)) => {
                 self.refusals
-                    .push(contradiction_refusal(contradiction, request, selection));
+                    .push(contradiction_refusal(contradiction, selection));
             }
             Some(StartupAssessment::NoMajority(no_majority)) => {
                 self.warning = Some(voters_missing_warning(etcd_cluster, *no_majority));
@@ -71,7 +71,7 @@ impl StagePlan {
                 needs_verification,
             }) => {
                 let point_to_verify = if *needs_verification {
-                    selection.slot
+                    selection.slot.or(selection.trusted_slot())
                 } else {
                     None
                 };
@@ -156,7 +156,6 @@ fn is_same_order(stages: &Stages, requested: &[BTreeSet<Member>]) -> bool {
 
 fn contradiction_refusal(
     contradiction: &MemberContradiction,
-    request: &RestoreRequest,
     selection: &RestoreSelection<'_>,
 ) -> Refusal {
     let mut message = text![
@@ -165,12 +164,7 @@ fn contradiction_refusal(
     ];
     if let Some(slot) = selection.slot {
         let etcd_cluster = &selection.sources.etcd_cluster;
-        message.push(contradiction_remedies(
-            etcd_cluster,
-            slot,
-            contradiction,
-            request.replace,
-        ));
+        message.push(contradiction_remedies(etcd_cluster, slot, contradiction));
     }
     Refusal::new(RefusalKind::SetContradicts, message)
 }

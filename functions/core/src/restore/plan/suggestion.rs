@@ -1,16 +1,18 @@
 //! Decides what the operator should do next, where that is not simply to follow the steps.
 //!
-//! Following suggestions always ends. Each one verifies a point, selects an earlier one, adds
-//! decisions to the event, or moves on to another etcd cluster.
+//! Following suggestions always ends. Each one pins or verifies a point, selects an earlier one,
+//! adds decisions to the event, or moves on to another etcd cluster.
 
-use etcd_backup_contract::advice::{Remedy, Request, Text, enabled_flag};
+use etcd_backup_contract::advice::{Remedy, Request, Text, enabled_flag, field_value};
 use etcd_backup_contract::error::RefusalKind;
-use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::earlier_data_advice;
-use etcd_backup_contract::{field, humanize, text};
+use etcd_backup_contract::{defaults, field, text};
 
 use super::context::RestoreContext;
 use super::correction::corrected_plan;
+use super::diagnosis::untagged_volumes;
+use super::other_point::{fall_back, later_quorum};
 use super::restore_plan::RestorePlan;
 use crate::model::point::advice::verify_event;
 use crate::restore::selection::selected::RestoreSelection;
@@ -38,9 +40,15 @@ pub(super) fn suggest(
             Remedy::send(plan.etcd_cluster.event(Mode::List))
         ]);
     }
-    repair_instead(plan, context)
+    lost_etcd_cluster_instead(context, others)
+        .or_else(|| retag_instead(context))
+        .or_else(|| repair_instead(plan, context))
         .or_else(|| earlier_data_advice(&plan.warnings))
-        .or_else(|| verify_first(plan, selection))
+        .or_else(|| later_quorum(context, selection))
+        .or_else(|| {
+            verify_first(plan, selection).map(|advice| context.resolved.carry_into(&advice))
+        })
+        .or_else(|| fall_back(plan, context, selection))
         .or_else(|| corrected_plan(plan, context))
 }
 
@@ -51,7 +59,12 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
     if plan.stage == 1
         && let Some(advice) = others.next_plan()
     {
-        return Some(advice);
+        let names = others.lost_names();
+        return Some(text![
+            "Do not start any node yet, because etcd {names} also lost quorum. Keep these steps for \
+             later. ",
+            advice
+        ]);
     }
     if plan.next_stage.is_some() {
         return None;
@@ -59,26 +72,53 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
     others.next_stage()
 }
 
-/// Advises against a rollback if a quorum still has the latest data.
-fn repair_instead(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Text> {
-    let health = context.members.as_ref()?;
-    let lost = &health.names() - &health.survivors();
-    if context.request.replace || lost.is_empty() || health.needs_recovery() {
+/// Leads to the etcd cluster that has lost quorum, if `main` has not and was only the default.
+fn lost_etcd_cluster_instead(
+    context: &RestoreContext<'_>,
+    others: &OtherEtcdClusters,
+) -> Option<Text> {
+    if !context.request.is_main_implied || context.is_lost() {
         return None;
     }
-    let names = humanize::members(&lost);
+    Some(text![
+        "main needs no restore. Only a deliberate rollback needs ",
+        field_value(field!(restore.etcd_cluster), defaults::ETCD_CLUSTER),
+        ". ",
+        others.next_plan()?
+    ])
+}
+
+/// Advises against a restore if a volume has only lost its tags.
+fn retag_instead(context: &RestoreContext<'_>) -> Option<Text> {
+    if context.request.replace || untagged_volumes(context).is_empty() {
+        return None;
+    }
+    Some(text![
+        "Put the tags back instead of restoring, with the command in the warning. Only a \
+         deliberate rollback needs ",
+        enabled_flag(field!(restore.replace))
+    ])
+}
+
+/// Advises against a rollback if a repair would keep the latest data.
+fn repair_instead(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Text> {
+    let diagnosis = context.diagnosis.as_ref()?;
+    if context.request.replace {
+        return None;
+    }
     let mut advice = text![
-        "Do not restore: the other members are enough for quorum, and have newer data than any \
-         snapshot. Replace {names} instead. Only a deliberate rollback needs ",
+        plan.repair_steps.first()?,
+        ". Only a deliberate rollback needs ",
         enabled_flag(field!(restore.replace))
     ];
-    if let Some(offer) = context.shared_nodes()?.replacement_offer() {
+    if diagnosis.wait.is_some() {
+        let list = Event {
+            etcd_cluster: None,
+            ..plan.etcd_cluster.event(Mode::List)
+        };
+        advice.push(text![". To see what comes first, ", Remedy::send(list)]);
+    } else if let Some(offer) = diagnosis.nodes.replacement_offer() {
         advice.push(text![". ", offer]);
-    } else if plan.replacement_steps.is_empty() {
-        advice.push(text![
-            ". For the replacement's steps, ",
-            Remedy::send(plan.etcd_cluster.event(Mode::List))
-        ]);
     }
     Some(advice)
 }
@@ -117,6 +157,10 @@ fn verify_only_member(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> O
     let source = selection.sources.members.first()?;
     // This is how the operator declines, if `verify` cannot read the snapshot.
     if plan.apply.allow_unordered == Some(true) {
+        return None;
+    }
+    // Ask for `replace` first, so that it is offered even if `verify` cannot read the snapshot.
+    if !plan.can_apply_once_detached() {
         return None;
     }
     if selection.sources.expected.len() > 1 || source.verification().is_some() {

@@ -44,6 +44,7 @@ pub(super) fn plan_request(
     }
     Ok(RestoreRequest {
         id,
+        is_main_implied: fields.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
         selector,
         zone: parse_zone(fields)?,
         replace: fields.should_replace(),
@@ -89,6 +90,7 @@ pub(super) fn apply_request(
     Ok(RestoreRequest {
         id,
         selector,
+        is_main_implied: false,
         zone: parse_zone(planned)?,
         replace: planned.should_replace(),
         cut_over: planned.should_cut_over(),

@@ -2,13 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
 
 use super::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector,
 };
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::slot::Slot;
 
 impl RestoreRequest {
+    /// Returns the request from which the suggested events are derived.
+    pub(crate) fn resolve(&self, id: &EtcdClusterId, point: Option<Slot>) -> ResolvedRequest {
+        ResolvedRequest::new(
+            self.plan_event(),
+            id.cluster.as_str(),
+            id.name.as_str(),
+            point.map(Slot::time),
+        )
+    }
+
     /// Returns the event that plans this request under a new ID.
     pub(crate) fn plan_event(&self) -> Event {
         let allowed = |risk| self.allows(risk).then_some(true);

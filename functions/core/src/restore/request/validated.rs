@@ -28,11 +28,17 @@ pub enum RestoreOperation {
 
 /// A validated request to plan or apply a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each comes from its own field of the event"
+)]
 pub struct RestoreRequest {
     /// The restore ID. Requests with the same ID refer to the same restore.
     pub id: RestoreId,
     /// The snapshots to restore.
     pub selector: SourceSelector,
+    /// Whether the event names no etcd cluster and no snapshot, so that `main` is only a default.
+    pub is_main_implied: bool,
     /// A zone other than the recorded one, for a single member.
     pub zone: Option<Zone>,
     /// Whether volumes that claim a member may be retired.
@@ -136,6 +142,17 @@ pub enum SourceSelector {
 }
 
 impl SourceSelector {
+    /// Returns the time after which `latest` must have no data.
+    pub(crate) fn time_limit(&self) -> Option<Timestamp> {
+        match self {
+            Self::Point {
+                point: RestorePointSelector::Latest { at, .. },
+                ..
+            } => *at,
+            _ => None,
+        }
+    }
+
     /// Returns the snapshots that are selected by ID.
     #[must_use]
     pub fn snapshot_ids(&self) -> Vec<&SnapshotId> {

@@ -34,6 +34,7 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
         add_details(step, plan, volumes);
     }
     result.next_steps = plan.next_steps();
+    result.diagnosis.clone_from(&plan.diagnosis);
     result.refusals.clone_from(&plan.refusals);
     result.suggestion.clone_from(&plan.suggestion);
     if plan.refusals.is_empty() {
@@ -282,6 +283,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         steps: Vec::new(),
         acceptance: None,
         refusals: Vec::new(),
+        diagnosis: None,
         suggestion: None,
         next_steps: Steps::default(),
         warnings: Vec::new(),

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{field_error, join};
 use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
 use jiff::SignedDuration;
 
@@ -120,6 +121,11 @@ fn select_within_points<'a>(
     for source in &members {
         let id = &source.snapshot.id;
         expected.extend(source.membership.members.iter().cloned());
+        warnings.extend(unused_volume_warning(
+            source,
+            &points.etcd_cluster,
+            observed,
+        ));
         if let Some(point) = points.containing(id) {
             expected.extend(point.expected_members().into_iter().cloned());
             trusted.extend(point.all_snapshots().find(|snapshot| snapshot.id == *id));
@@ -136,6 +142,23 @@ fn select_within_points<'a>(
         warnings: warnings.into_iter().collect(),
         ..RestoreSelection::new(points.with_history(sources, &trusted))
     }
+}
+
+/// Warns if the snapshot's volume is known, but the event left no gap for it to fill.
+fn unused_volume_warning(
+    source: &RestoreSource<'_>,
+    etcd_cluster: &EtcdClusterId,
+    observed: &RestoreObservation,
+) -> Option<Warning> {
+    if source.recorded.is_some() {
+        return None;
+    }
+    let volume = SourceVolume::find(source.snapshot, observed)?.recorded.id;
+    let message = format!(
+        "the new volume does not take the settings and tags of {volume}. To use them, name only \
+         the snapshot, without its member and zone"
+    );
+    Some(etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
 }
 
 /// Returns the members of a copied or foreign snapshot's etcd cluster, if its volumes each

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::FieldName;
-use etcd_backup_contract::{field, links, text};
+use etcd_backup_contract::{field, links, printable, text};
 
 use super::source_volume::{SourceVolume, source_volume_id};
 use crate::model::ec2::ids::{
@@ -27,6 +27,8 @@ pub(crate) struct NamedSnapshot<'a> {
     pub zone: Option<Zone>,
     recorded: Option<RecordedVolume>,
     volume_tags: Tags,
+    /// The `Name` of the snapshot's volume, if that belonged to a different member.
+    pub(super) other_owner: Option<String>,
 }
 
 /// Describes each snapshot that the request selects by ID.
@@ -112,6 +114,7 @@ impl<'a> NamedSnapshot<'a> {
                 .cloned(),
             recorded,
             volume_tags: saved_volume_tags(snapshot),
+            other_owner: None,
         };
         if !named.is_complete()
             && let Some(volume) = SourceVolume::find(snapshot, observed)
@@ -132,6 +135,10 @@ impl<'a> NamedSnapshot<'a> {
             || conflicts(known.etcd_cluster.as_ref(), found.etcd_cluster.as_ref())
             || conflicts(known.member(), found.member())
         {
+            self.other_owner = volume
+                .tags
+                .get(tags::NAME)
+                .map(|name| printable::value(name).to_string());
             return;
         }
         known.cluster = known.cluster.take().or(found.cluster);

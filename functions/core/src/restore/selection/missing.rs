@@ -40,6 +40,21 @@ pub(super) fn missing_fields_refusal(
         Text::join(missing_fields(named, &request.selector), ", ")
     ]
     .and(missing_consent(named, request, settings));
+    for NamedSnapshot {
+        snapshot,
+        other_owner,
+        ..
+    } in named
+    {
+        if let Some(name) = other_owner {
+            let id = &snapshot.id;
+            message = text![
+                "{id} was taken of `{name}`, which is not the member that you named. If you want it \
+                 anyway, ",
+                message
+            ];
+        }
+    }
     if let Some(event) = with_guessed_zones(named, request, observed) {
         let field = if event.zone.is_some() {
             field!(restore.zone)

@@ -66,6 +66,9 @@ pub(super) fn select_point<'a>(
     if let RestorePointSelector::Latest { at, .. } = selector {
         warnings.extend(newer_ignored_warning(etcd_cluster, &by_trust, point, at));
         selection.newer_unverified = newer_unverified(&points, point.slot, at);
+    } else if request.apply.is_none() && points.newest_first[0].slot == point.slot {
+        // A suggested event names the latest point by its time.
+        warnings.extend(newer_ignored_warning(etcd_cluster, &by_trust, point, None));
     }
     selection.warnings = warnings;
     Ok(selection)

@@ -21,9 +21,7 @@ use crate::model::snapshot::{Snapshot, verdict_warnings};
 use crate::model::volume_plan::encryption::NeededDefaults;
 use crate::model::volume_plan::point::RecoveryPoints;
 use crate::restore::observed::RestoreObservation;
-use crate::restore::request::validated::{
-    AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
-};
+use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
 
 /// Returns the etcd cluster that a request targets, from the event or the snapshot's tags.
 pub fn target_etcd_cluster(
@@ -105,23 +103,23 @@ pub fn needed_defaults(
     }
 }
 
-/// Warns if `latest` passed over a survivor's snapshot whose data may exist nowhere else.
+/// Warns if a plan passed over a survivor's snapshot whose data may exist nowhere else.
 pub(crate) fn survivor_data_warning(
     request: &RestoreRequest,
     selection: &RestoreSelection<'_>,
     snapshots: &[Snapshot],
     volumes: &[Volume],
 ) -> Option<Warning> {
-    let SourceSelector::Point {
-        etcd_cluster,
-        point: RestorePointSelector::Latest { at, .. },
-        ..
-    } = &request.selector
-    else {
+    if request.apply.is_some() {
         return None;
-    };
-    let points = RecoveryPoints::new(etcd_cluster, snapshots);
-    lost_survivor_warning(&points.newest_first, selection.slot?, *at, volumes)
+    }
+    let points = RecoveryPoints::new(&selection.sources.etcd_cluster, snapshots);
+    lost_survivor_warning(
+        &points.newest_first,
+        selection.slot?,
+        request.selector.time_limit(),
+        volumes,
+    )
 }
 
 /// Returns the snapshot's verification result, for use in messages.

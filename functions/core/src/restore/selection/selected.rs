@@ -34,6 +34,17 @@ pub(crate) struct RestoreSelection<'a> {
 }
 
 impl<'a> RestoreSelection<'a> {
+    /// Returns the recovery point of the snapshots, if they are all trusted and share one.
+    pub(crate) fn trusted_slot(&self) -> Option<Slot> {
+        let mut slots = self
+            .sources
+            .members
+            .iter()
+            .map(|source| Some(source.snapshot.to_managed()?.slot));
+        let first = slots.next().unwrap_or(self.slot)?;
+        slots.all(|slot| slot == Some(first)).then_some(first)
+    }
+
     /// Creates a selection with only its sources set.
     pub(super) fn new(sources: RestoreSources<'a>) -> Self {
         Self {

@@ -4,22 +4,25 @@
 use etcd_backup_contract::advice::{Remedy, Request, Step, Text, join};
 use etcd_backup_contract::restore::{Event, Mode, foreign_snapshot_caution};
 use etcd_backup_contract::text;
+use jiff::Timestamp;
 
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::NotFoundHints;
 use crate::model::kops::discovery::{listed_members, live_member_volumes};
 use crate::model::members::data::is_blank;
-use crate::model::members::{HealthSignals, MembershipHealth};
-use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
+use crate::model::members::diagnosis::EtcdClusterDiagnosis;
+use crate::model::point::candidate::restore_candidates;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::startup_blocker;
+use crate::model::point::time_limit::is_within_time_limit;
 use crate::model::raft::quorum;
-use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::in_progress::restores_in_progress;
-use crate::model::volume_plan::point::RecoveryPoints;
 use crate::model::volume_plan::source::RestoreSources;
+use crate::restore::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::restore::observed::RestoreObservation;
+use crate::restore::request::validated::{RestorePointSelector, RestoreRequest, SourceSelector};
+use crate::restore::selection::selected::RestoreSelection;
 
 /// The work that remains in the other etcd clusters.
 #[derive(Debug, Default)]
@@ -31,52 +34,54 @@ pub(crate) struct OtherEtcdClusters {
 }
 
 impl OtherEtcdClusters {
-    pub(crate) fn find(observed: &RestoreObservation, sources: &RestoreSources<'_>) -> Self {
-        let (own, volumes) = (&sources.etcd_cluster, &observed.volumes);
-        let snapshots: ClassifiedSnapshots = observed.snapshots.iter().collect();
-        let recoveries = unfinished_recoveries(&snapshots.recoveries, volumes);
+    /// `diagnoses` are those of `evidence.others`.
+    pub(crate) fn find(
+        observed: &RestoreObservation,
+        request: &RestoreRequest,
+        selection: &RestoreSelection<'_>,
+        evidence: &ClusterEvidence<'_>,
+        diagnoses: &[EtcdClusterDiagnosis<'_>],
+    ) -> Self {
+        let (volumes, snapshots) = (&observed.volumes, &evidence.snapshots);
         let restores = restores_in_progress(volumes);
+        let limit = time_limit(request, selection, &evidence.own.points);
 
         let mut others = Self::default();
-        for other in snapshots.etcd_clusters() {
-            if other.cluster != own.cluster || other == own || recoveries.contains_key(other) {
+        for (other, diagnosis) in evidence.others.iter().zip(diagnoses) {
+            if other.has_unfinished_recovery {
                 continue;
             }
-            let name = other.name.clone();
-            if let Some(restore) = restores
-                .iter()
-                .find(|restore| restore.etcd_cluster == *other)
-            {
+            let id = &other.health.etcd_cluster;
+            if let Some(restore) = restores.iter().find(|restore| restore.etcd_cluster == *id) {
                 let from_point = restore
                     .next_events(volumes, &snapshots.trusted)
                     .second_stage;
                 if let Some(event) = from_point.or_else(|| restore.second_stage_by_ids(volumes)) {
-                    others.waiting.push((name, event));
+                    others.waiting.push((id.name.clone(), event));
                 }
                 continue;
             }
-            let points = RecoveryPoints::new(other, &observed.snapshots).newest_first;
-            if points.is_empty() {
-                if is_missing_from_copy(other, observed, sources) {
-                    others
-                        .lost
-                        .push((name, plan_from_copies(other, &snapshots)));
-                }
+            let has_copies = other.points.is_empty()
+                && snapshots
+                    .etcd_clusters()
+                    .into_iter()
+                    .any(|known| known == id);
+            let event = if has_copies && is_missing_from_copy(id, observed, &selection.sources) {
+                plan_from_copies(id, snapshots)
+            } else if diagnosis.is_lost() {
+                plan_from_points(other, limit)
+            } else {
                 continue;
-            }
-            let health =
-                MembershipHealth::assess(other, HealthSignals::from_volumes(volumes), &points);
-            let has_volumes = !health.member_list.volumes.is_empty();
-            if health.needs_recovery() && (has_volumes || !was_removed(&points, own, observed)) {
-                others
-                    .lost
-                    .push((name, plan_from_points(other, &points, has_volumes)));
-            }
+            };
+            others.lost.push((
+                id.name.clone(),
+                event.map(|event| with_zones(event, request, other)),
+            ));
         }
         others
     }
 
-    fn lost_names(&self) -> String {
+    pub(crate) fn lost_names(&self) -> String {
         join(self.lost.iter().map(|(name, _)| name))
     }
 
@@ -105,14 +110,14 @@ impl OtherEtcdClusters {
         if self.lost.is_empty() {
             return None;
         }
-        let names = self.lost_names();
-        let mut advice = text![
-            "Do not start any node yet, because etcd {names} also lost quorum. Keep these steps for \
-             later. "
-        ];
         let Some((name, Some(event))) = self.lost.iter().find(|(_, event)| event.is_some()) else {
-            return Some(text![advice, "Decide which snapshots to restore it from"]);
+            let names = self.lost_names();
+            return Some(text!["Decide which snapshots to restore {names} from"]);
         };
+        let mut advice = Text::default();
+        if let Some(limit) = &event.at {
+            advice.push(format!("{name} is also limited to data up to {limit}. "));
+        }
         if event.replace == Some(true) {
             advice.push(format!(
                 "Restoring {name} discards the data on its current volumes. "
@@ -140,19 +145,47 @@ impl OtherEtcdClusters {
     }
 }
 
-/// Returns whether the etcd cluster with these points was removed while `own` lived on. If the
-/// whole cluster was deleted, it needs all of its etcd clusters back.
-fn was_removed(
+/// Returns the time limit for the other etcd clusters. Pinning a point removes `at`, so a point
+/// that was chosen over a later one also counts as a limit.
+fn time_limit(
+    request: &RestoreRequest,
+    selection: &RestoreSelection<'_>,
     points: &[RecoveryPoint],
-    own: &EtcdClusterId,
-    observed: &RestoreObservation,
-) -> bool {
-    let own_points = RecoveryPoints::new(own, &observed.snapshots).newest_first;
-    let (Some(last), Some(own_last)) = (points.first(), own_points.first()) else {
-        return false;
-    };
-    let is_accepted = accepted_at(last).is_some() && accepted_at(own_last).is_none();
-    is_accepted || own_last.slot.since(last.slot) >= ASSUME_DELETED_AFTER
+) -> Option<Timestamp> {
+    if let SourceSelector::Point {
+        point: RestorePointSelector::Latest { at, .. },
+        ..
+    } = request.selector
+    {
+        return at;
+    }
+    let selected = selection.trusted_slot()?;
+    let latest = restore_candidates(points).next()?.point.slot;
+    (latest > selected).then(|| selected.time())
+}
+
+/// Moves the members to the zones that the request chose, because they share their nodes.
+fn with_zones(
+    mut event: Event,
+    request: &RestoreRequest,
+    other: &EtcdClusterEvidence<'_>,
+) -> Event {
+    let Event { zone, zones, .. } = request.plan_event();
+    let zones = zones.unwrap_or_default();
+    if let Some(snapshots) = &event.snapshots {
+        let only_zone = zone.as_ref().filter(|_| snapshots.len() == 1);
+        for member in snapshots.keys() {
+            if let Some(zone) = zones.get(member).or(only_zone) {
+                event
+                    .zones
+                    .get_or_insert_default()
+                    .insert(member.clone(), zone.clone());
+            }
+        }
+    } else if let [member] = &Vec::from_iter(other.health.names())[..] {
+        event.zone = zone.or(zones.get(member.as_str()).cloned());
+    }
+    event
 }
 
 /// Returns whether the cluster is being rebuilt from copies or another tool's snapshots, and too
@@ -186,17 +219,20 @@ fn plan_from_copies(other: &EtcdClusterId, snapshots: &ClassifiedSnapshots) -> O
     }
 }
 
-fn plan_from_points(
-    other: &EtcdClusterId,
-    points: &[RecoveryPoint],
-    replace: bool,
-) -> Option<Event> {
-    let mut valid = points.iter().filter(|point| point.is_valid()).peekable();
+fn plan_from_points(other: &EtcdClusterEvidence<'_>, limit: Option<Timestamp>) -> Option<Event> {
+    let mut valid = other
+        .points
+        .iter()
+        .filter(|point| point.is_valid() && is_within_time_limit(point, limit))
+        .peekable();
     let newest = valid.peek()?.slot;
-    let mut event = other.event(Mode::Plan);
-    event.replace = replace.then_some(true);
+    let mut event = other.health.etcd_cluster.event(Mode::Plan);
+    let has_volumes = !other.health.member_list.volumes.is_empty();
+    event.replace = has_volumes.then_some(true);
     // Without a verified point, `latest` may be an error. The plan for a named point says what to do.
-    if !valid.any(|point| !point.lacks_verdict() && startup_blocker(point).is_none()) {
+    if valid.any(|point| !point.lacks_verdict() && startup_blocker(point).is_none()) {
+        event.at = limit.map(|limit| limit.to_string());
+    } else {
         event.recovery_point = Some(newest.to_string());
     }
     Some(event)

@@ -47,7 +47,7 @@ pub(crate) fn operator_steps(
     selection: &RestoreSelection<'_>,
     plans: &MemberRestorePlans,
     stages: &Stages,
-    shared_nodes: Option<SharedNodes<'_>>,
+    shared_nodes: Option<&SharedNodes<'_>>,
     others: &OtherEtcdClusters,
 ) -> OperatorSteps {
     let zones: BTreeSet<&Zone> = plans
@@ -140,6 +140,7 @@ impl CutoverStepBuilder<'_> {
         // paused or stopped.
         if let Some(newer) = self.selection.newer_unverified {
             steps.push(PlannedStep::Rendered(verify_newer_point_step(
+                self.request,
                 self.etcd_cluster(),
                 newer,
             )));
@@ -324,12 +325,16 @@ fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
     ])
 }
 
-fn verify_newer_point_step(etcd_cluster: &EtcdClusterId, newer: Slot) -> Step {
-    Step::new(text![
+fn verify_newer_point_step(
+    request: &RestoreRequest,
+    etcd_cluster: &EtcdClusterId,
+    newer: Slot,
+) -> Step {
+    Step::new(request.resolve(etcd_cluster, None).carry_into(&text![
         "There is a newer recovery point, {newer}, which has not been verified yet. To lose fewer \
          writes, verify that point, and then create a new plan. To verify it, ",
         Remedy::send(verify_event(etcd_cluster, newer)),
-    ])
+    ]))
 }
 
 /// Returns the step that applies the second stage once the first is healthy, if there are two.

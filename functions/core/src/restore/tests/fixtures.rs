@@ -264,6 +264,7 @@ impl RestoreRequest {
     /// Creates a request for all members of a point, with no risks allowed.
     pub(super) fn for_point(point: RestorePointSelector) -> Self {
         Self {
+            is_main_implied: false,
             id: id(),
             selector: SourceSelector::Point {
                 etcd_cluster: main_etcd_cluster(),

@@ -29,7 +29,7 @@ fn has_blank_volume_warning(plan: &RestorePlan) -> bool {
 }
 
 fn advice(plan: &RestorePlan) -> String {
-    Text::from_steps(plan.replacement_steps.clone()).to_string()
+    Text::from_steps(plan.repair_steps.clone()).to_string()
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn one_lost_member_is_replaced_even_after_a_backup_without_it() {
 
         let lost = plan.lost.expect("the member should count as lost");
         assert_eq!(lost.members.len(), 1);
-        assert!(!plan.replacement_steps.is_empty());
+        assert!(!plan.repair_steps.is_empty());
         assert_eq!(plan.suggestion.iter().flat_map(Text::requests).count(), 0);
     }
 }

@@ -97,8 +97,7 @@ fn partition_members(
         let member_ref = request.member_ref(member);
         match plan_member(volumes, &member_ref, new, requested_old) {
             Ok(undo) if undo.is_noop() => partitioned.nothing_to_undo.push(format!(
-                "{new} of {member_ref} has already been undone: it is retired, and there is no \
-                 old volume to switch back to"
+                "{new} of {member_ref} has already been undone: it is retired"
             )),
             Ok(undo) => {
                 partitioned.to_undo.push(undo.restored);

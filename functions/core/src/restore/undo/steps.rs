@@ -6,6 +6,7 @@ use etcd_backup_contract::advice::{Step, Steps, join};
 use etcd_backup_contract::text;
 
 use super::undo_plan::MemberUndoPlan;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::Cluster;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::restore::observed::RestoreObservation;
@@ -41,6 +42,11 @@ pub(super) fn steps_after_undo(
         steps.push(start);
         steps.push(terraform_step(members));
         steps.push(resume_kops_step(cluster, &BTreeSet::new()));
+        steps.push(Step::new(text![
+            "If etcd ran on the restored volumes, replace the worker nodes. They have cached \
+             revisions that no longer apply: ",
+            commands::replace_workers(cluster)
+        ]));
     }
     steps.push(Step::new(format!(
         "The restored volumes are retired, not deleted: {restored}"

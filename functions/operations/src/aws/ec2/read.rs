@@ -76,11 +76,12 @@ impl Ec2Client {
         &self,
         etcd_cluster: &EtcdClusterId,
     ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
-        let etcd_key = etcd_cluster.etcd_key();
         let by_key = async {
             let _permit = self.permit().await;
-            self.volumes_with_key(|key| key == etcd_key || key.starts_with(tags::TOOL_PREFIX))
-                .await
+            self.volumes_with_key(|key| {
+                key.starts_with(tags::ETCD_PREFIX) || key.starts_with(tags::TOOL_PREFIX)
+            })
+            .await
         };
         let name_filters = vec![
             filter(

@@ -66,9 +66,10 @@ impl<'a> RefusedPlan<'a> {
         }
         // A suggestion explains the refusals that it resolves, whose own commands resolve only one
         // each. The refusal for an unfinished restore has the commands that end it. Advice to
-        // restore earlier data resolves nothing for an operator who wants this point.
+        // restore earlier data or another point resolves nothing for an operator who wants this one.
         if result.suggestion.is_some() && earlier_data_advice(&result.warnings).is_none() {
-            reasons.retain(|kind| *kind == RefusalKind::RestoreInProgress);
+            reasons
+                .retain(|kind| *kind == RefusalKind::RestoreInProgress || kind.rules_out_point());
         }
         let current = session
             .related
@@ -189,7 +190,7 @@ impl<'a> RefusedPlan<'a> {
         ))
     }
 
-    /// Appends a suggestion. If it has no request, it is to replace lost members instead of
+    /// Appends a suggestion. If it has no request, it is to repair the members instead of
     /// restoring, and the plan's steps explain how to do that manually.
     fn add_suggestion(&self, screen: &mut Screen, advice: &Text) {
         screen.paragraph(advice);

@@ -60,6 +60,9 @@ fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
         NextAction::Suggestion(advice) => {
             render_steps(&mut screen, steps, result.next_request(), with_details);
             screen.paragraph(advice);
+            if result.outcome == Outcome::Planned && advice.requests().next().is_none() {
+                suggest_status(&mut screen, result);
+            }
         }
         NextAction::Steps(next @ Some(_)) => render_steps(&mut screen, steps, next, with_details),
         NextAction::Steps(None) | NextAction::Decide(_) | NextAction::FixVolumes => {

@@ -20,7 +20,11 @@ pub(super) fn render_headline(result: &RestoreResult) -> Screen {
         Tone::Attention => HeadlineTone::Attention,
         Tone::Bad => HeadlineTone::Bad,
     };
-    Screen::new(tone, text)
+    let mut screen = Screen::new(tone, text);
+    if let Some(diagnosis) = &result.diagnosis {
+        screen.paragraph(diagnosis.trim_end_matches('.'));
+    }
+    screen
 }
 
 /// Renders the common start of a restore screen: the headline, member table and warnings.

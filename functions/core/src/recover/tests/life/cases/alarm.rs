@@ -104,3 +104,17 @@ fn retagged_survivor_does_not_hide_quorum_loss() {
     lifecycle.advance_hours(4);
     assert_eq!(lifecycle.lost_quorums(), 1);
 }
+
+#[test]
+fn restore_excuses_only_the_detached_volumes_of_other_etcd_clusters() {
+    let not_working_in_events = |lifecycle: &ClusterLifecycle| lifecycle.metrics()[0].not_working;
+    let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
+    lifecycle.inject_fault(MemberFault::DatabaseDamaged, "events", "b");
+    lifecycle.create_verified_point().unwrap();
+    lifecycle.sim.stop_all_nodes();
+    lifecycle.abandon_restore("main");
+    assert_eq!(not_working_in_events(&lifecycle), 1);
+
+    lifecycle.sim.advance_seconds(6 * 3600);
+    assert_eq!(not_working_in_events(&lifecycle), 3);
+}

@@ -5,6 +5,7 @@ mod alarm;
 mod combined;
 mod damage;
 mod deletion;
+mod divergence;
 mod health;
 mod members;
 mod new_data;

@@ -63,8 +63,10 @@ impl ClusterLifecycle {
             limit,
             max_skew: settings().max_skew,
         };
+        let etcd_clusters = status::list_statuses(&listing, scope, self.period, now);
         ListResult {
-            etcd_clusters: status::list_statuses(&listing, scope, self.period, now),
+            suggestion: restore::suggest_restore(&listing, &etcd_clusters),
+            etcd_clusters,
             ..list_points(listing, options, now)
         }
     }
@@ -88,7 +90,7 @@ impl ClusterLifecycle {
         }
         let response = verify::report(&plan, &outcomes).response;
         Ok(Reply {
-            summary: summary::verify::summarize(&response),
+            summary: summary::verify::summarize(&response, event.plan.as_deref()),
             result: None,
         })
     }

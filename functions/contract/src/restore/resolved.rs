@@ -1,0 +1,159 @@
+//! Derives each suggested event from the operator's request, so that it keeps their choices.
+
+use jiff::Timestamp;
+
+use super::{Event, Mode, RestoreResult};
+use crate::advice::{Part, Remedy, Request, Text};
+use crate::verify::{self, VerifyResult};
+
+/// A plan event, with the etcd cluster and the recovery point that it resolved to.
+#[derive(Debug, Clone)]
+pub struct ResolvedRequest {
+    event: Event,
+    cluster: String,
+    etcd_cluster: String,
+    point: Option<String>,
+}
+
+impl ResolvedRequest {
+    /// Combines an event with what it resolved to. `point` is `None` if it selected no point.
+    #[must_use]
+    pub fn new(event: Event, cluster: &str, etcd_cluster: &str, point: Option<Timestamp>) -> Self {
+        Self {
+            event: Event {
+                mode: Some(Mode::Plan),
+                ..event
+            },
+            cluster: cluster.to_owned(),
+            etcd_cluster: etcd_cluster.to_owned(),
+            point: point.map(|point| point.to_string()),
+        }
+    }
+
+    /// Resolves an event with the plan that it produced.
+    #[must_use]
+    pub fn from_plan(event: Event, result: &RestoreResult) -> Self {
+        Self::new(
+            event,
+            &result.cluster,
+            &result.etcd_cluster,
+            result.recovery_point,
+        )
+    }
+
+    /// Resolves the `plan` field of a `verify` event with the point that was verified.
+    #[must_use]
+    pub fn from_verification(plan: Option<&Event>, result: &VerifyResult) -> Self {
+        let event = plan.cloned().unwrap_or_default();
+        Self::new(
+            event,
+            &result.cluster,
+            &result.etcd_cluster,
+            Some(result.recovery_point),
+        )
+    }
+
+    /// Returns the event that plans the same restore again, whatever has been backed up since.
+    #[must_use]
+    pub fn plan(&self) -> Event {
+        let names_snapshots = self.event.snapshot.is_some() || self.event.snapshots.is_some();
+        match &self.point {
+            Some(point) if !names_snapshots => Event {
+                id: self.event.id.clone(),
+                ..self.plan_point(point)
+            },
+            _ => self.event.clone(),
+        }
+    }
+
+    /// Returns the event that plans the restore of a recovery point with the same options.
+    #[must_use]
+    pub fn plan_point(&self, point: &str) -> Event {
+        let options = Event {
+            at: None,
+            verified: None,
+            snapshot: None,
+            member: None,
+            snapshots: None,
+            zones: None,
+            id: None,
+            ..self.event.clone()
+        };
+        self.without_options(point).or(options)
+    }
+
+    fn without_options(&self, point: &str) -> Event {
+        Event {
+            mode: Some(Mode::Plan),
+            cluster: Some(self.cluster.clone()),
+            etcd_cluster: Some(self.etcd_cluster.clone()),
+            recovery_point: Some(point.to_owned()),
+            ..Event::default()
+        }
+    }
+
+    /// Returns the plan event that follows this verification.
+    #[must_use]
+    pub fn plan_after(&self, verify: &verify::Event) -> Event {
+        match (&verify.plan, &verify.recovery_point) {
+            (Some(plan), _) => (**plan).clone(),
+            (None, Some(point)) if Some(point) != self.point.as_ref() => self.plan_point(point),
+            (None, _) => self.plan(),
+        }
+    }
+
+    /// Adds this request's options to each event in `advice` that names a point of its etcd cluster.
+    #[must_use]
+    pub fn carry_into(&self, advice: &Text) -> Text {
+        advice.map_parts(|part| {
+            if let Part::Do(Remedy::Send(request)) = part
+                && let Some(completed) = self.complete(request)
+            {
+                return Remedy::send(completed).into();
+            }
+            part.clone()
+        })
+    }
+
+    fn complete(&self, request: &Request) -> Option<Request> {
+        let is_own =
+            |etcd_cluster: &Option<String>| etcd_cluster.as_ref() == Some(&self.etcd_cluster);
+        match request {
+            Request::Verify(verify) if is_own(&verify.etcd_cluster) => {
+                let plan = self.plan_after(verify);
+                if plan == self.without_options(verify.recovery_point.as_ref()?) {
+                    return None;
+                }
+                Some(
+                    verify::Event {
+                        plan: Some(Box::new(plan)),
+                        ..verify.clone()
+                    }
+                    .into(),
+                )
+            }
+            Request::Restore(decision)
+                if is_own(&decision.etcd_cluster) && decision.mode == Some(Mode::Plan) =>
+            {
+                let mut event = decision
+                    .clone()
+                    .or(self.plan_point(decision.recovery_point.as_ref()?));
+                // Keep a list of snapshots, because a point cannot be combined with `zones`.
+                if self.event.zones.is_some()
+                    && decision.recovery_point == self.point
+                    && decision.members.is_none()
+                {
+                    event.recovery_point = None;
+                    event = event.or(self.plan());
+                }
+                if event.cut_over == Some(false) {
+                    // Inspection volumes replace nothing.
+                    event.replace = None;
+                    event.others = None;
+                }
+                Some(event.into())
+            }
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,197 @@
+//! Recommends a recovery point: the first one to try, a later one that has a quorum, or an earlier
+//! one if the selected point proves unusable.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::restore::{Event, ResolvedRequest};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::{humanize, text};
+
+use super::context::RestoreContext;
+use super::restore_plan::RestorePlan;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::inventory::listing::Ec2Listing;
+use crate::model::point::advice::verify_event;
+use crate::model::point::candidate::{RestoreCandidate, restore_candidates};
+use crate::model::point::grouping::group_points;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::time_limit::is_within_time_limit;
+use crate::restore::request::validated::{AllowedRisk, RestorePointSelector, SourceSelector};
+use crate::restore::selection::selected::RestoreSelection;
+
+/// Returns how to start a manual restore of the most urgent etcd cluster in a list, unless it needs
+/// a repair instead.
+#[must_use]
+pub fn suggest_restore(listing: &Ec2Listing, statuses: &[EtcdClusterStatus]) -> Option<Text> {
+    let status = statuses.first()?;
+    let is_lost = status.need == Need::Restore;
+    if status.need.is_urgent() && !is_lost {
+        return None;
+    }
+    let own = listing.snapshots.trusted.iter().filter(|snapshot| {
+        let EtcdClusterId { cluster, name } = &snapshot.member_ref.etcd_cluster;
+        cluster.as_str() == status.cluster && name.as_str() == status.etcd_cluster
+    });
+    let (id, points) = group_points(own.cloned().collect()).pop_first()?;
+    let request = ResolvedRequest::new(
+        Event::default(),
+        &status.cluster,
+        &status.etcd_cluster,
+        None,
+    );
+    let Some(candidate) =
+        restore_candidates(&points).find(|candidate| is_lost || candidate.is_whole())
+    else {
+        // The plan explains what is wrong with the point, and lists the options.
+        let newest = status.newest?.to_string();
+        return Some(text![
+            "The newest recovery point is {newest}. To plan a manual restore, ",
+            Remedy::send(request.plan_point(&newest))
+        ]);
+    };
+    Some(offer(&candidate, &id, &request))
+}
+
+/// Returns the latest usable point after the selected one, within the request's time limit.
+pub(super) fn later_candidate<'a>(
+    context: &RestoreContext<'a>,
+    selection: &RestoreSelection<'_>,
+) -> Option<RestoreCandidate<'a>> {
+    let selected = selection.trusted_slot()?;
+    let limit = context.request.selector.time_limit();
+    restore_candidates(context.points)
+        .take_while(|candidate| candidate.point.slot > selected)
+        .filter(|candidate| is_within_time_limit(candidate.point, limit))
+        .find(|candidate| !candidate.follows_replacement(context.points))
+}
+
+/// Offers a later point that `latest` skipped, although a quorum of its members is usable.
+pub(super) fn later_quorum(
+    context: &RestoreContext<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<Text> {
+    let wants_any_point = matches!(
+        context.request.selector,
+        SourceSelector::Point {
+            point: RestorePointSelector::Latest {
+                verified: false,
+                ..
+            },
+            members: None,
+            ..
+        }
+    );
+    if !wants_any_point || !context.is_lost() {
+        return None;
+    }
+    let later = later_candidate(context, selection).filter(|later| !later.is_whole())?;
+    Some(offer(
+        &later,
+        &context.sources.etcd_cluster,
+        &context.resolved,
+    ))
+}
+
+/// Offers the next best data if the selected snapshots are unusable. That is never a later point,
+/// which may hold the very changes that the operator wants to undo.
+pub(super) fn fall_back(
+    plan: &RestorePlan,
+    context: &RestoreContext<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<Text> {
+    let slot = selection.trusted_slot()?;
+    let points = &context.points[context.points.partition_point(|point| point.slot > slot)..];
+    if !is_unusable(plan, context, points) {
+        return None;
+    }
+    let request = context.request;
+    let requested = match &request.selector {
+        SourceSelector::Point { members, .. } => members.as_ref(),
+        SourceSelector::Snapshot(..)
+            if request.zone.is_none() || plan.expected_members.len() == 1 =>
+        {
+            None
+        }
+        // An event for a point cannot keep these requests' zones.
+        SourceSelector::Snapshot(..) | SourceSelector::Set(_) => return None,
+    };
+    for mut candidate in restore_candidates(points) {
+        if let Some(requested) = requested {
+            candidate
+                .members
+                .retain(|member| requested.contains(member));
+        }
+        let may_omit_members = request.empty_others || context.is_lost();
+        if candidate.is_whole() || (may_omit_members && candidate.has_quorum()) {
+            return Some(text![
+                "Not every member can start with its data from {slot}. ",
+                offer(&candidate, &plan.etcd_cluster, &context.resolved)
+            ]);
+        }
+    }
+    None
+}
+
+/// Returns whether the plan's members cannot start from the first of these points.
+fn is_unusable(plan: &RestorePlan, context: &RestoreContext<'_>, points: &[RecoveryPoint]) -> bool {
+    if plan
+        .refusals
+        .iter()
+        .any(|refusal| refusal.kind.rules_out_point())
+    {
+        return true;
+    }
+    // No refusal covers missing voters, damaged etcd-manager files or replaced data.
+    let Some(point) = points.first() else {
+        return false;
+    };
+    let is_judged = !point.lacks_verdict() && !point.is_unsupported() && point.defect().is_none();
+    let is_pending = plan
+        .refusals
+        .iter()
+        .any(|refusal| refusal.kind == RefusalKind::SnapshotNotCompleted);
+    let accepts_risk = context
+        .request
+        .allowed
+        .iter()
+        .any(|risk| *risk != AllowedRisk::Attached);
+    if !is_judged || is_pending || accepts_risk {
+        return false;
+    }
+    let restored: BTreeSet<Member> = context.sources.restored_members().cloned().collect();
+    restore_candidates(points).next().is_none_or(|usable| {
+        usable.point.slot != point.slot
+            || !(usable.is_whole() || restored.is_subset(&usable.members))
+    })
+}
+
+/// Returns the advice to restore a candidate with the request's options.
+fn offer(candidate: &RestoreCandidate<'_>, id: &EtcdClusterId, request: &ResolvedRequest) -> Text {
+    let slot = candidate.point.slot;
+    let mut event = request.plan_point(&slot.to_string());
+    let mut advice = text!["The best recovery point is {slot}"];
+    if !candidate.is_whole() {
+        event.members = Some(candidate.members.iter().map(Member::to_string).collect());
+        event.others = Some("empty".to_owned());
+        let members = humanize::members(&candidate.members);
+        advice.push(format!(
+            ", with only {members}. You replace the others afterwards"
+        ));
+    }
+    if !candidate.needs_verification() {
+        return text![advice, ". To plan a manual restore, ", Remedy::send(event)];
+    }
+    advice.push(text![
+        ". To verify it before a manual restore, ",
+        Remedy::send(verify_event(id, slot))
+    ]);
+    ResolvedRequest::new(
+        event,
+        id.cluster.as_str(),
+        id.name.as_str(),
+        Some(slot.time()),
+    )
+    .carry_into(&advice)
+}
