@@ -162,9 +162,9 @@ async fn suggestions_work_through_deployed_stack() {
             && !policy_check.stdout.contains("--check-policies"),
         "{policy_check:?}"
     );
-    // The last suggestion is to verify the backup taken above, which the user declines.
+    // The check keeps the plan's point, and only mentions the unverified backup taken above.
     assert!(
-        policy_check.stdout.contains("\nThe newer point "),
+        policy_check.stdout.contains(" is newer."),
         "{policy_check:?}"
     );
     assert!(

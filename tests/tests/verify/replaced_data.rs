@@ -78,8 +78,9 @@ async fn replaced_data_is_reported_once_with_rollback_plan() {
     let plan_latest = async || plan.invoke(latest.clone()).await.unwrap();
     let latest = plan_latest().await;
     assert_eq!(latest["recovery_point"], later);
+    // The plan adds its options to the event at the end of the message.
     assert!(
-        has_warning(&latest, "DataReplaced", &[message]),
+        has_warning(&latest, "DataReplaced", &[message.trim_end_matches('}')]),
         "{latest:#}"
     );
     verify.invoke(latest["verify"].clone()).await.unwrap();

@@ -69,7 +69,14 @@ impl ResolvedRequest {
     /// Returns the event that plans the restore of a recovery point with the same options.
     #[must_use]
     pub fn plan_point(&self, point: &str) -> Event {
+        let listed = self
+            .event
+            .snapshots
+            .as_ref()
+            .filter(|_| self.event.others.is_some());
+        let listed = listed.map(|snapshots| snapshots.keys().cloned().collect());
         let options = Event {
+            members: listed.or(self.event.members.clone()),
             at: None,
             verified: None,
             snapshot: None,
@@ -144,6 +151,7 @@ impl ResolvedRequest {
                     && decision.members.is_none()
                 {
                     event.recovery_point = None;
+                    event.members = None;
                     event = event.or(self.plan());
                 }
                 if event.cut_over == Some(false) {

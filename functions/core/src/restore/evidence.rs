@@ -11,6 +11,7 @@ use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::unfinished::unfinished_recoveries;
+use crate::model::restores::finished::finished_restores;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::volume_plan::point::RecoveryPoints;
 
@@ -59,7 +60,10 @@ impl<'a> ClusterEvidence<'a> {
         let own = assess(own);
         let mut others: Vec<_> = names.iter().map(assess).collect();
         for other in &mut others {
-            if other.has_unfinished_recovery {
+            let finished = finished_restores(&other.health.etcd_cluster, volumes);
+            if other.has_unfinished_recovery
+                || finished.iter().any(|restore| restore.is_undo_started)
+            {
                 other.lifecycle = Lifecycle::Restoring;
             } else if other.lifecycle == Lifecycle::Running && other.was_removed(&own) {
                 other.lifecycle = Lifecycle::Deleted;

@@ -55,7 +55,7 @@ pub(super) fn most_urgent_need(
         Need::Correct
     } else if repeated_failure(state).is_some() {
         Need::Backup
-    } else if last_two_unusable(state, |point| !point.lacks_verdict()).is_some() {
+    } else if last_two_unusable(state, is_inspected).is_some() {
         // A newer point is complete, but may have the same fault.
         Need::Verify
     } else {
@@ -63,11 +63,16 @@ pub(super) fn most_urgent_need(
     }
 }
 
-/// Returns why the latest point is unusable, if the last one before it that was checked is too.
+/// Returns why the latest point is unusable, if the last two points, or the last two that `verify`
+/// has read, both are.
 pub(super) fn repeated_failure(state: &EtcdClusterState<'_>) -> Option<Text> {
     let mut points = state.own_points().iter();
     known_flaw(points.find(|point| is_settled_backup(point))?)?;
-    last_two_unusable(state, |point| !point.lacks_verdict() || !point.is_valid())
+    last_two_unusable(state, |_| true).or_else(|| last_two_unusable(state, is_inspected))
+}
+
+fn is_inspected(point: &RecoveryPoint) -> bool {
+    point.state() == PointState::Complete && !point.lacks_verdict()
 }
 
 fn last_two_unusable(

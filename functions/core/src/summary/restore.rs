@@ -96,7 +96,9 @@ fn plan_again(result: &RestoreResult, request: &ResolvedRequest) -> Option<Event
 fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
     match result.next_action() {
         NextAction::Suggestion(advice)
-            if advice.requests().next().is_none() && result.apply.is_none() =>
+            if advice.requests().next().is_none()
+                && result.apply.is_none()
+                && !result.next_steps.is_empty() =>
         {
             summary
                 .with_advice(advice)

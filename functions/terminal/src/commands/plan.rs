@@ -6,9 +6,9 @@ use clap::Args;
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, Response};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
-use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::RestoreConfig;
 use etcd_backup_operations::restore::RestoreService;
+use etcd_backup_operations::{OperationError, OperationErrorKind};
 
 use super::restore_common::related::plan_follow_ups;
 use super::restore_common::risks::RiskFlags;
@@ -180,16 +180,25 @@ impl CliCommand for PlanCommand {
         session.related =
             plan_follow_ups(CommandLine::from_request(event.clone()), save.as_deref());
 
-        // Only a default `main` lets the plan lead to another etcd cluster. Early stacks have none.
-        if !session.options.invoke {
-            event.etcd_cluster = named_etcd_cluster;
-        }
-        let response = if invokes_restore_function {
-            session.invoke_typed("restore", &event).await?
-        } else {
-            session
-                .run_operation::<RestoreService>(event.clone())
-                .await?
+        let send = async |event: Event| {
+            if invokes_restore_function {
+                session.invoke_typed("restore", &event).await
+            } else {
+                session.run_operation::<RestoreService>(event).await
+            }
+        };
+        // Leave `main` implied, so that the plan can lead to another etcd cluster.
+        let as_typed = Event {
+            etcd_cluster: named_etcd_cluster,
+            ..event.clone()
+        };
+        let may_retry = session.options.invoke && as_typed != event;
+        let response = match send(as_typed).await {
+            // Stacks before 0.9 have no default.
+            Err(error) if may_retry && error.cause.name() == OperationErrorKind::Invalid.name() => {
+                send(event.clone()).await?
+            }
+            result => result?,
         };
         if let Response::Restore(result) = &response.response {
             let pinned = ResolvedRequest::from_plan(event, result).plan();

@@ -140,7 +140,7 @@ impl<'a> EtcdClusterDiagnosis<'a> {
                 finding: self.finding(),
             }
             .headline(cluster.as_str(), name.as_str()),
-            None => format!("etcd {name} of {cluster} has no known fault."),
+            None => format!("etcd {name} of {cluster} shows no failed member."),
         }
     }
 

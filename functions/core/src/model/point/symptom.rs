@@ -135,8 +135,9 @@ pub(crate) fn detect_symptom(
     let stalled = earlier
         .clone()
         .find_map(|earlier| detect_stall(earlier, later));
-    if let Some(symptom) = stalled.or_else(|| detect_divergence(later))
-        && !has_outlived_peers(std::iter::once(later).chain(earlier))
+    let readable = std::iter::once(later).chain(earlier);
+    if let Some(symptom) = stalled.or_else(|| detect_divergence(readable.clone()))
+        && !has_outlived_peers(readable)
     {
         return Some(symptom);
     }
@@ -247,12 +248,20 @@ fn has_same_log(earlier: MemberSample<'_>, later: MemberSample<'_>) -> Option<bo
     Some(earlier.cluster == later.cluster && earlier.last == later.last)
 }
 
-fn detect_divergence(sample: MemberSample<'_>) -> Option<MemberSymptom> {
-    let snapshots = sample.point.selected_snapshots().into_values();
-    let positions: Vec<_> = snapshots.filter_map(ManagedSnapshot::position).collect();
-    has_diverged(&sample.snapshot.position()?, &positions).then_some(MemberSymptom::Diverged {
-        point: sample.point.slot,
-    })
+/// Judges the member by the latest point in which a quorum of other members could be read.
+fn detect_divergence<'a>(
+    newest_first: impl Iterator<Item = MemberSample<'a>>,
+) -> Option<MemberSymptom> {
+    for MemberSample { point, snapshot } in newest_first {
+        let snapshots = point.selected_snapshots().into_values();
+        let positions: Vec<_> = snapshots.filter_map(ManagedSnapshot::position).collect();
+        let expected = point.expected_members().len();
+        if positions.len() > quorum(expected) || positions.len() == expected {
+            return has_diverged(&snapshot.position()?, &positions)
+                .then_some(MemberSymptom::Diverged { point: point.slot });
+        }
+    }
+    None
 }
 
 /// Returns whether a quorum's data was replaced while this member kept its own, and no operator has

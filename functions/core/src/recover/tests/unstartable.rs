@@ -6,6 +6,7 @@ use super::operator::rollback_request;
 use super::simulation::RecoverySimulation;
 use super::timeouts::response_text;
 use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::SnapshotState;
 
 const NEWEST: &str = "2026-11-23T02:30:00Z";
 
@@ -118,5 +119,16 @@ fn unstartable_point_can_be_restored_and_repaired() {
     assert_eq!(
         sim.recover(&rollback_to_newest()).outcome,
         Outcome::Recovered
+    );
+}
+
+#[test]
+fn newer_pending_point_is_not_called_damaged() {
+    let mut sim = with_unstartable(&[]);
+    sim.aws.snapshots.last_mut().unwrap().state = SnapshotState::Pending;
+    let output = response_text(&sim.expect_proposal(&rollback_request()).response);
+    assert!(
+        output.contains("still pending") && !output.contains("damaged or blank"),
+        "{output}"
     );
 }

@@ -18,7 +18,11 @@ use crate::model::point::candidate::{RestoreCandidate, restore_candidates};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::is_within_time_limit;
-use crate::restore::request::validated::{AllowedRisk, RestorePointSelector, SourceSelector};
+use crate::model::raft::quorum;
+use crate::restore::evidence::EtcdClusterEvidence;
+use crate::restore::request::validated::{
+    AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
+};
 use crate::restore::selection::selected::RestoreSelection;
 
 /// Returns how to start a manual restore of the most urgent etcd cluster in a list, unless it needs
@@ -72,18 +76,7 @@ pub(super) fn later_quorum(
     context: &RestoreContext<'_>,
     selection: &RestoreSelection<'_>,
 ) -> Option<Text> {
-    let wants_any_point = matches!(
-        context.request.selector,
-        SourceSelector::Point {
-            point: RestorePointSelector::Latest {
-                verified: false,
-                ..
-            },
-            members: None,
-            ..
-        }
-    );
-    if !wants_any_point || !context.is_lost() {
+    if !wants_any_point(context.request) || !context.is_lost() {
         return None;
     }
     let later = later_candidate(context, selection).filter(|later| !later.is_whole())?;
@@ -92,6 +85,35 @@ pub(super) fn later_quorum(
         &context.sources.etcd_cluster,
         &context.resolved,
     ))
+}
+
+/// Offers a quorum of a lost etcd cluster's latest point, for the error that no point is `latest`.
+pub(super) fn quorum_without_latest(
+    request: &RestoreRequest,
+    own: &EtcdClusterEvidence<'_>,
+) -> Option<Text> {
+    if !wants_any_point(request) || !own.health.needs_recovery() {
+        return None;
+    }
+    let (id, limit) = (&own.health.etcd_cluster, request.selector.time_limit());
+    let latest = restore_candidates(&own.points)
+        .find(|candidate| is_within_time_limit(candidate.point, limit))?;
+    (!latest.is_whole()).then(|| offer(&latest, id, &request.resolve(id, None)))
+}
+
+fn wants_any_point(request: &RestoreRequest) -> bool {
+    request.cut_over
+        && matches!(
+            request.selector,
+            SourceSelector::Point {
+                point: RestorePointSelector::Latest {
+                    verified: false,
+                    ..
+                },
+                members: None,
+                ..
+            }
+        )
 }
 
 /// Offers the next best data if the selected snapshots are unusable. That is never a later point,
@@ -119,9 +141,15 @@ pub(super) fn fall_back(
     };
     for mut candidate in restore_candidates(points) {
         if let Some(requested) = requested {
-            candidate
-                .members
-                .retain(|member| requested.contains(member));
+            // An earlier suggestion may have listed the members, so offer another quorum rather
+            // than skip a point. With `allow_attached`, the list excludes a zone that is down.
+            let common = &candidate.members & requested;
+            if common.len() >= quorum(plan.expected_members.len())
+                || !request.empty_others
+                || request.allows(AllowedRisk::Attached)
+            {
+                candidate.members = common;
+            }
         }
         let may_omit_members = request.empty_others || context.is_lost();
         if candidate.is_whole() || (may_omit_members && candidate.has_quorum()) {
@@ -171,6 +199,7 @@ fn is_unusable(plan: &RestorePlan, context: &RestoreContext<'_>, points: &[Recov
 fn offer(candidate: &RestoreCandidate<'_>, id: &EtcdClusterId, request: &ResolvedRequest) -> Text {
     let slot = candidate.point.slot;
     let mut event = request.plan_point(&slot.to_string());
+    (event.members, event.others) = (None, None);
     let mut advice = text!["The best recovery point is {slot}"];
     if !candidate.is_whole() {
         event.members = Some(candidate.members.iter().map(Member::to_string).collect());

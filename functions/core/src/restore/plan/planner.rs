@@ -11,6 +11,7 @@ use super::confirmation::{confirmed_plan, enforce_confirmed_plan};
 use super::context::RestoreContext;
 use super::events::{apply_event, next_stage_event, with_confirmed_plan};
 use super::members::{plan_restored_members, plan_retire_only_members};
+use super::other_point::quorum_without_latest;
 use super::phase::RestorePhase;
 use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
@@ -177,6 +178,8 @@ fn select_snapshots<'a>(
                 refusal.message = request
                     .resolve(&etcd_cluster, None)
                     .carry_into(&refusal.message);
+                let own = ClusterEvidence::collect(observed, &etcd_cluster).own;
+                let refusal = refusal.and(quorum_without_latest(request, &own));
                 with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster)
             }
             Err(_) => refusal,

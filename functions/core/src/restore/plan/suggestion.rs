@@ -40,10 +40,10 @@ pub(super) fn suggest(
             Remedy::send(plan.etcd_cluster.event(Mode::List))
         ]);
     }
-    lost_etcd_cluster_instead(context, others)
+    lost_etcd_cluster_instead(plan, context, others)
         .or_else(|| retag_instead(context))
         .or_else(|| repair_instead(plan, context))
-        .or_else(|| earlier_data_advice(&plan.warnings))
+        .or_else(|| earlier_data(plan))
         .or_else(|| later_quorum(context, selection))
         .or_else(|| {
             verify_first(plan, selection).map(|advice| context.resolved.carry_into(&advice))
@@ -74,10 +74,14 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
 
 /// Leads to the etcd cluster that has lost quorum, if `main` has not and was only the default.
 fn lost_etcd_cluster_instead(
+    plan: &RestorePlan,
     context: &RestoreContext<'_>,
     others: &OtherEtcdClusters,
 ) -> Option<Text> {
-    if !context.request.is_main_implied || context.is_lost() {
+    if !context.request.is_main_implied
+        || context.is_lost()
+        || earlier_data_advice(&plan.warnings).is_some()
+    {
         return None;
     }
     Some(text![
@@ -119,6 +123,19 @@ fn repair_instead(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Te
         advice.push(text![". To see what comes first, ", Remedy::send(list)]);
     } else if let Some(offer) = diagnosis.nodes.replacement_offer() {
         advice.push(text![". ", offer]);
+    }
+    Some(advice)
+}
+
+/// Leads to the data from before a replacement.
+fn earlier_data(plan: &RestorePlan) -> Option<Text> {
+    let advice = earlier_data_advice(&plan.warnings)?;
+    let moves_members = plan.apply.zone.is_some() || plan.apply.zones.is_some();
+    if moves_members && plan.expected_members.len() > 1 {
+        return Some(text![
+            "etcd's data was replaced before this point, so it may be empty. To restore the earlier \
+             data in your zones, name a snapshot of the point in the warning"
+        ]);
     }
     Some(advice)
 }

@@ -69,7 +69,7 @@ impl OtherEtcdClusters {
             let event = if has_copies && is_missing_from_copy(id, observed, &selection.sources) {
                 plan_from_copies(id, snapshots)
             } else if diagnosis.is_lost() {
-                plan_from_points(other, limit)
+                plan_from_points(other, limit, request)
             } else {
                 continue;
             };
@@ -219,21 +219,31 @@ fn plan_from_copies(other: &EtcdClusterId, snapshots: &ClassifiedSnapshots) -> O
     }
 }
 
-fn plan_from_points(other: &EtcdClusterEvidence<'_>, limit: Option<Timestamp>) -> Option<Event> {
-    let mut valid = other
+fn plan_from_points(
+    other: &EtcdClusterEvidence<'_>,
+    limit: Option<Timestamp>,
+    request: &RestoreRequest,
+) -> Option<Event> {
+    let mut event = other.health.etcd_cluster.event(Mode::Plan);
+    // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.
+    let has_volumes = !other.health.member_list.volumes.is_empty();
+    event.replace = (has_volumes && request.apply.is_some()).then_some(true);
+
+    let is_in_time = |point: &&RecoveryPoint| is_within_time_limit(point, limit);
+    let valid = other
         .points
         .iter()
-        .filter(|point| point.is_valid() && is_within_time_limit(point, limit))
-        .peekable();
-    let newest = valid.peek()?.slot;
-    let mut event = other.health.etcd_cluster.event(Mode::Plan);
-    let has_volumes = !other.health.member_list.volumes.is_empty();
-    event.replace = has_volumes.then_some(true);
-    // Without a verified point, `latest` may be an error. The plan for a named point says what to do.
-    if valid.any(|point| !point.lacks_verdict() && startup_blocker(point).is_none()) {
+        .filter(|point| point.is_valid())
+        .filter(is_in_time);
+    if valid
+        .clone()
+        .any(|point| !point.lacks_verdict() && startup_blocker(point).is_none())
+    {
         event.at = limit.map(|limit| limit.to_string());
-    } else {
-        event.recovery_point = Some(newest.to_string());
+        return Some(event);
     }
+    // Without a verified point, `latest` may be an error. The plan for a named point says what to do.
+    let candidates = restore_candidates(&other.points).map(|candidate| candidate.point);
+    event.recovery_point = Some(candidates.chain(valid).find(is_in_time)?.slot.to_string());
     Some(event)
 }

@@ -313,7 +313,10 @@ fn plan_defaults_to_latest_point_and_new_id() {
     ] {
         assert_eq!(
             parse_plan_request(with_fields(&base_event("plan"), &fields)),
-            request,
+            RestoreRequest {
+                is_main_implied: fields.get("etcd_cluster").is_some(),
+                ..request.clone()
+            },
             "{fields}"
         );
     }

@@ -88,7 +88,7 @@ fn order_independent_members_use_single_untagged_stage() {
 
 #[test]
 fn unknown_position_is_refused_with_verify_event() {
-    let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": "2026-11-23T02:00:00Z"}"#;
+    let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": "2026-11-23T02:00:00Z", "plan": {"#;
     for verdict in ["", "ok at=then revision=7 index=9 term=2"] {
         let plan = |request| {
             plan_restore(

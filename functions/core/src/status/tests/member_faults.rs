@@ -368,7 +368,12 @@ fn nodes_stay_stopped_until_sibling_is_restored() {
     let now = NOW.parse().expect("a time");
     let assessment = assess(&observed, &only_main, &settings, now);
     assert_eq!(
-        assessment.etcd_clusters[0].health.repair,
+        assessment.etcd_clusters[0]
+            .health
+            .steps
+            .iter()
+            .map(|step| step.what.as_str())
+            .collect::<Vec<_>>(),
         ["Do not start any node until events of k8s.example.com is restored"]
     );
 }

@@ -1,6 +1,7 @@
 //! Members whose snapshots contradict the others'.
 
 use etcd_backup_contract::findings::{EtcdId, Findings};
+use etcd_backup_contract::point::Verdict;
 
 use super::*;
 use crate::verify::{VerifyPolicy, VerifyRequest};
@@ -39,6 +40,10 @@ fn diverged_member_needs_repair_until_it_agrees_again() {
     });
     assert_eq!(life.need_and_alarms(), (Need::Repair, 1));
     assert_eq!(life.most_urgent().troubles[0].member, "b");
+
+    let mut without_c = life.clone();
+    without_c.back_up_changed(&["c"], |disk| disk.verdict = Verdict::Corrupt);
+    assert_eq!(without_c.need_and_alarms(), (Need::Outage, 2));
 
     life.create_verified_point().unwrap();
     assert_eq!(life.need_and_alarms(), (Need::Nothing, 0));
