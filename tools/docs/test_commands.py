@@ -144,9 +144,10 @@ def snippets(document: str) -> list[str]:
 
 def calls(snippet: str) -> list[list[str]]:
     """The programs that a snippet starts in this folder, each with its arguments."""
-    for name in os.listdir(REPOSITORY):
+    # A snippet must not activate a real virtual environment, or overwrite files in the real build directory.
+    for name in set(os.listdir(REPOSITORY)) - {"target"}:
         Path(name).symlink_to(REPOSITORY / name)
-    for folder in ("calls", "dist"):
+    for folder in ("calls", "dist", "target"):
         Path(folder).mkdir(exist_ok=True)
     script = SHELL + re.sub(r"<[A-Za-z][\w ]*>", "placeholder", snippet)
     ended = subprocess.run(["bash", "-c", script], capture_output=True, text=True, timeout=600)
