@@ -4,7 +4,7 @@ use etcd_backup_contract::advice::{Remedy, Request};
 use etcd_backup_contract::restore::{
     Event, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
 };
-use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::summary::{Summary, single_suggested_recovery};
 use etcd_backup_contract::warning::{UNVERIFIED_VOLUMES_CAUTION, WarningType};
 use jiff::Timestamp;
 
@@ -62,6 +62,7 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
         }
         for warning in &result.warnings {
             if warning.kind == WarningType::WritesLost {
+                summary.recover = single_suggested_recovery([&warning.message]).cloned();
                 summary = summary
                     .with_sentence("Warning:")
                     .with_advice(&warning.message.first_step());

@@ -26,7 +26,7 @@ pub(super) fn describe(
     }
     let lost = context.others.iter().filter(|other| other.is_lost());
     sentences.extend(lost.map(EtcdClusterDiagnosis::headline));
-    if let Some(later) = later_candidate(context, selection) {
+    if let Some(later) = later_candidate(context, selection, None) {
         sentences.push(format!("Recovery point {} is newer.", later.point.slot));
     }
     sentences.push(format!(

@@ -1,17 +1,18 @@
 //! Recommends a recovery point: the first one to try, a later one that has a quorum, or an earlier
 //! one if the selected point proves unusable.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_contract::{humanize, text};
+use jiff::Timestamp;
 
 use super::context::RestoreContext;
 use super::restore_plan::RestorePlan;
-use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::verify_event;
 use crate::model::point::candidate::{RestoreCandidate, restore_candidates};
@@ -20,6 +21,7 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::is_within_time_limit;
 use crate::model::raft::quorum;
 use crate::restore::evidence::EtcdClusterEvidence;
+use crate::restore::request::to_event::move_members;
 use crate::restore::request::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
 };
@@ -58,13 +60,13 @@ pub fn suggest_restore(listing: &Ec2Listing, statuses: &[EtcdClusterStatus]) -> 
     Some(offer(&candidate, &id, &request))
 }
 
-/// Returns the latest usable point after the selected one, within the request's time limit.
+/// Returns the latest usable point after the selected one, within a time limit.
 pub(super) fn later_candidate<'a>(
     context: &RestoreContext<'a>,
     selection: &RestoreSelection<'_>,
+    limit: Option<Timestamp>,
 ) -> Option<RestoreCandidate<'a>> {
     let selected = selection.trusted_slot()?;
-    let limit = context.request.selector.time_limit();
     restore_candidates(context.points)
         .take_while(|candidate| candidate.point.slot > selected)
         .filter(|candidate| is_within_time_limit(candidate.point, limit))
@@ -79,7 +81,8 @@ pub(super) fn later_quorum(
     if !wants_any_point(context.request) || !context.is_lost() {
         return None;
     }
-    let later = later_candidate(context, selection).filter(|later| !later.is_whole())?;
+    let later = later_candidate(context, selection, context.request.selector.time_limit())
+        .filter(|later| !later.is_whole())?;
     Some(offer(
         &later,
         &context.sources.etcd_cluster,
@@ -129,16 +132,13 @@ pub(super) fn fall_back(
         return None;
     }
     let request = context.request;
+    let restored = context.sources.restored_members().cloned().collect();
     let requested = match &request.selector {
         SourceSelector::Point { members, .. } => members.as_ref(),
-        SourceSelector::Snapshot(..)
-            if request.zone.is_none() || plan.expected_members.len() == 1 =>
-        {
-            None
-        }
-        // An event for a point cannot keep these requests' zones.
-        SourceSelector::Snapshot(..) | SourceSelector::Set(_) => return None,
+        SourceSelector::Set(_) => Some(&restored).filter(|_| request.empty_others),
+        SourceSelector::Snapshot(..) => None,
     };
+    let zones = request.chosen_zones(context.sources);
     for mut candidate in restore_candidates(points) {
         if let Some(requested) = requested {
             // An earlier suggestion may have listed the members, so offer another quorum rather
@@ -155,7 +155,7 @@ pub(super) fn fall_back(
         if candidate.is_whole() || (may_omit_members && candidate.has_quorum()) {
             return Some(text![
                 "Not every member can start with its data from {slot}. ",
-                offer(&candidate, &plan.etcd_cluster, &context.resolved)
+                offer_in_zones(&candidate, &plan.etcd_cluster, &context.resolved, &zones)
             ]);
         }
     }
@@ -197,6 +197,15 @@ fn is_unusable(plan: &RestorePlan, context: &RestoreContext<'_>, points: &[Recov
 
 /// Returns the advice to restore a candidate with the request's options.
 fn offer(candidate: &RestoreCandidate<'_>, id: &EtcdClusterId, request: &ResolvedRequest) -> Text {
+    offer_in_zones(candidate, id, request, &BTreeMap::new())
+}
+
+fn offer_in_zones(
+    candidate: &RestoreCandidate<'_>,
+    id: &EtcdClusterId,
+    request: &ResolvedRequest,
+    zones: &BTreeMap<Member, Zone>,
+) -> Text {
     let slot = candidate.point.slot;
     let mut event = request.plan_point(&slot.to_string());
     (event.members, event.others) = (None, None);
@@ -208,6 +217,9 @@ fn offer(candidate: &RestoreCandidate<'_>, id: &EtcdClusterId, request: &Resolve
         advice.push(format!(
             ", with only {members}. You replace the others afterwards"
         ));
+    }
+    if !zones.is_empty() {
+        event = move_members(event, candidate, zones);
     }
     if !candidate.needs_verification() {
         return text![advice, ". To plan a manual restore, ", Remedy::send(event)];

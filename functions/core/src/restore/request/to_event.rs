@@ -7,8 +7,10 @@ use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
 use super::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector,
 };
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::slot::Slot;
+use crate::model::point::candidate::RestoreCandidate;
+use crate::model::volume_plan::source::RestoreSources;
 
 impl RestoreRequest {
     /// Returns the request from which the suggested events are derived.
@@ -19,6 +21,18 @@ impl RestoreRequest {
             id.name.as_str(),
             point.map(Slot::time),
         )
+    }
+
+    /// Returns the zones that the operator chose for these sources.
+    pub(crate) fn chosen_zones(&self, sources: &RestoreSources<'_>) -> BTreeMap<Member, Zone> {
+        match &self.selector {
+            SourceSelector::Set(set) => set.zones.clone(),
+            _ => sources
+                .restored_members()
+                .cloned()
+                .zip(self.zone.clone())
+                .collect(),
+        }
     }
 
     /// Returns the event that plans this request under a new ID.
@@ -45,6 +59,32 @@ impl RestoreRequest {
             initialization_rate: overrides.initialization_rate,
             ..selection_event(&self.selector)
         }
+    }
+}
+
+/// Selects the candidate's members by their snapshots, because only such an event can have `zones`.
+pub(crate) fn move_members(
+    event: Event,
+    candidate: &RestoreCandidate<'_>,
+    zones: &BTreeMap<Member, Zone>,
+) -> Event {
+    let mut snapshots = BTreeMap::new();
+    let mut moved = BTreeMap::new();
+    for (member, snapshot) in candidate.point.selected_snapshots() {
+        if candidate.members.contains(member) {
+            snapshots.insert(member, &snapshot.id);
+            moved.extend(zones.get_key_value(member));
+        }
+    }
+    Event {
+        snapshots: Some(to_string_map(&snapshots)),
+        zones: (!moved.is_empty()).then(|| to_string_map(&moved)),
+        others: (!candidate.is_whole()).then(|| "empty".to_owned()),
+        recovery_point: None,
+        at: None,
+        members: None,
+        zone: None,
+        ..event
     }
 }
 

@@ -1,12 +1,14 @@
 //! Finds the cluster's other etcd clusters that still need a restore. They share its nodes, so all
 //! first stages come before the nodes start, and all second stages before kops runs again.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_contract::advice::{Remedy, Request, Step, Text, join};
 use etcd_backup_contract::restore::{Event, Mode, foreign_snapshot_caution};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, Member, Zone};
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::NotFoundHints;
 use crate::model::kops::discovery::{listed_members, live_member_volumes};
@@ -21,6 +23,7 @@ use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::volume_plan::source::RestoreSources;
 use crate::restore::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::restore::observed::RestoreObservation;
+use crate::restore::request::to_event::{move_members, to_string_map};
 use crate::restore::request::validated::{RestorePointSelector, RestoreRequest, SourceSelector};
 use crate::restore::selection::selected::RestoreSelection;
 
@@ -45,6 +48,7 @@ impl OtherEtcdClusters {
         let (volumes, snapshots) = (&observed.volumes, &evidence.snapshots);
         let restores = restores_in_progress(volumes);
         let limit = time_limit(request, selection, &evidence.own.points);
+        let zones = request.chosen_zones(&selection.sources);
 
         let mut others = Self::default();
         for (other, diagnosis) in evidence.others.iter().zip(diagnoses) {
@@ -75,7 +79,7 @@ impl OtherEtcdClusters {
             };
             others.lost.push((
                 id.name.clone(),
-                event.map(|event| with_zones(event, request, other)),
+                event.map(|event| with_zones(event, &zones, other, limit)),
             ));
         }
         others
@@ -167,25 +171,29 @@ fn time_limit(
 /// Moves the members to the zones that the request chose, because they share their nodes.
 fn with_zones(
     mut event: Event,
-    request: &RestoreRequest,
+    zones: &BTreeMap<Member, Zone>,
     other: &EtcdClusterEvidence<'_>,
+    limit: Option<Timestamp>,
 ) -> Event {
-    let Event { zone, zones, .. } = request.plan_event();
-    let zones = zones.unwrap_or_default();
-    if let Some(snapshots) = &event.snapshots {
-        let only_zone = zone.as_ref().filter(|_| snapshots.len() == 1);
-        for member in snapshots.keys() {
-            if let Some(zone) = zones.get(member).or(only_zone) {
-                event
-                    .zones
-                    .get_or_insert_default()
-                    .insert(member.clone(), zone.clone());
-            }
-        }
-    } else if let [member] = &Vec::from_iter(other.health.names())[..] {
-        event.zone = zone.or(zones.get(member.as_str()).cloned());
+    if zones.is_empty() {
+        return event;
     }
-    event
+    if let Some(snapshots) = &event.snapshots {
+        let mut listed = to_string_map(zones);
+        listed.retain(|member, _| snapshots.contains_key(member));
+        event.zones.get_or_insert_default().extend(listed);
+        return event;
+    }
+    if let [member] = &Vec::from_iter(other.health.names())[..] {
+        event.zone = zones.get(member).map(Zone::to_string);
+        return event;
+    }
+    match restore_candidates(&other.points)
+        .find(|candidate| is_within_time_limit(candidate.point, limit))
+    {
+        Some(candidate) => move_members(event, &candidate, zones),
+        None => event,
+    }
 }
 
 /// Returns whether the cluster is being rebuilt from copies or another tool's snapshots, and too

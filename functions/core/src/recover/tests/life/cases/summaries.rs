@@ -146,3 +146,25 @@ fn next_etcd_cluster_keeps_the_time_limit() {
         ["main 06:00", "events 06:00"]
     );
 }
+
+#[test]
+fn zone_survives_a_corrupt_peer_and_reaches_the_next_etcd_cluster() {
+    let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
+    life.fail_members(MemberFault::DatabaseDamaged, &["b"]);
+    life.advance_hours(1);
+    let typed = Event {
+        zone: Some("eu-central-1c".to_owned()),
+        ..life.latest_snapshot_event("a")
+    };
+    life.lose_all_volumes("main");
+    life.lose_all_volumes("events");
+
+    let replies = life.expect_summaries(&typed).into_iter();
+
+    let zones_of_a: Vec<_> = replies
+        .filter_map(|reply| reply.result)
+        .filter(|result| result.outcome == crate::restore::Outcome::Applied)
+        .map(|result| result.members[0].zone.clone())
+        .collect();
+    assert_eq!(zones_of_a, [typed.zone.clone(), typed.zone]);
+}
