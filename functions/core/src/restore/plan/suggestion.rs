@@ -42,7 +42,7 @@ pub(super) fn suggest(
     }
     lost_etcd_cluster_instead(plan, context, others)
         .or_else(|| retag_instead(context))
-        .or_else(|| repair_instead(plan, context))
+        .or_else(|| repair_instead(plan, context, others))
         .or_else(|| earlier_data(plan))
         .or_else(|| later_quorum(context, selection))
         .or_else(|| {
@@ -105,7 +105,11 @@ fn retag_instead(context: &RestoreContext<'_>) -> Option<Text> {
 }
 
 /// Advises against a rollback if a repair would keep the latest data.
-fn repair_instead(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Text> {
+fn repair_instead(
+    plan: &RestorePlan,
+    context: &RestoreContext<'_>,
+    others: &OtherEtcdClusters,
+) -> Option<Text> {
     let diagnosis = context.diagnosis.as_ref()?;
     if context.request.replace {
         return None;
@@ -116,6 +120,9 @@ fn repair_instead(plan: &RestorePlan, context: &RestoreContext<'_>) -> Option<Te
         enabled_flag(field!(restore.replace))
     ];
     if diagnosis.wait.is_some() {
+        if let Some(restore_first) = others.next_plan() {
+            return Some(text![advice, ". ", restore_first]);
+        }
         let list = Event {
             etcd_cluster: None,
             ..plan.etcd_cluster.event(Mode::List)

@@ -168,3 +168,13 @@ fn zone_survives_a_corrupt_peer_and_reaches_the_next_etcd_cluster() {
         .collect();
     assert_eq!(zones_of_a, [typed.zone.clone(), typed.zone]);
 }
+
+#[test]
+fn repair_waits_for_the_restore_of_another_etcd_cluster() {
+    let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
+    let typed = life.latest_snapshot_event("b");
+    life.advance_hours(2);
+    life.fail_members(MemberFault::VolumeLost, &["b"]);
+    life.lose_all_volumes("events");
+    assert_eq!(life.restored_by_summaries(&typed), ["events 05:00"]);
+}
