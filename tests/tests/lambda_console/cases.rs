@@ -293,6 +293,11 @@ impl Case {
         self.backups.is_corrupt() && (etcd == "main" || self.events != Events::Intact)
     }
 
+    /// Returns whether the newer backup is restored without its corrupt member.
+    pub(super) fn omits_corrupt_member(self, etcd: &str) -> bool {
+        self.is_corrupt(etcd) && self.size >= 3 && self.damage_to(etcd).loses_quorum()
+    }
+
     pub(super) fn ending(self) -> Ending {
         let start = if self.is_start_rejected() {
             Start::Empty
@@ -302,17 +307,16 @@ impl Case {
         let has_corrupt_volume = self.damage == Damage::None && self.backups.is_corrupt();
         let can_replace_members =
             self.damage.is_minority() || (has_corrupt_volume && self.size >= 3);
-        // The event that `verify` suggests has no `replace`, so the operator must insist again.
-        let insists = start == Start::ClusterWithReplace && !self.backups.is_unverified();
+        // For a snapshot of a seemingly healthy cluster, `replace` is chosen before `verify` runs.
+        let chose_replace =
+            start == Start::SnapshotId && has_corrupt_volume && self.backups.is_unverified();
+        let insists = start == Start::ClusterWithReplace || chose_replace;
         if can_replace_members && !insists {
             return Ending::Decision("Do not restore");
         }
-        if self.backups == Backups::NewerCorrupt && start == Start::SnapshotId {
-            return Ending::Decision("was found corrupt");
-        }
         // A damaged member may still be running, so a listing offers only `recover`, which checks
-        // that. A listing also follows when `verify` finds the damage.
-        if has_corrupt_volume && (start == Start::Empty || self.backups.is_unverified()) {
+        // that.
+        if has_corrupt_volume && start == Start::Empty && !self.backups.is_unverified() {
             return Ending::Decision("to the `recover` function");
         }
         if self.backups.is_from_other_tool() {

@@ -178,8 +178,13 @@ impl<'a> Incident<'a> {
                 assert_eq!(before, after, "{name} has changed");
                 continue;
             }
+            let omits_corrupt = self.case.omits_corrupt_member(etcd);
+            if omits_corrupt && member.volume.member == self.case.members()[0] {
+                assert_eq!(live, None, "{name} should rejoin empty");
+                continue;
+            }
             let live = live.unwrap_or_else(|| panic!("{name} has no volume"));
-            let expected = if self.case.is_corrupt(etcd) {
+            let expected = if self.case.is_corrupt(etcd) && !omits_corrupt {
                 &member.older_snapshot
             } else {
                 &member.newer_snapshot

@@ -146,7 +146,13 @@ impl BackupModel<'_> {
                 failed && run.finished_run_deletes.contains(*id)
                     || killed_failed && run.killed.deletes.contains(*id)
             };
-            let wrong = ids([points]).find(is_wrong);
+            // Failed snapshots hold no data, and are deleted even if the run fails.
+            let wrong = points
+                .values()
+                .flat_map(|point| &point.0)
+                .filter(|snapshot| snapshot.state != "error")
+                .map(|snapshot| snapshot.id.as_str())
+                .find(is_wrong);
             prop_assert!(
                 wrong.is_none(),
                 "promise 3: a member of {etcd_cluster:?} failed, and {wrong:?} was deleted"
@@ -386,9 +392,14 @@ fn check_deletions(
             .iter()
             .filter(|snapshot| run.deletes.contains(&snapshot.id))
         {
+            let has_later_failure = points.values().flat_map(|point| &point.0).any(|other| {
+                let is_later = (other.started, &other.id) > (snapshot.started, &snapshot.id);
+                other.state == "error" && other.volume == snapshot.volume && is_later
+            });
             let reason = match (snapshot.state.as_str(), decision) {
                 ("pending", _) => "it is pending",
                 (_, ExpectedRetention::Keep(reason)) if point.is_pinned() => reason,
+                ("error", _) if has_later_failure => continue,
                 ("error", _) if newest.is_none_or(|newest| newest <= slot) => {
                     "no newer point is complete"
                 }
