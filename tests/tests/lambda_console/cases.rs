@@ -327,11 +327,8 @@ impl Case {
 
     /// Returns the ending for another tool's snapshots, which have no zones and no verdicts.
     fn ending_with_other_tool(self, start: Start) -> Ending {
-        let lacks_zones = self.damage != Damage::AllBlank && self.damaged_members("main").len() > 1;
         if start == Start::Empty {
             Ending::Decision("Decide whether to restore another tool's snapshots")
-        } else if lacks_zones {
-            Ending::Decision("Decide how to continue: this tool did not take")
         } else if self.size > 1 {
             Ending::Decision("Decide how to continue: the safe order")
         } else if self.damage_to("events").loses_quorum() {
