@@ -387,3 +387,37 @@ async fn lost_quorum_metric_is_emitted_only_on_success() {
     assert_eq!(console.metric("QuorumsLost", &[]), [0.0, 1.0]);
     assert!(console.logs().iter().any(|line| line.contains("ERROR")));
 }
+
+#[tokio::test]
+async fn buttons_keep_the_point_and_options() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    cluster.verified_point("main", POINT).await;
+    let plan = TestFunction::plan()
+        .with_deployed_name("plan")
+        .account(&account)
+        .start()
+        .await;
+    let verify = TestFunction::named("verify")
+        .with_deployed_name("verify")
+        .account(&account)
+        .start()
+        .await;
+
+    let view = render(
+        &plan,
+        &json!({"cluster": CLUSTER, "replace": true, "size": 40}),
+    )
+    .await;
+    let again = button_event(&view, "Plan again");
+    assert_eq!(again["recovery_point"], POINT);
+    assert_eq!(again["size"], 40);
+
+    let event =
+        json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT, "plan": again});
+    let view = render(&verify, &event).await;
+    assert_eq!(button_event(&view, "Continue the restore"), again);
+}

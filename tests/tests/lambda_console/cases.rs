@@ -307,11 +307,7 @@ impl Case {
         let has_corrupt_volume = self.damage == Damage::None && self.backups.is_corrupt();
         let can_replace_members =
             self.damage.is_minority() || (has_corrupt_volume && self.size >= 3);
-        // For a snapshot of a seemingly healthy cluster, `replace` is chosen before `verify` runs.
-        let chose_replace =
-            start == Start::SnapshotId && has_corrupt_volume && self.backups.is_unverified();
-        let insists = start == Start::ClusterWithReplace || chose_replace;
-        if can_replace_members && !insists {
+        if can_replace_members && start != Start::ClusterWithReplace {
             return Ending::Decision("Do not restore");
         }
         // A damaged member may still be running, so a listing offers only `recover`, which checks

@@ -78,6 +78,7 @@ impl ResolvedRequest {
         let options = Event {
             members: listed.or(self.event.members.clone()),
             at: None,
+            next_at: self.event.next_at.clone().or(self.event.at.clone()),
             verified: None,
             snapshot: None,
             member: None,

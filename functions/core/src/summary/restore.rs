@@ -10,6 +10,7 @@ use jiff::Timestamp;
 
 use super::events::with_suggestion;
 use super::status;
+use crate::model::point::time_limit::parse_at;
 
 /// The gist of each warning that may be a reason not to apply a plan.
 const CAUTIONS: [(WarningType, &str); 9] = [
@@ -73,7 +74,13 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
                 summary = summary.with_sentence(caution);
             }
         }
-        summary.plan = plan_again(result, &ResolvedRequest::from_plan(event.clone(), result));
+        // A relative `at` would mean a later time with every event.
+        let at = parse_at(event.at.as_deref(), now).ok().flatten();
+        let event = Event {
+            at: at.map(|at| at.to_string()),
+            ..event.clone()
+        };
+        summary.plan = plan_again(result, &ResolvedRequest::from_plan(event, result));
     }
     if result.undo.is_some() {
         summary = summary.with_sentence("Save this response, which has the `undo` event.");

@@ -3,13 +3,15 @@
 use std::path::Path;
 
 use clap::Args;
+use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, Response};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
+use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::RestoreConfig;
 use etcd_backup_operations::restore::RestoreService;
-use etcd_backup_operations::{OperationError, OperationErrorKind};
 
+use super::restore_common::older_stack::send_with_fallback;
 use super::restore_common::related::plan_follow_ups;
 use super::restore_common::risks::RiskFlags;
 use super::restore_common::screens::{RefusalExitPolicy, render_response};
@@ -43,6 +45,9 @@ pub(crate) struct PlanCommand {
     /// Uses the newest recovery point with an `ok` verdict
     #[arg(long, hide_short_help = true, conflicts_with = "at")]
     verified: Option<bool>,
+    /// The --at of the plan that is suggested for the next etcd cluster
+    #[arg(long, value_name = "TIME", value_parser = string_parser(), hide_short_help = true)]
+    next_at: Option<String>,
     /// Replaces the members' current volumes. The old volumes are kept, so that you can undo the
     /// restore
     #[arg(long)]
@@ -163,7 +168,9 @@ impl CliCommand for PlanCommand {
         saved.at = resolve_saved_time(saved.at.as_deref(), &self.when)?;
         // Every plan is a dry run, so suggested commands have no flag for it.
         saved.dry_run = None;
+        let next_at = session.parse_time_field(field!(restore.next_at), self.next_at.as_deref())?;
         // A flag takes precedence over the same field in the file.
+        saved.next_at = next_at.or(saved.next_at);
         let mut event = self.into_event().or(saved);
         // Set this first, so that an error while resolving the recovery point can suggest the
         // command.
@@ -192,13 +199,10 @@ impl CliCommand for PlanCommand {
             etcd_cluster: named_etcd_cluster,
             ..event.clone()
         };
-        let may_retry = session.options.invoke && as_typed != event;
-        let response = match send(as_typed).await {
-            // Stacks before 0.9 have no default.
-            Err(error) if may_retry && error.cause.name() == OperationErrorKind::Invalid.name() => {
-                send(event.clone()).await?
-            }
-            result => result?,
+        let response = if session.options.invoke {
+            send_with_fallback(as_typed, event.etcd_cluster.clone(), send).await?
+        } else {
+            send(as_typed).await?
         };
         if let Response::Restore(result) = &response.response {
             let pinned = ResolvedRequest::from_plan(event, result).plan();

@@ -4,8 +4,9 @@ use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
-use super::assessment::{ClusterFinding, MembershipHealth, QuorumState};
+use super::assessment::MembershipHealth;
 use super::evidence::WriteStall;
+use super::quorum_state::{ClusterFinding, QuorumState};
 use super::steps::{describe_faults, is_unstartable, repair_files_step};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::point::advice::back_up_and_verify;

@@ -15,6 +15,7 @@ pub(crate) mod replacement;
 
 // Assessment.
 mod assessment;
+mod quorum_state;
 
 // Remedies chosen by the assessment.
 pub(crate) mod diagnosis;
@@ -25,11 +26,12 @@ mod shared_nodes;
 mod steps;
 pub(crate) mod untagged;
 
-pub(crate) use assessment::{MembershipHealth, QuorumState};
+pub(crate) use assessment::MembershipHealth;
 pub use fault::HealthFault;
 pub(crate) use fault::HealthSignals;
 pub(crate) use finding::unverified_volumes_advice;
 pub(crate) use member_list::{MemberList, TagCorrections};
 pub(crate) use outage::abandon_members_advice;
+pub(crate) use quorum_state::QuorumState;
 pub(crate) use repair::confirm_fix_step;
 pub(crate) use shared_nodes::{SharedNodes, would_not_survive_restart};

@@ -11,8 +11,9 @@ use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
 
-use super::assessment::{MembershipHealth, QuorumState};
+use super::assessment::MembershipHealth;
 use super::fault::HealthFault;
+use super::quorum_state::QuorumState;
 use super::shared_nodes::{SharedNodes, loses_quorum};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;

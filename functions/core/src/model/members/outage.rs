@@ -7,8 +7,9 @@ use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{humanize, links, text};
 
-use super::assessment::{MembershipHealth, QuorumState};
+use super::assessment::MembershipHealth;
 use super::fault::HealthFault;
+use super::quorum_state::QuorumState;
 use super::repair::{Repair, confirm_fix_step};
 use super::replacement::TaggedVolume;
 use super::steps::{describe_faults, impairment_remedies, is_unstartable, repair_files_step};

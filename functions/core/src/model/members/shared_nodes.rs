@@ -7,7 +7,8 @@ use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 
-use super::assessment::{MembershipHealth, QuorumState};
+use super::assessment::MembershipHealth;
+use super::quorum_state::QuorumState;
 use super::repair::Repair;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, Zone};

@@ -1,6 +1,7 @@
 //! The `at` field, which limits a request to the recovery points up to a time.
 
 use etcd_backup_contract::advice::{Text, field_error};
+use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, printable, text};
 use jiff::Timestamp;
@@ -14,11 +15,20 @@ use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 
 /// Parses an event's `at` field. A time without an offset is in UTC.
 pub fn parse_at(input: Option<&str>, now: Timestamp) -> Result<Option<Timestamp>, Text> {
+    parse_time_field(field!(recover.at), input, now)
+}
+
+/// Parses a field that has the format of `at`.
+pub(crate) fn parse_time_field(
+    field: FieldName,
+    input: Option<&str>,
+    now: Timestamp,
+) -> Result<Option<Timestamp>, Text> {
     let Some(input) = input else { return Ok(None) };
     match parse_time(input, now, Some(&TimeZone::UTC)) {
         Ok(at) => Ok(Some(at)),
         Err(reason) => Err(field_error(
-            field!(recover.at),
+            field,
             format!("`{}` {reason}", printable::value(input)),
         )),
     }

@@ -9,13 +9,16 @@ use etcd_backup_contract::restore::{Event, Mode, foreign_snapshot_caution};
 use etcd_backup_contract::{field, text};
 
 use super::context::RestoreContext;
+use super::other_point::verify_then_plan;
 use super::restore_plan::RestorePlan;
 use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::same_backup;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::point::startable::needs_only_verification;
 use crate::restore::request::to_event::to_string_map;
-use crate::restore::request::validated::{SnapshotIdentity, SourceSelector};
+use crate::restore::request::validated::{AllowedRisk, SnapshotIdentity, SourceSelector};
 use crate::restore::selection::identify::NamedSnapshot;
 use crate::restore::selection::zones::{guess_zone, guessed_zone_caution, is_in_region};
 
@@ -61,8 +64,13 @@ pub(super) fn corrected_plan(plan: &RestorePlan, context: &RestoreContext<'_>) -
     if is_refused(RefusalKind::Foreign) {
         correction.allow_foreign();
     }
+    let mut verify_first = None;
     if needs_replace && !context.request.replace {
-        correction.replace();
+        correction.resolved.push(RefusalKind::MemberClaimed);
+        verify_first = unverified_rollback_point(context);
+        if verify_first.is_none() {
+            correction.replace();
+        }
     }
 
     let is_resolved = plan
@@ -72,11 +80,35 @@ pub(super) fn corrected_plan(plan: &RestorePlan, context: &RestoreContext<'_>) -
     if !is_resolved || correction.explanations.is_empty() {
         return None;
     }
+    let explanation = Text::join(correction.explanations, ". ");
+    let Some(slot) = verify_first else {
+        return Some(text![
+            explanation,
+            ". To plan that restore, ",
+            Remedy::send(correction.event)
+        ]);
+    };
     Some(text![
-        Text::join(correction.explanations, ". "),
-        ". To plan that restore, ",
-        Remedy::send(correction.event)
+        explanation,
+        ". To verify their recovery point first, ",
+        verify_then_plan(&plan.etcd_cluster, slot, correction.event)
     ])
+}
+
+/// Returns the point of a single snapshot, if verifying it could show that a repair is enough. That
+/// must come before `replace`, which later plans take as the decision to roll back.
+fn unverified_rollback_point(context: &RestoreContext<'_>) -> Option<Slot> {
+    let names_snapshot = matches!(context.request.selector, SourceSelector::Snapshot(..));
+    if !names_snapshot
+        || context.sources.covers_all_members()
+        || context.is_lost()
+        || context.request.allows(AllowedRisk::Rollback)
+    {
+        return None;
+    }
+    let slot = context.sources.members.first()?.snapshot.to_managed()?.slot;
+    let point = context.points.iter().find(|point| point.slot == slot)?;
+    needs_only_verification(point).then_some(slot)
 }
 
 impl Correction<'_> {
@@ -203,6 +235,5 @@ impl Correction<'_> {
             ", the restore retires the current volumes and discards their newer data. Do that only \
              to roll etcd back, or if too few members have their data for a quorum"
         ]);
-        self.resolved.push(RefusalKind::MemberClaimed);
     }
 }

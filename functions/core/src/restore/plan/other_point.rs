@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use super::context::RestoreContext;
 use super::restore_plan::RestorePlan;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
+use crate::model::ec2::slot::Slot;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::verify_event;
 use crate::model::point::candidate::{RestoreCandidate, restore_candidates};
@@ -224,15 +225,20 @@ fn offer_in_zones(
     if !candidate.needs_verification() {
         return text![advice, ". To plan a manual restore, ", Remedy::send(event)];
     }
-    advice.push(text![
+    text![
+        advice,
         ". To verify it before a manual restore, ",
-        Remedy::send(verify_event(id, slot))
-    ]);
+        verify_then_plan(id, slot, event)
+    ]
+}
+
+/// Returns the advice to verify a point, with an event whose summary leads on to `plan`.
+pub(super) fn verify_then_plan(id: &EtcdClusterId, slot: Slot, plan: Event) -> Text {
     ResolvedRequest::new(
-        event,
+        plan,
         id.cluster.as_str(),
         id.name.as_str(),
         Some(slot.time()),
     )
-    .carry_into(&advice)
+    .carry_into(&Remedy::send(verify_event(id, slot)).into())
 }

@@ -60,6 +60,7 @@ part_of_event! {
         etcd_cluster: String,
         recovery_point: String,
         at: String,
+        next_at: String,
         verified: bool,
         members: Vec<String>,
         snapshot: String,

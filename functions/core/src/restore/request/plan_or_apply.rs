@@ -18,6 +18,7 @@ use super::validated::{
 use crate::model::ec2::fields::{parse_etcd_cluster_id, with_field_name};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::point::time_limit::parse_time_field;
 use crate::model::restore_tags::id::RestoreId;
 
 /// The maximum clock skew allowed between two Lambda functions.
@@ -45,6 +46,7 @@ pub(super) fn plan_request(
     Ok(RestoreRequest {
         id,
         is_main_implied: fields.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
+        next_at: parse_next_at(fields, now)?.or(selector.time_limit()),
         selector,
         zone: parse_zone(fields)?,
         replace: fields.should_replace(),
@@ -91,6 +93,7 @@ pub(super) fn apply_request(
         id,
         selector,
         is_main_implied: false,
+        next_at: parse_next_at(planned, now)?,
         zone: parse_zone(planned)?,
         replace: planned.should_replace(),
         cut_over: planned.should_cut_over(),
@@ -241,6 +244,10 @@ fn reject_retirement_fields(fields: &PlanFields, reason: Text) -> Result<(), Tex
 /// Returns the text `"cut_over": false`, for use in messages.
 fn no_cutover_text() -> Text {
     field_value(field!(restore.cut_over), false).into()
+}
+
+fn parse_next_at(fields: &PlanFields, now: Timestamp) -> Result<Option<Timestamp>, Text> {
+    parse_time_field(field!(restore.next_at), fields.next_at.as_deref(), now)
 }
 
 fn parse_zone(fields: &PlanFields) -> Result<Option<Zone>, Text> {

@@ -41,6 +41,7 @@ impl RestoreRequest {
         let overrides = self.overrides.clone();
         Event {
             mode: Some(Mode::Plan),
+            next_at: self.next_at.map(|at| at.to_string()),
             zone: self.zone.as_ref().map(ToString::to_string),
             replace: self.replace.then_some(true),
             cut_over: (!self.cut_over).then_some(false),
@@ -82,6 +83,7 @@ pub(crate) fn move_members(
         others: (!candidate.is_whole()).then(|| "empty".to_owned()),
         recovery_point: None,
         at: None,
+        next_at: event.next_at.or(event.at),
         members: None,
         zone: None,
         ..event

@@ -39,6 +39,8 @@ pub struct RestoreRequest {
     pub selector: SourceSelector,
     /// Whether the event names no etcd cluster and no snapshot, so that `main` is only a default.
     pub is_main_implied: bool,
+    /// The time limit that the next etcd cluster inherits.
+    pub next_at: Option<Timestamp>,
     /// A zone other than the recorded one, for a single member.
     pub zone: Option<Zone>,
     /// Whether volumes that claim a member may be retired.

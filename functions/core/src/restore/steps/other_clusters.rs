@@ -119,7 +119,7 @@ impl OtherEtcdClusters {
             return Some(text!["Decide which snapshots to restore {names} from"]);
         };
         let mut advice = Text::default();
-        if let Some(limit) = &event.at {
+        if let Some(limit) = event.at.as_ref().or(event.next_at.as_ref()) {
             advice.push(format!("{name} is also limited to data up to {limit}. "));
         }
         if event.replace == Some(true) {
@@ -149,19 +149,22 @@ impl OtherEtcdClusters {
     }
 }
 
-/// Returns the time limit for the other etcd clusters. Pinning a point removes `at`, so a point
-/// that was chosen over a later one also counts as a limit.
+/// Returns the time limit for the other etcd clusters. A point that was chosen over a later one
+/// also counts as a limit.
 fn time_limit(
     request: &RestoreRequest,
     selection: &RestoreSelection<'_>,
     points: &[RecoveryPoint],
 ) -> Option<Timestamp> {
-    if let SourceSelector::Point {
-        point: RestorePointSelector::Latest { at, .. },
-        ..
-    } = request.selector
-    {
-        return at;
+    let wants_latest = matches!(
+        request.selector,
+        SourceSelector::Point {
+            point: RestorePointSelector::Latest { .. },
+            ..
+        }
+    );
+    if request.next_at.is_some() || wants_latest {
+        return request.next_at;
     }
     let selected = selection.trusted_slot()?;
     let latest = restore_candidates(points).next()?.point.slot;
@@ -253,5 +256,6 @@ fn plan_from_points(
     // Without a verified point, `latest` may be an error. The plan for a named point says what to do.
     let candidates = restore_candidates(&other.points).map(|candidate| candidate.point);
     event.recovery_point = Some(candidates.chain(valid).find(is_in_time)?.slot.to_string());
+    event.next_at = limit.map(|limit| limit.to_string());
     Some(event)
 }

@@ -265,6 +265,7 @@ impl RestoreRequest {
     pub(super) fn for_point(point: RestorePointSelector) -> Self {
         Self {
             is_main_implied: false,
+            next_at: None,
             id: id(),
             selector: SourceSelector::Point {
                 etcd_cluster: main_etcd_cluster(),

@@ -178,3 +178,33 @@ fn repair_waits_for_the_restore_of_another_etcd_cluster() {
     life.lose_all_volumes("events");
     assert_eq!(life.restored_by_summaries(&typed), ["events 05:00"]);
 }
+
+#[test]
+fn damage_that_verify_finds_in_one_member_leads_to_no_rollback() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    life.fail_members(MemberFault::DatabaseDamaged, &["b"]);
+    life.advance_hours(1);
+    let typed = life.latest_snapshot_event("a");
+
+    let replies = life.follow_summaries(&typed, |_| Ok(())).unwrap();
+
+    assert!(replies[0].summary.verify.is_some());
+    let mut results = replies.iter().filter_map(|reply| reply.result.as_ref());
+    assert!(results.all(|result| result.apply.is_none()));
+}
+
+#[test]
+fn relative_time_limit_reaches_an_etcd_cluster_that_was_lost_later() {
+    let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
+    life.lose_all_volumes("main");
+    life.advance_hours(2);
+    life.lose_all_volumes("events");
+    let typed = Event {
+        at: Some("90m ago".to_owned()),
+        ..cluster_event()
+    };
+    assert_eq!(
+        life.restored_by_summaries(&typed),
+        ["main 05:00", "events 05:00"]
+    );
+}

@@ -12,6 +12,7 @@ use jiff::Timestamp;
 use super::Reply;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
+use crate::model::point::time_limit::parse_at;
 use crate::model::snapshot::Snapshot;
 use crate::recover::tests::life::etcds::WriteId;
 use crate::recover::tests::life::functions::ALL_CLUSTERS;
@@ -48,9 +49,14 @@ impl Expectations {
     /// Starts over with the next etcd cluster, which inherits only a time limit.
     pub(super) fn for_next_etcd_cluster(&self, life: &ClusterLifecycle, reply: &Reply) -> Self {
         let next = reply.named_plan().cloned().unwrap_or_default();
+        let limit = self
+            .typed
+            .at
+            .as_ref()
+            .map(|_| self.time_limit().to_string());
         let typed = Event {
             size: None,
-            at: next.at.clone().or(self.typed.at.clone()),
+            at: limit.or(next.at.clone()),
             ..next
         };
         Self {
@@ -87,10 +93,8 @@ impl Expectations {
     }
 
     fn time_limit(&self) -> Timestamp {
-        self.typed
-            .at
-            .as_ref()
-            .map_or(Timestamp::MAX, |at| at.parse().unwrap())
+        let at = parse_at(self.typed.at.as_deref(), self.start.sim.now).unwrap();
+        at.unwrap_or(Timestamp::MAX)
     }
 
     /// Checks that the recommended point changes only if it is unusable, and then to an earlier one.

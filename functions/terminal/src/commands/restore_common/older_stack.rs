@@ -1,0 +1,62 @@
+//! Lets restore events work with the functions of an earlier version.
+
+use etcd_backup_contract::restore::Event;
+use etcd_backup_operations::{OperationError, OperationErrorKind};
+
+/// Sends an event, and repeats it in an older form if it is rejected as invalid, which changes
+/// nothing. 0.9 has no `next_at`, and earlier versions have no default for `etcd_cluster`.
+pub(crate) async fn send_with_fallback<T>(
+    event: Event,
+    default_etcd_cluster: Option<String>,
+    send: impl AsyncFn(Event) -> Result<T, OperationError>,
+) -> Result<T, OperationError> {
+    let older = Event {
+        next_at: None,
+        etcd_cluster: event.etcd_cluster.clone().or(default_etcd_cluster),
+        ..event.clone()
+    };
+    let has_older_form = older != event;
+    match send(event).await {
+        Err(error)
+            if has_older_form && error.cause.name() == OperationErrorKind::Invalid.name() =>
+        {
+            send(older).await
+        }
+        result => result,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// Returns the events that a function receives if it fails in this way.
+    async fn received(event: &Value, error: fn(&'static str) -> OperationError) -> Vec<Value> {
+        let events = RefCell::new(Vec::new());
+        let fail = async |event: Event| {
+            events.borrow_mut().push(json!(event));
+            Err::<(), _>(error("failed"))
+        };
+        let event = serde_json::from_value(event.clone()).unwrap();
+        send_with_fallback(event, Some("main".to_owned()), fail)
+            .await
+            .unwrap_err();
+        events.take()
+    }
+
+    #[tokio::test]
+    async fn only_an_invalid_event_is_repeated_in_its_older_form() {
+        let newer = json!({"next_at": "2026-11-23T02:00:00Z", "size": 40});
+        let older = json!({"etcd_cluster": "main", "size": 40});
+        assert_eq!(received(&newer, OperationError::external).await.len(), 1);
+        assert_eq!(received(&older, OperationError::invalid).await.len(), 1);
+        assert_eq!(
+            received(&newer, OperationError::invalid).await,
+            [newer, older]
+        );
+    }
+}
