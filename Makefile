@@ -15,7 +15,7 @@ include tools/make/benchmarks.mk
 include tools/make/fixtures.mk
 
 demo: check-build-tools ## Runs backups, pruning, a restore and the optional recoveries on simulated AWS
-	@echo "Building the demo. The first build also compiles the AWS SDK, which can take over ten minutes."
+	@echo "Building the demo. The first build also compiles the AWS SDK, which takes several minutes."
 	@$(TOGETHER) local-aws build-demo
 	@$(TARGET)/debug/demo
 
@@ -29,13 +29,15 @@ QUICK := --package etcd-backup-contract --package etcd-backup-core --package etc
 
 quick: check-build-tools ## Runs the lints and unit tests that do not need the AWS SDK
 	cargo fmt --all --check
-	$(LINTED) LIVES=2 PROPTEST_CASES=16 cargo test $(QUICK) --lib --locked -- $(LONG:%=--skip %) $(TESTS)
+	$(DENY_WARNINGS) $(CARGO) test $(QUICK) --lib --locked --no-run
+	LIVES=2 PROPTEST_CASES=16 $(CARGO) test $(QUICK) --lib --locked -- $(LONG_UNIT_TESTS:%=--skip %) $(TESTS)
 
 test: check-tools ## Runs the lints, docs checks and most tests. Use it before a pull request
 	@$(TOGETHER) build-tests check-without-cargo
-	@$(TOGETHER) scenarios unit-tests
+	@$(TOGETHER) scenarios unit-tests check-filters
+	@$(MAKE) --no-print-directory report-skipped
 
-test-long: check-tools build-tests lint-tools ## Runs the slow tests that make test skips
+test-long: check-tools check-clock build-tests lint-tools check-template ## Runs the slow tests that make test skips
 	@$(TOGETHER) long-scenarios long-checks
 
 fmt: ## Formats the code

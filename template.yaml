@@ -465,7 +465,7 @@ Resources:
     Type: AWS::Serverless::Function
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-backup
       Handler: backup
@@ -512,7 +512,7 @@ Resources:
     Type: AWS::Serverless::Function
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-restore
       Handler: restore
@@ -547,7 +547,7 @@ Resources:
     Condition: HasRecover
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-recover
       Handler: recover
@@ -681,7 +681,7 @@ Resources:
     Type: AWS::Serverless::Function
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-plan
       Handler: plan
@@ -717,7 +717,7 @@ Resources:
     Type: AWS::Serverless::Function
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
       checkov:
         skip:
           - {id: CKV_AWS_115, comment: "several people may look at once"}
@@ -771,7 +771,7 @@ Resources:
     Type: AWS::Serverless::Function
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-verify
       Handler: verify
@@ -826,7 +826,7 @@ Resources:
     Condition: HasStore
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-export
       Handler: export
@@ -888,7 +888,7 @@ Resources:
     Condition: HasObjects
     Metadata:
       BuildMethod: rust-cargolambda
-      BuildProperties: {Binary: etcd-backup}
+      BuildProperties: {Binary: etcd-backup-bootstrap}
     Properties:
       FunctionName: !Sub ${NamePrefix}-objects
       Handler: objects

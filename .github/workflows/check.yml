@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # `test` includes the first two targets. They also run separately, because they finish within minutes.
+        # `test` and `test-long` include the first two targets. Alone, those finish within minutes.
         include:
           - {target: quick, minutes: 20}
           - {target: check-template, minutes: 20}
@@ -58,7 +58,7 @@ jobs:
         run: |
           "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
           sudo install "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin
-      - run: make ${{ matrix.target }}
+      - run: make check-clock ${{ matrix.target }}
 
   # The stack runs on arm64 by default, and all other jobs build for x86_64.
   arm64:

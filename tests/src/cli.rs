@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
-use crate::function::{CERT_FILE_VAR, ROOT_CERT_PATH, TestFunction};
+use crate::function::{CERT_FILE_VAR, ROOT_CERT_PATH, cli_path};
 use crate::{LocalAccount, REGION, RunningFunction, clock, wait};
 
 impl CommandOutput {
@@ -139,7 +139,7 @@ impl TestShell {
     }
 
     fn program(&self) -> PathBuf {
-        self.program.clone().unwrap_or_else(TestFunction::program)
+        self.program.clone().unwrap_or_else(cli_path)
     }
 
     fn command(&self, arguments: &str) -> Command {

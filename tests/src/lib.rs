@@ -49,6 +49,7 @@ pub mod local_aws;
 pub mod moto;
 pub mod past_points;
 pub mod patch;
+mod python;
 pub mod raw;
 pub mod resources;
 pub mod stack;

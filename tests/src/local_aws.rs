@@ -9,6 +9,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
+use crate::python::interpreter;
 use crate::{LocalAccount, clock, wait};
 
 thread_local! {
@@ -128,8 +129,7 @@ impl LocalAws {
     }
 }
 
-const SETUP_HINT: &str =
-    "It needs the Python environment that the Makefile makes; run: make test (or make demo)";
+const SETUP_HINT: &str = "To install it, run: make local-aws";
 
 /// Returns the workspace root directory.
 pub(crate) fn repository() -> &'static Path {
@@ -140,14 +140,5 @@ pub(crate) fn repository() -> &'static Path {
 
 /// Returns the Python interpreter that has the dependencies of simulated AWS.
 pub fn python() -> PathBuf {
-    if let Some(python) = std::env::var_os("LOCAL_AWS_PYTHON") {
-        return python.into();
-    }
-    let python = repository().join(".venv/bin/python");
-    assert!(
-        python.exists(),
-        "no local AWS: there is no {}. {SETUP_HINT}",
-        python.display()
-    );
-    python
+    interpreter("LOCAL_AWS_PYTHON")
 }

@@ -10,9 +10,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use crate::local_aws::repository;
+use crate::python::interpreter;
 use crate::wait;
 
-const SETUP_HINT: &str = "It needs the tools that `make check-template` sets up";
+const SETUP_HINT: &str = "To install the tools, run: make stack-tools";
 
 /// A stack deployed to simulated AWS with a given set of parameters.
 #[derive(Debug)]
@@ -269,12 +270,5 @@ fn spawn_helper(arguments: &[&str]) -> Child {
 
 /// Returns the Python interpreter that has the packages in `tools/stack/requirements.in`.
 pub fn python() -> PathBuf {
-    if let Some(python) = std::env::var_os("STACK_PYTHON") {
-        return python.into();
-    }
-    let cache = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let cache = cache.or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".cache")));
-    cache
-        .expect("HOME is set")
-        .join("etcd-volume-backup/tools/stack/bin/python")
+    interpreter("STACK_PYTHON")
 }

@@ -1,6 +1,6 @@
 //! Checks that `make demo` works, and that the output shown in the README and docs is real.
 
-use scenarios::{LocalAws, wait};
+use scenarios::{LocalAws, local_aws, wait};
 use tokio::process::Command;
 
 use crate::readme::check_doc_examples;
@@ -10,6 +10,7 @@ use crate::recover::start_backed_up_cluster;
 async fn run_demo() -> String {
     let output = Command::new(env!("CARGO_BIN_EXE_demo"))
         .arg("--simulated-clock")
+        .env("LOCAL_AWS_PYTHON", local_aws::python())
         .kill_on_drop(true)
         .output()
         .await

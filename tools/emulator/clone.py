@@ -74,7 +74,8 @@ class Clone:
         return f"#!/bin/sh\n# Built for {architecture} in {self.folder.name}.\nexec {binary}\n".encode()
 
     def make_release(self, *architectures: str) -> None:
-        builds = {architecture: release.Built(self.program(architecture), "{}") for architecture in architectures}
+        cli = release.Built(b"", "{}")
+        builds = {name: release.Programs(release.Built(self.program(name), "{}"), cli) for name in architectures}
         with contextlib.redirect_stdout(None):
             release.write(self.folder / "dist", "1.2.3", "", builds)
 

@@ -1,4 +1,4 @@
-"""Updates a stack that was deployed from 0.8's template, with the SAM commands in docs/upgrade.md.
+"""Updates stacks that were deployed from earlier templates, with the SAM commands in docs/upgrade.md.
 
 The old stack runs RELEASED_PROGRAM if that is set, and otherwise the binary under test.
 """
@@ -14,6 +14,7 @@ from real_etcd import RealEtcdTestCase
 from running_stack import NAME
 
 COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
+COMMIT_0_9 = "1c361718ad58d04a11ad86f56ea0eb85f0fe902e"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
     "AlarmEmail": "oncall@example.com",
@@ -31,7 +32,8 @@ NEW_ALARMS = {f"{NAME}-quorum-check-silent", f"{NAME}-recover-check-failed"}
 
 class Upgrade(RealEtcdTestCase):
     def test_update_from_0_8_keeps_parameters_and_backups(self) -> None:
-        self.deploy_0_8()
+        self.deploy_earlier(COMMIT_0_8)
+        self.assertEqual(self.alarms() & NEW_ALARMS, set())
         self.launch_cluster()
         self.cluster.write("before-update", 10)
         self.assert_all_members_have("before-update", 10)
@@ -39,6 +41,7 @@ class Upgrade(RealEtcdTestCase):
         self.verify_via_queue(old_point)
 
         self.update_and_assert_settings_kept()
+        self.assertEqual(self.stack.variables("verify")["VERIFY"], "3h")
         self.assert_new_resources_exist()
 
         self.cluster.write("after-update", 5)
@@ -58,12 +61,31 @@ class Upgrade(RealEtcdTestCase):
         self.assert_all_members_have("before-update", 10)
         self.assert_all_members_have("after-update", 0)
 
-    def deploy_0_8(self) -> None:
-        clone = Clone(self, commit=COMMIT_0_8, binary=os.environ.get("RELEASED_PROGRAM"))
+    def test_update_from_0_9_switches_to_the_binary_without_the_cli(self) -> None:
+        self.deploy_earlier(COMMIT_0_9)
+        self.launch_cluster()
+        self.cluster.write("before-update", 1)
+        self.assert_all_members_have("before-update", 1)
+        old_point = self.back_up_on_schedule("02:00")
+        self.verify_via_queue(old_point)
+
+        self.update_and_assert_settings_kept()
+
+        self.cluster.write("after-update", 5)
+        self.assert_all_members_have("after-update", 5)
+        new_point = self.back_up_on_schedule("05:00")
+        self.verify_via_queue(new_point)
+        self.assertEqual(self.listed_points(), {old_point, new_point})
+        self.cluster.lose_volumes()
+        self.reset_clock()
+        self.restore_latest_point(new_point)
+        self.assert_all_members_have("after-update", 5)
+
+    def deploy_earlier(self, commit: str) -> None:
+        clone = Clone(self, commit=commit, binary=os.environ.get("RELEASED_PROGRAM"))
         overrides = shlex.join(["--parameter-overrides", *map("=".join, OVERRIDES.items())])
         clone.run(f"sam build {overrides} && sam deploy --region {REGION} {overrides}")
         self.assertLessEqual(OVERRIDES.items(), self.stack.parameters().items())
-        self.assertEqual(self.alarms() & NEW_ALARMS, set())
 
     def update_and_assert_settings_kept(self) -> None:
         parameters, outputs, alarms = self.stack.parameters(), self.stack.outputs(), self.alarms()
@@ -75,7 +97,6 @@ class Upgrade(RealEtcdTestCase):
         self.assertEqual(self.stack.programs(), {("x86_64", clone.program("x86_64"))})
         # SAM sends UsePreviousValue for each omitted parameter: samcli/commands/deploy/deploy_context.py.
         self.assertLessEqual(parameters.items(), self.stack.parameters().items())
-        self.assertEqual(self.stack.variables("verify")["VERIFY"], "3h")
         self.assertLessEqual(outputs.items(), self.stack.outputs().items())
         self.assertLessEqual(alarms, self.alarms())
 

@@ -194,10 +194,17 @@ def wal_frames(disk: tuple[tuple[int, bytes], ...]) -> list[tuple[int, bytes]]:
     return [(first * BLOCK_SIZE + offset, data[offset + 8 : offset + 8 + size]) for offset, size in frames]
 
 
+def crc32c_of_byte(crc: int) -> int:
+    for _ in range(8):
+        crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc
+
+
+CRC32C_TABLE = [crc32c_of_byte(byte) for byte in range(256)]
+
+
 def crc32c(data: bytes, crc: int) -> int:
     crc ^= 0xFFFFFFFF
     for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+        crc = crc >> 8 ^ CRC32C_TABLE[(crc ^ byte) & 0xFF]
     return crc ^ 0xFFFFFFFF

@@ -16,6 +16,8 @@ def message(data: bytes) -> dict[int, Any]:
 
 
 def read_varint(data: bytes, offset: int) -> tuple[int, int]:
+    if data[offset] < 0x80:
+        return data[offset], offset + 1
     end = next(end for end in range(offset, len(data)) if data[end] < 0x80) + 1
     return sum((byte & 0x7F) << 7 * index for index, byte in enumerate(data[offset:end])), end
 

@@ -16,6 +16,7 @@ endef
 # block. `recover` compares the two binaries itself, as does `many` for one namespace. `history` needs version 0.5 or
 # later.
 bench: check-tools local-aws stack-tools build-bench ## Measures time and memory; BESIDE=path compares with another binary
+	@cargo build --package etcd-backup-bootstrap --release --locked
 	@cargo build --package etcd-backup --release --locked
 	$(call measure,backup)
 	$(call measure,fleet,$(FLEET))
@@ -32,6 +33,7 @@ bench: check-tools local-aws stack-tools build-bench ## Measures time and memory
 	$(call measure,export)
 
 bench-rto: check-tools local-aws build-bench ## Measures recovery time with realistic boot and snapshot delays
+	@cargo build --package etcd-backup-bootstrap --release --locked
 	@cargo build --package etcd-backup --release --locked
 	@$(TARGET)/debug/bench rto $(abspath $(TARGET))/release/etcd-backup
 

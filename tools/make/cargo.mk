@@ -7,17 +7,19 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 # Runs two targets at once: one installs Python packages or uses them, while the other compiles.
 TOGETHER := +$(MAKE) --jobs=2 --no-print-directory
 
-# Builds the binary that the scenarios run. Linting is enabled, so that it shares compiled crates with the tests.
+CARGO := tools/build/cargo
+CARGO_BUILD := $(CARGO) build --workspace --locked
+CARGO_TEST := $(CARGO) test --workspace --locked
+DENY_WARNINGS := tools/build/deny-warnings
+
+PROGRAMS := --bin etcd-backup-bootstrap --bin etcd-backup
+
 build-program:
-	@$(LINTED) MAKEFLAGS= cargo build --workspace --locked --bin etcd-backup
+	@$(CARGO_BUILD) $(PROGRAMS)
 
-# Builds a test tool, and the etcd-backup binary that it runs.
+build-demo:
+	@$(CARGO_BUILD) --bin demo --bin etcd-backup-bootstrap
+
+# Builds a test tool, and the programs that it runs.
 build-%:
-	@$(LINTED) MAKEFLAGS= cargo build --workspace --locked --bin $* --bin etcd-backup
-
-# A lint must not stop the demo.
-build-demo: LINTED =
-
-# Compiles the workspace crates with clippy-driver, which is rustc plus lints. A separate `cargo clippy` would check the
-# AWS SDK again, making the first `make test` over 10% slower.
-LINTED = RUSTC_WORKSPACE_WRAPPER="$$(MAKEFLAGS= rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=-Dwarnings
+	@$(CARGO_BUILD) --bin $* $(PROGRAMS)

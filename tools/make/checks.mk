@@ -1,17 +1,17 @@
 # Checks that need no compilation: docs, demo recording, Python sources, template and local AWS.
 
-.PHONY: check-without-cargo check-docs check-recording check-python check-links check-template
+.PHONY: check-without-cargo check-docs check-recording check-python check-links check-template lint-template
 
 check-without-cargo: local-aws check-docs check-recording check-python target/template.checked target/local-aws.checked
 
 # Paths that the template check does not read: installed or compiled files, the Rust tools, and unrelated tools.
 NOT_READ := -name node_modules -o -name __pycache__ -o -path tools/programs -o -path tools/stand-in -o -path tools/make \
-	-o -path tools/recording -o -path tools/costs -o -path tools/emulator
+	-o -path tools/recording -o -path tools/costs -o -path tools/emulator -o -path tools/build
 
 # `make test` reruns these checks only when their inputs change.
 target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
 	$(shell find infra tools \( $(NOT_READ) \) -prune -o -type f -print) | stack-tools
-	@$(MAKE) check-template
+	@$(MAKE) lint-template
 	@mkdir -p $(@D) && touch $@
 
 target/local-aws.checked: $(wildcard tools/local-aws/*.py) | local-aws
@@ -34,5 +34,8 @@ check-python: stack-tools ## Lints the Python sources, and checks their types
 check-links: check-build-tools stack-tools ## Checks external links (needs internet access)
 	@cd tools/docs && $(STACK_PYTHON) -m unittest elsewhere
 
-check-template: check-build-tools stack-tools $(INSTALLED)/checkov/.ready ## Runs SAM, cfn-lint, checkov, parliament and the release template tests
-	@tools/stack/check $(STACK) $(INSTALLED)/checkov
+check-template: target/template.checked $(INSTALLED)/checkov/.ready ## Runs SAM, cfn-lint, checkov, parliament and the release template tests
+	@tools/stack/scan $(STACK) $(INSTALLED)/checkov
+
+lint-template: check-build-tools stack-tools
+	@tools/stack/check $(STACK)

@@ -1,6 +1,6 @@
 # Installs what the other targets need: Python environments, npm packages, cargo's tools, etcd and Kubernetes.
 
-.PHONY: local-aws stack-tools browser pins
+.PHONY: interpreters local-aws stack-tools browser pins
 
 VENV := .venv
 LOCAL_AWS_PYTHON := $(CURDIR)/$(VENV)/bin/python
@@ -17,7 +17,7 @@ export STACK_PYTHON := $(STACK)/bin/python
 UV := $(INSTALLED)/pins
 environment = python3 -m venv --without-pip $(@D) && $(UV)/bin/uv pip sync --quiet --require-hashes --python $(@D) $<
 
-local-aws: $(VENV)/.ready ## Installs the local AWS, needed to run individual scenarios
+local-aws: $(VENV)/.ready ## Installs the local AWS
 
 $(VENV)/.ready: tools/local-aws/requirements.txt | $(UV)/.ready
 	@echo "Setting up the local AWS (moto) in $(VENV) ..."
@@ -25,6 +25,11 @@ $(VENV)/.ready: tools/local-aws/requirements.txt | $(UV)/.ready
 	@touch $@
 
 stack-tools: $(STACK)/.ready tools/iam/node_modules/.package-lock.json
+
+# The scenarios call this target when they run without make.
+interpreters: local-aws stack-tools
+	@echo "LOCAL_AWS_PYTHON=$(LOCAL_AWS_PYTHON)"
+	@echo "STACK_PYTHON=$(STACK_PYTHON)"
 
 browser: tools/browser/node_modules/.package-lock.json
 

@@ -1,6 +1,6 @@
 """Builds what a release consists of, in dist/:
 
-- for each processor, the program: a zip for Lambda, an archive for a terminal, and the list of its components (CycloneDX),
+- for each processor, a zip with the functions and an archive with the CLI, each with a list of components (CycloneDX),
 - stack.json: the stack as one plain CloudFormation template, which StackSets accept too,
 - stack-<version>-<checksum>.json: the same template, for Terraform,
 - notes.md: what the changelog says about this version,
@@ -42,9 +42,15 @@ class Built(NamedTuple):
     components: str
 
 
+class Programs(NamedTuple):
+    functions: Built
+    cli: Built
+
+
 PROGRAM = "etcd-backup"
+BOOTSTRAP = "etcd-backup-bootstrap"
 # By architecture.
-Builds = dict[str, Built]
+Builds = dict[str, Programs]
 
 
 def release(architectures: list[str], *, only_compile: bool) -> None:
@@ -53,29 +59,31 @@ def release(architectures: list[str], *, only_compile: bool) -> None:
     text = notes((REPOSITORY / "CHANGELOG.md").read_text(), version)
     if only_compile:
         for architecture in architectures:
-            print(f"Building for {architecture} (the first time the AWS SDK too: about 15 minutes) ...", flush=True)
-            compiled(architecture)
+            print(f"Building for {architecture} ...", flush=True)
+            compiled(BOOTSTRAP, architecture)
+            compiled(PROGRAM, architecture)
         return
-    builds = {architecture: build(architecture) for architecture in architectures}
+    builds = {name: Programs(build(BOOTSTRAP, name), build(PROGRAM, name)) for name in architectures}
     shutil.rmtree(DIST, ignore_errors=True)
     write(DIST, version, text, builds)
 
 
-def compiled(architecture: str) -> bytes:
+def compiled(package: str, architecture: str) -> bytes:
     target = TARGETS[architecture]
     run("rustup", "target", "add", target)
     with tempfile.TemporaryDirectory() as folder:
         options = ["--release", "--locked", "--target", target, "--lambda-dir", folder]
-        run("cargo", "lambda", "build", "--package", PROGRAM, *options)
-        return Path(folder, PROGRAM, "bootstrap").read_bytes()
+        run("cargo", "lambda", "build", "--package", package, *options)
+        return Path(folder, package, "bootstrap").read_bytes()
 
 
-def build(architecture: str) -> Built:
-    target, executable = TARGETS[architecture], compiled(architecture)
+def build(package: str, architecture: str) -> Built:
+    target, executable = TARGETS[architecture], compiled(package, architecture)
     # cargo-cyclonedx writes a list beside each Cargo.toml. Without the build time, the same code gives the same list.
     cyclonedx = ["env", "SOURCE_DATE_EPOCH=0", "cargo", "cyclonedx", "--quiet"]
     run(*cyclonedx, "--format=json", "--spec-version=1.5", "--describe=binaries", "--target", target)
-    components = without_paths((REPOSITORY / f"functions/etcd-backup/{PROGRAM}_bin.cdx.json").read_text())
+    [listed] = REPOSITORY.glob(f"functions/*/{package}_bin.cdx.json")
+    components = without_paths(listed.read_text())
     for file in [*REPOSITORY.glob("*/*_bin.cdx.json"), *REPOSITORY.glob("*/*/*_bin.cdx.json")]:
         file.unlink()
     return Built(executable, components)
@@ -102,11 +110,12 @@ def write(folder: Path, version: str, text: str, builds: Builds) -> None:
     folder.mkdir()
     # CloudFormation updates a function only if the name of its zip has changed.
     name = f"{version}-{digest(builds)}"
-    for architecture, built in builds.items():
+    for architecture, (built, cli) in builds.items():
         file = folder / f"{PROGRAM}-{name}-{architecture}.zip"
         file.write_bytes(zipped(built.executable))
         file.with_suffix(".cdx.json").write_text(built.components)
-        (folder / f"{PROGRAM}-{name}-linux-{architecture}.tar.gz").write_bytes(archived(built.executable))
+        (folder / f"{PROGRAM}-{name}-linux-{architecture}.tar.gz").write_bytes(archived(cli.executable))
+        (folder / f"{PROGRAM}-{name}-linux-{architecture}.cdx.json").write_text(cli.components)
         print(f"{file.name}: {mebibytes(file.stat().st_size)}, unpacked {mebibytes(len(built.executable))}")
     stack = json.dumps(template(name, list(builds)), separators=(",", ":")).encode()
     (folder / "stack.json").write_bytes(stack)
@@ -118,7 +127,7 @@ def write(folder: Path, version: str, text: str, builds: Builds) -> None:
 
 
 def digest(builds: Builds) -> str:
-    executables = [hashlib.sha256(built.executable).digest() for built in builds.values()]
+    executables = [hashlib.sha256(built.executable).digest() for programs in builds.values() for built in programs]
     return hashlib.sha256(b"".join(executables)).hexdigest()[:8]
 
 

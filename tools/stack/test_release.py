@@ -24,7 +24,12 @@ import release
 from deployed import REGION
 from manual import commands
 
-BUILDS = {name: release.Built(f"the program for {name}".encode(), "{}") for name in release.TARGETS}
+
+def programs(name: str) -> release.Programs:
+    return release.Programs(release.Built(f"functions: {name}".encode(), "{}"), release.Built(f"CLI: {name}".encode(), "{}"))
+
+
+BUILDS = {name: programs(name) for name in release.TARGETS}
 
 
 class Release(unittest.TestCase):
@@ -44,11 +49,11 @@ class Release(unittest.TestCase):
             with zipfile.ZipFile(file) as archive:
                 [entry] = archive.infolist()
                 self.assertEqual((entry.filename, entry.external_attr >> 16), ("bootstrap", 0o755))
-                self.assertEqual(archive.read(entry), BUILDS[architecture].executable)
+                self.assertEqual(archive.read(entry), BUILDS[architecture].functions.executable)
             self.assertTrue(file.with_suffix(".cdx.json").exists())
 
     def test_other_code_has_another_name(self) -> None:
-        other = BUILDS | {"arm64": release.Built(b"changed", "{}")}
+        other = BUILDS | {"arm64": programs("changed")}
         self.assertEqual(release.digest(BUILDS), release.digest(dict(BUILDS)))
         self.assertNotEqual(release.digest(BUILDS), release.digest(other))
 
@@ -63,7 +68,7 @@ class Release(unittest.TestCase):
             self.assertEqual(file.read_bytes(), (dist / "stack.json").read_bytes())
             return file.name
 
-        other_code = BUILDS | {"arm64": release.Built(b"changed", "{}")}
+        other_code = BUILDS | {"arm64": programs("changed")}
         first = name()
         self.assertEqual(name(), first)
         self.assertEqual(len({first, name("1.2.4"), name(builds=other_code), name(docs="https://example.com/")}), 4)
@@ -115,7 +120,7 @@ class Release(unittest.TestCase):
         functions = json.loads(aws.run("aws lambda list-functions"))["Functions"]
         by_default = [each for each in plain.resources(plain.plain(), "AWS::Lambda::Function").values() if "Condition" not in each]
         self.assertEqual(len(functions), len(by_default))
-        archive = release.zipped(BUILDS["arm64"].executable)
+        archive = release.zipped(BUILDS["arm64"].functions.executable)
         for function in functions:
             self.assertEqual(base64.b64decode(function["CodeSha256"]), hashlib.sha256(archive).digest())
             self.assertEqual(function["Handler"], function["FunctionName"].removeprefix("etcd-volume-backup-"))

@@ -46,8 +46,14 @@ use etcd_backup_operations::verify::VerifyService;
 use etcd_backup_operations::{Operation, block_on};
 pub use lambda_runtime::Error;
 
-pub use self::invocation::invoke::{invoke, parse_response};
+pub use self::invocation::error::{ADVICE_CONTEXT_KEY, decode_error};
 use self::invocation::run;
+
+/// Returns whether Lambda, or an emulator of its runtime API, started this process.
+#[must_use]
+pub fn is_on_lambda() -> bool {
+    env::var_os("AWS_LAMBDA_RUNTIME_API").is_some()
+}
 
 /// Handles events until Lambda stops the process. Lambda's environment variables select the
 /// function to run.

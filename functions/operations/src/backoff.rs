@@ -12,7 +12,9 @@ pub struct Backoff {
 }
 
 impl Backoff {
-    pub(crate) fn new(initial: Duration, max: Duration) -> Self {
+    /// Creates delays that double from `initial` up to `max`.
+    #[must_use]
+    pub fn new(initial: Duration, max: Duration) -> Self {
         let delays = exponential_builder(initial, max).build();
         Self { delays, max }
     }

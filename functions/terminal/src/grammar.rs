@@ -29,6 +29,7 @@ impl CliDefinition {
             _ => switch
                 .action(ArgAction::SetTrue)
                 .num_args(0)
+                .hide_possible_values(false)
                 .value_name(None),
         })
     }

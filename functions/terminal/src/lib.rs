@@ -5,6 +5,7 @@ mod churn;
 mod command;
 mod command_line;
 mod commands;
+mod deployed;
 mod execute;
 mod failure;
 mod failure_screen;

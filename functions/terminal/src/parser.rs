@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn flag_names_are_unique() {
-        CliArgs::command().debug_assert();
+        CliArgs::DEFINITION.for_parsing().debug_assert();
         CliArgs::DEFINITION.for_help().debug_assert();
     }
 

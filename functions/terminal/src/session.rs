@@ -10,11 +10,9 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::variable::{
     CLUSTERS, EVENT_BUS, EXPORT_STORE, EXPORT_STORE_KMS_KEY, MODES, PRUNE, STORE_KMS_KEY,
 };
-use etcd_backup_lambda as lambda;
 use etcd_backup_operations::aws::clients::{self, SdkConfig};
 use etcd_backup_operations::aws::config::{EnvConfig, LenientConfig};
 use etcd_backup_operations::aws::ec2::Ec2Client;
-use etcd_backup_operations::aws::functions::LambdaClient;
 use etcd_backup_operations::aws::profile::Profile;
 use etcd_backup_operations::aws::{ca_bundle, time};
 use etcd_backup_operations::sink::ProgressUpdate;
@@ -30,6 +28,7 @@ use super::grammar::CliDefinition;
 use super::progress::Spinner;
 use super::settings::SettingOverrides;
 use super::suggest::{RelatedCommands, Suggester};
+use crate::deployed::{self, LambdaClient};
 
 /// The options, AWS configuration and output state of one running command.
 pub(super) struct CliSession {
@@ -156,7 +155,7 @@ impl CliSession {
     ) -> Result<ResponseWithJson<A>, OperationError> {
         let json = self.invoke(function, event).await?;
         Ok(ResponseWithJson {
-            response: lambda::parse_response(&json)?,
+            response: deployed::parse_response(&json)?,
             json,
         })
     }
@@ -183,8 +182,10 @@ impl CliSession {
         self.spinner.progress(ProgressUpdate::Waiting(&format!(
             "the {name} function is running"
         )));
-        let (_initialized, response) =
-            tokio::join!(self.initialize(), lambda::invoke(&functions, &name, event));
+        let (_initialized, response) = tokio::join!(
+            self.initialize(),
+            deployed::invoke(&functions, &name, event)
+        );
         response
     }
 

@@ -1,22 +1,28 @@
-//! Finds the program that the tests run.
+//! Finds the programs that the tests run.
 
 use std::env;
 use std::path::PathBuf;
 
-/// The name of the program that runs all functions.
-const PROGRAM: &str = "etcd-backup";
+pub(super) fn bootstrap_path() -> PathBuf {
+    path("etcd-backup-bootstrap")
+}
+
+/// Returns the path of the CLI under test.
+pub fn cli_path() -> PathBuf {
+    path("etcd-backup")
+}
 
 /// Returns the path of the binary built with the same profile and target directory as this
 /// executable. `TESTED_PROGRAM` overrides it, e.g. to check that a new test fails with a released
 /// build.
-pub(super) fn path() -> PathBuf {
+fn path(name: &str) -> PathBuf {
     if let Some(program) = env::var_os("TESTED_PROGRAM") {
         return program.into();
     }
-    let path = profile_dir().join(PROGRAM);
+    let path = profile_dir().join(name);
     assert!(
         path.exists(),
-        "there is no {}; run: make build-program",
+        "there is no {}; run: cargo build",
         path.display()
     );
     path

@@ -53,11 +53,6 @@ impl TestFunction {
         names.filter(|name| name != "plan").collect()
     }
 
-    /// Returns the default path of the binary under test.
-    pub fn program() -> PathBuf {
-        binary::path()
-    }
-
     /// Configures the function called `name` with Lambda's default environment.
     pub fn named(name: &str) -> Self {
         let lambda = [
@@ -145,7 +140,7 @@ impl TestFunction {
 
     /// Starts the function, and waits until it polls for its first invocation.
     pub async fn start(self) -> RunningFunction {
-        let binary = self.path.clone().unwrap_or_else(binary::path);
+        let binary = self.path.clone().unwrap_or_else(binary::bootstrap_path);
         let api = RuntimeApi::serve(&self.env["AWS_LAMBDA_FUNCTION_NAME"]).await;
         let session_token = session_token();
         let mut this = self

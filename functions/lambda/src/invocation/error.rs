@@ -18,7 +18,7 @@ const MAX_ADVICE_BYTES: usize = MAX_ERROR_BYTES / 4;
 const MAX_MESSAGE_CHARS: usize = MAX_ERROR_BYTES / 8;
 /// The Lambda client context key with which a caller requests structured advice in errors. The
 /// advice is opt-in because it is noise to human readers. Older functions ignore the key.
-pub(crate) const ADVICE_CONTEXT_KEY: &str = "etcd-backup/advice";
+pub const ADVICE_CONTEXT_KEY: &str = "etcd-backup/advice";
 /// The JSON field that holds the structured advice.
 const ERROR_FIELD: &str = "error";
 
@@ -79,7 +79,8 @@ fn advice_json(error: &OperationError, docs: &DocsBaseUrl) -> Option<Value> {
 }
 
 /// Decodes an error from a function of any version. This is the inverse of [`encode_error`].
-pub(crate) fn decode_error(error_type: &str, message: &str) -> OperationError {
+#[must_use]
+pub fn decode_error(error_type: &str, message: &str) -> OperationError {
     let Some(cause) = parse_cause(error_type) else {
         return OperationError::external(format!("{error_type}: {message}"));
     };

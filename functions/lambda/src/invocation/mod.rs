@@ -1,8 +1,7 @@
 //! Invocation handling shared by all functions: events, logging, responses and errors.
 
-mod error;
+pub(crate) mod error;
 pub(crate) mod event;
-pub(crate) mod invoke;
 mod log;
 pub(crate) mod manual_event;
 pub(crate) mod response;

@@ -148,7 +148,8 @@ pub fn http_client() -> SharedHttpClient {
 
 /// Builds a timeout configuration from the limits for one attempt and for a whole call with
 /// retries. Neither covers reading a streamed body.
-pub(crate) fn timeouts(attempt: Duration, call: Duration) -> TimeoutConfig {
+#[must_use]
+pub fn timeouts(attempt: Duration, call: Duration) -> TimeoutConfig {
     TimeoutConfig::builder()
         .connect_timeout(CONNECT_TIMEOUT)
         .operation_attempt_timeout(attempt)

@@ -45,7 +45,8 @@ impl std::error::Error for AwsError {}
 impl AwsError {
     /// Converts an SDK error. Classifies by error code rather than HTTP status, because
     /// `RequestLimitExceeded` shares status 503 with errors whose outcome is unknown.
-    pub(crate) fn from_sdk<E>(call: &'static str, error: &SdkError<E, HttpResponse>) -> Self
+    #[must_use]
+    pub fn from_sdk<E>(call: &'static str, error: &SdkError<E, HttpResponse>) -> Self
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
@@ -88,7 +89,8 @@ impl AwsError {
     }
 
     /// Creates an error without a request ID.
-    pub(crate) fn new(kind: AwsErrorKind, message: Text) -> Self {
+    #[must_use]
+    pub fn new(kind: AwsErrorKind, message: Text) -> Self {
         Self {
             kind,
             message,
@@ -99,12 +101,14 @@ impl AwsError {
 
     /// Appends this error's request ID to `message`, which the caller reports in place of the
     /// error's own message.
-    pub(crate) fn append_request_id(&self, message: impl Into<Text>) -> Text {
+    #[must_use]
+    pub fn append_request_id(&self, message: impl Into<Text>) -> Text {
         with_request_id(message.into(), self.request_id.as_deref())
     }
 
     /// Creates an error from one that a service embedded in a successful response.
-    pub(crate) fn from_embedded(
+    #[must_use]
+    pub fn from_embedded(
         call: &str,
         code: Option<&str>,
         message: Option<&str>,

@@ -10,7 +10,6 @@ use etcd_backup_contract::status::{self, EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::status::{add_store_risks, unchecked_stores_warning};
-use etcd_backup_lambda::parse_response;
 use etcd_backup_operations::aws::autoscaling::AutoScalingClient;
 use etcd_backup_operations::aws::config::{BackupConfig, EnvConfig as _, StoreConfig};
 use etcd_backup_operations::aws::ec2::Ec2Client;
@@ -20,6 +19,7 @@ use jiff::Timestamp;
 
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
+use crate::deployed::parse_response;
 use crate::flags::{ClusterFilterFlags, to_field};
 use crate::input_file::InputJson;
 use crate::output::CliOutput;

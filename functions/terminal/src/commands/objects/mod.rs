@@ -17,7 +17,6 @@ use etcd_backup_contract::objects::{Event, Mode, Moment, Response, Source};
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{FileInputs, ObjectsRequest};
 use etcd_backup_kubernetes::EncryptionKeys;
-use etcd_backup_lambda::parse_response;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::objects::{
     self, DatabaseInput, InputDatabases, ObjectsOutput, ObjectsQuery, OpenedDatabase,
@@ -33,6 +32,7 @@ use self::flags::ObjectsArgs;
 pub(crate) use self::flags::ObjectsCommand;
 use self::log_preview::preview_latest_incidents;
 use crate::command::CliCommand;
+use crate::deployed::parse_response;
 use crate::failure::interrupted_read_error;
 use crate::filter::load_encryption_keys;
 use crate::input_file::{InputJson, parse_event};

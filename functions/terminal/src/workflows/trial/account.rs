@@ -2,11 +2,9 @@
 
 use etcd_backup_contract::advice::Request;
 use etcd_backup_contract::restore::{Event, ListResult, Mode, Response};
-use etcd_backup_lambda::{invoke, parse_response};
 use etcd_backup_operations::aws::clients::SdkConfig;
 use etcd_backup_operations::aws::config::EnvConfig;
 use etcd_backup_operations::aws::ec2::Ec2Client;
-use etcd_backup_operations::aws::functions::LambdaClient;
 use etcd_backup_operations::restore::RestoreService;
 use etcd_backup_operations::{Operation, OperationError, RunContext};
 use serde::Serialize;
@@ -14,6 +12,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::step_result::TrialStepError;
+use crate::deployed::{LambdaClient, invoke, parse_response};
 
 /// The account in which a trial runs.
 pub(super) struct TrialAccount<'a> {

@@ -13,8 +13,6 @@ use etcd_backup_core::model::snapshot::SnapshotState;
 use etcd_backup_core::model::trial::{self, TrialResources};
 use etcd_backup_operations::aws::ebs::EbsClient;
 use etcd_backup_operations::aws::error::{AwsError, AwsErrorKind};
-use etcd_backup_operations::aws::functions::LambdaClient;
-use etcd_backup_operations::aws::metrics;
 use etcd_backup_operations::backup::BackupService;
 use etcd_backup_operations::restore::RestoreService;
 use etcd_backup_operations::sink::ProgressUpdate;
@@ -26,6 +24,7 @@ use super::step_result::{
     TrialStepError, TrialStepOutput, TrialStepResult, apply_event, restore_result,
 };
 use super::volume::{VOLUME_SIZE_GIB, blocks};
+use crate::deployed::{LambdaClient, metrics};
 
 /// The delay between polls. With `MAX_POLLS` polls, a wait times out after 15 minutes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);

@@ -14,7 +14,6 @@ use etcd_backup_core::model::trial::{self, TrialResources};
 use etcd_backup_operations::aws::clients::SdkConfig;
 use etcd_backup_operations::aws::ec2::Ec2Client;
 use etcd_backup_operations::aws::error::AwsErrorKind;
-use etcd_backup_operations::aws::functions::LambdaClient;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::{OperationError, RunContext};
 use serde::Serialize;
@@ -23,6 +22,7 @@ use self::account::TrialAccount;
 use self::clean_up::{ListingState, clean_up};
 use self::runner::{CLEAN_UP, TrialRunner};
 pub(crate) use self::runner::{TrialStep, TrialStepState};
+use crate::deployed::LambdaClient;
 use crate::workflows::ctrl_c::run_until_ctrl_c;
 
 /// The maximum number of concurrent EC2 calls.

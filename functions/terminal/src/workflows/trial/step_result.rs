@@ -1,10 +1,11 @@
 //! Result and error types for trial steps.
 
+use crate::deployed::FunctionConfigError;
+
 use etcd_backup_contract::restore::{Event, Response, RestoreResult};
 use etcd_backup_contract::warning::Warning;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::error::AwsError;
-use etcd_backup_operations::aws::functions::FunctionConfigError;
 
 /// The output of a trial step that succeeded or was skipped.
 pub(super) struct TrialStepOutput<T> {

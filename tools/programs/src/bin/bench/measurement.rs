@@ -1,6 +1,7 @@
 //! Runs a Lambda function against the AWS stub and measures it.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use scenarios::{RunningFunction, TestFunction};
@@ -10,6 +11,16 @@ use stand_in::{AwsStub, StubCall};
 /// The `backup` function's timeout in `template.yaml`, one minute below Lambda's maximum.
 const INVOCATION_TIMEOUT: Duration = Duration::from_mins(14);
 
+/// Returns the functions' binary that was built next to this CLI. Up to 0.9, that is the CLI itself.
+pub(crate) fn function_binary(cli: &str) -> PathBuf {
+    let bootstrap = PathBuf::from(format!("{cli}-bootstrap"));
+    if bootstrap.exists() {
+        bootstrap
+    } else {
+        cli.into()
+    }
+}
+
 /// Starts `binary` as a Lambda function with the given environment, pointed at the AWS stub.
 pub(crate) async fn start_function(
     name: &str,
@@ -18,7 +29,7 @@ pub(crate) async fn start_function(
     env: &[(&str, &str)],
 ) -> RunningFunction {
     let function = TestFunction::named(name)
-        .with_binary(binary)
+        .with_binary(function_binary(binary))
         .with_deployed_name(name)
         .endpoint(aws.url(), "111122223333");
     let function = env.iter().fold(function, |function, (name, value)| {

@@ -9,7 +9,7 @@ use scenarios::{KopsCluster, LocalAws, TestFunction};
 use serde_json::json;
 
 use crate::backup::LATENCY;
-use crate::measurement::{print_targets, to_f64};
+use crate::measurement::{function_binary, print_targets, to_f64};
 
 const CLUSTERS: usize = 40;
 /// EC2's token buckets for these calls hold 100 tokens ("Request throttling for the Amazon EC2
@@ -40,7 +40,7 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
         (planes[0].recover_function(), 2048.0),
     ] {
         let name = function.name().to_owned();
-        let function = function.with_binary(binary).start().await;
+        let function = function.with_binary(function_binary(binary)).start().await;
         account.clear_calls().await;
         let response = function
             .invoke_with_timeout(STEP_TIMEOUT, json!({"check": true}))

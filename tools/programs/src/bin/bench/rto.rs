@@ -12,7 +12,7 @@ use scenarios::{KopsCluster, LocalAccount, LocalAws, RunningFunction};
 use serde_json::{Value, json};
 
 use crate::backup::LATENCY;
-use crate::measurement::invoke;
+use crate::measurement::{function_binary, invoke};
 
 /// Each member's boot time in seconds. Member c has the longest log, so every recovery has to wait
 /// for the slowest node.
@@ -60,7 +60,11 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
 async fn measure(binary: &str, incident: Incident) -> Result<(), String> {
     let account = LocalAws::real_time_account();
     let plane = set_up_incident(&account, binary, incident).await;
-    let function = plane.recover_function().with_binary(binary).start().await;
+    let function = plane
+        .recover_function()
+        .with_binary(function_binary(binary))
+        .start()
+        .await;
 
     let start = Timestamp::now().as_duration().as_secs_f64();
     let response = tokio::select! {

@@ -71,7 +71,7 @@ async fn prove() -> ProveResult {
             "\netcd {version}, {achieved_rate:.0} writes a second through three members; {sets} sets"
         );
         for set in load.sets {
-            let results = run_trials(&mut lab, &set).await?;
+            let results = Box::pin(run_trials(&mut lab, &set)).await?;
             results.print(&set);
             tally.record(rate, &set, results);
             // Keep the last set for the corrupt member experiment.

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use self::volumes::{MemberImages, SURVIVOR};
 use crate::backup::LATENCY;
-use crate::measurement::{BenchTarget, invoke, peak_kib, print_targets, to_f64};
+use crate::measurement::{BenchTarget, function_binary, invoke, peak_kib, print_targets, to_f64};
 use crate::recover::{BOOT_SECS, SHUTDOWN_SECS};
 use crate::survivor::wait_for_quorum;
 
@@ -194,7 +194,11 @@ async fn measure_lambda(
 ) -> Result<RecoveryMeasurement, String> {
     let account = LocalAws::real_time_account();
     let plane = set_up_quorum_loss(&account, binary, volumes).await;
-    let function = plane.recover_function().with_binary(binary).start().await;
+    let function = plane
+        .recover_function()
+        .with_binary(function_binary(binary))
+        .start()
+        .await;
     let recovery = async {
         let started = invoke(&function, plan(&function).await?).await?;
         if started["outcome"] != "started" {
@@ -221,7 +225,11 @@ async fn measure_planning(
 ) -> Result<Vec<BenchTarget>, String> {
     let account = LocalAws::real_time_account();
     let plane = set_up_quorum_loss(&account, binary, volumes).await;
-    let function = plane.recover_function().with_binary(binary).start().await;
+    let function = plane
+        .recover_function()
+        .with_binary(function_binary(binary))
+        .start()
+        .await;
     let mut planning = pin!(plan(&function));
     let mut peak_disk = 0;
     loop {

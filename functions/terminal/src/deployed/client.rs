@@ -13,12 +13,11 @@ use aws_sdk_lambda::operation::invoke::InvokeError;
 use aws_sdk_lambda::primitives::Blob;
 use etcd_backup_contract::text;
 use etcd_backup_kubernetes::json::{MAX_DEPTH, parse_with_max_depth};
+use etcd_backup_operations::aws::clients::timeouts;
+use etcd_backup_operations::aws::error::{AwsError, AwsErrorKind};
+use etcd_backup_operations::backoff::Backoff;
 use serde_json::{Value, json};
 use tokio::time::sleep;
-
-use crate::aws::clients::timeouts;
-use crate::aws::error::{AwsError, AwsErrorKind};
-use crate::backoff::Backoff;
 
 /// Lambda's maximum invocation time, plus a margin for the response.
 const INVOKE_TIMEOUT: Duration = Duration::from_secs(930);
@@ -32,11 +31,11 @@ const EXTRA_JSON_DEPTH: usize = 256;
 
 /// A Lambda client.
 #[derive(Debug, Clone)]
-pub struct LambdaClient(Client);
+pub(crate) struct LambdaClient(Client);
 
 /// A function's error, as Lambda reports it.
 #[derive(Debug)]
-pub struct LambdaErrorPayload {
+pub(crate) struct LambdaErrorPayload {
     /// The `errorType` field of Lambda's error payload.
     pub error_type: String,
     /// The `errorMessage` field of Lambda's error payload.
@@ -46,7 +45,7 @@ pub struct LambdaErrorPayload {
 /// An error reading a function's environment variables.
 #[derive(Debug, thiserror::Error)]
 #[error("{reason}")]
-pub struct FunctionConfigError {
+pub(crate) struct FunctionConfigError {
     /// Whether Lambda confirmed that the function exists.
     pub exists: bool,
     reason: String,
@@ -54,13 +53,12 @@ pub struct FunctionConfigError {
 
 impl LambdaClient {
     /// Wraps the SDK's client.
-    #[must_use]
-    pub fn new(config: &SdkConfig) -> Self {
+    pub(crate) fn new(config: &SdkConfig) -> Self {
         Self(Client::new(config))
     }
 
     /// Returns a function's environment variables, or `None` if the function does not exist.
-    pub async fn environment(
+    pub(crate) async fn environment(
         &self,
         name: &str,
     ) -> Result<Option<HashMap<String, String>>, FunctionConfigError> {
@@ -113,7 +111,7 @@ impl LambdaClient {
     ///
     /// Retries only if throttled, which means that nothing ran. Any other retry could create a
     /// second backup.
-    pub async fn invoke(
+    pub(crate) async fn invoke(
         &self,
         name: &str,
         event: &Value,

@@ -5,13 +5,12 @@ use aws_sdk_cloudwatch::Client;
 use aws_sdk_cloudwatch::types::Statistic;
 use aws_smithy_types::DateTime;
 use etcd_backup_contract::metric::{Metric, NAMESPACE};
+use etcd_backup_operations::aws::error::AwsError;
 use jiff::Timestamp;
-
-use crate::aws::error::AwsError;
 
 /// Returns whether the metric has a data point in the hour that starts at `since`. The start is
 /// rounded down to the minute.
-pub async fn has_datapoint(
+pub(crate) async fn has_datapoint(
     config: &SdkConfig,
     metric: Metric,
     since: Timestamp,

@@ -1,15 +1,15 @@
 //! Client code for invoking a deployed function.
 
-use etcd_backup_operations::aws::functions::LambdaClient;
+use etcd_backup_lambda::{ADVICE_CONTEXT_KEY, decode_error};
 use etcd_backup_operations::{OperationError, PartialResult};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::error::{ADVICE_CONTEXT_KEY, decode_error};
+use super::client::LambdaClient;
 
 /// Sends the event to the function with this name, and waits for its response.
-pub async fn invoke(
+pub(crate) async fn invoke(
     functions: &LambdaClient,
     name: &str,
     event: &impl Serialize,
@@ -24,7 +24,7 @@ pub async fn invoke(
 
 /// Deserializes a function's response. This can fail if the function is of a much older or newer
 /// version.
-pub fn parse_response<A: DeserializeOwned>(response: &Value) -> Result<A, OperationError> {
+pub(crate) fn parse_response<A: DeserializeOwned>(response: &Value) -> Result<A, OperationError> {
     A::deserialize(response).map_err(|_| {
         let reason =
             "cannot read the response, because the stack and this program are different versions";
