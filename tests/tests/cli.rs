@@ -429,3 +429,29 @@ async fn cli_binary_also_runs_as_a_function() {
 
     assert_eq!(account.snapshots().await.len(), 6);
 }
+
+#[tokio::test]
+async fn time_flag_reaches_an_etcd_cluster_that_was_lost_later() {
+    let account = LocalAws::account();
+    let mut cluster = KopsCluster::builder("k8s.example.com")
+        .single_node()
+        .create(&account)
+        .await;
+    for etcd in ["main", "events"] {
+        cluster.verified_point(etcd, "2026-11-23T01:00:00Z").await;
+    }
+    cluster.destroy_volume("main", "a").await;
+    cluster
+        .verified_point("events", "2026-11-23T02:00:00Z")
+        .await;
+    cluster.destroy_volume("events", "a").await;
+    let shell = TestShell::new(&account);
+
+    let plan = shell.run_json("plan --at 2026-11-23T01:30:00Z").await;
+    let applied = shell.run(&format!("apply {}", plan["apply"])).await;
+
+    let next = applied.next_command().trim_start_matches("etcd-backup ");
+    let next = shell.run_json(next).await;
+    assert_eq!(next["etcd_cluster"], "events");
+    assert_eq!(next["recovery_point"], "2026-11-23T01:00:00Z");
+}

@@ -407,11 +407,7 @@ async fn buttons_keep_the_point_and_options() {
         .start()
         .await;
 
-    let view = render(
-        &plan,
-        &json!({"cluster": CLUSTER, "replace": true, "size": 40}),
-    )
-    .await;
+    let view = render(&plan, &json!({"cluster": CLUSTER, "size": 40})).await;
     let again = button_event(&view, "Plan again");
     assert_eq!(again["recovery_point"], POINT);
     assert_eq!(again["size"], 40);

@@ -8,6 +8,7 @@ use etcd_backup_contract::fields::{FieldName, flag};
 use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, Mode, Response};
 use etcd_backup_contract::{defaults, field, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::point::by_time::{is_usable, newest_at};
 use etcd_backup_core::model::point::time_limit::parse_at;
 use etcd_backup_operations::OperationError;
@@ -29,6 +30,15 @@ pub(super) struct PointFields<'a> {
     pub(super) etcd_cluster: &'a mut Option<String>,
     pub(super) recovery_point: &'a mut Option<String>,
     pub(super) purpose: PointPurpose,
+    /// A restore's time limit for the next etcd cluster.
+    pub(super) next_at: Option<&'a mut Option<String>>,
+}
+
+/// The recovery point for a time flag.
+pub(super) struct FoundPoint {
+    pub(super) recovery_point: String,
+    /// The flag's time, unless a restore can infer a limit because a later point was passed over.
+    limit: Option<Timestamp>,
 }
 
 /// The intended use of a selected recovery point.
@@ -48,6 +58,7 @@ macro_rules! point_fields {
             etcd_cluster: &mut $event.etcd_cluster,
             recovery_point: &mut $event.recovery_point,
             purpose: $crate::resolve::PointPurpose::Read,
+            next_at: None,
         }
     };
 }
@@ -78,7 +89,10 @@ impl CliSession {
             let point = self
                 .find_point_at(cluster, etcd_cluster, flag::AT, at, fields.purpose)
                 .await?;
-            *fields.recovery_point = Some(point);
+            *fields.recovery_point = Some(point.recovery_point);
+            if let Some(next_at) = fields.next_at {
+                *next_at = point.limit.map(|limit| Slot::at(limit).to_string());
+            }
         }
         Ok(())
     }
@@ -112,7 +126,7 @@ impl CliSession {
         flag: FieldName,
         input: &str,
         purpose: PointPurpose,
-    ) -> Result<String, OperationError> {
+    ) -> Result<FoundPoint, OperationError> {
         let list = Event {
             mode: Some(Mode::List),
             cluster: Some(cluster.to_owned()),
@@ -146,7 +160,7 @@ impl CliSession {
             let is_inconsistent = point.set.set.as_ref().is_some_and(|set| set.contradicts);
             purpose == PointPurpose::Read || !is_inconsistent || point.recovery_point == time
         });
-        let Some(point) = newest_at(candidates, time) else {
+        let Some(point) = newest_at(candidates.clone(), time) else {
             let mut reason = text![
                 "{etcd_cluster} of {cluster} has no usable recovery point at or before ",
                 time_with_age(time, now),
@@ -175,7 +189,12 @@ impl CliSession {
                  recovery point may have been taken after the time you specified.",
             );
         }
-        Ok(point.recovery_point.to_string())
+        let has_later_point = newest_at(candidates, now)
+            .is_some_and(|latest| latest.recovery_point > point.recovery_point);
+        Ok(FoundPoint {
+            recovery_point: point.recovery_point.to_string(),
+            limit: (!has_later_point).then_some(time),
+        })
     }
 
     /// Lists recovery points for internal use. Drops any partial result on error, so that it is

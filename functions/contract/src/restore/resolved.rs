@@ -78,7 +78,7 @@ impl ResolvedRequest {
         let options = Event {
             members: listed.or(self.event.members.clone()),
             at: None,
-            next_at: self.event.next_at.clone().or(self.event.at.clone()),
+            next_at: self.event.at.clone().or(self.event.next_at.clone()),
             verified: None,
             snapshot: None,
             member: None,

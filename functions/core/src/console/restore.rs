@@ -18,6 +18,7 @@ use super::functions::ViewFunction;
 use super::notes::render_warnings;
 use super::page::{checklist, render_page, table};
 use super::view::ViewContext;
+use crate::model::point::time_limit::with_absolute_times;
 
 /// Renders a `plan` or `restore` response.
 #[must_use]
@@ -27,6 +28,7 @@ pub fn render_restore(viewer: &ViewContext, result: &RestoreResult) -> String {
     if result.outcome == Outcome::Planned
         && let Ok(event) = serde_json::from_value(viewer.event.clone())
     {
+        let event = with_absolute_times(event, viewer.now);
         viewer.event = to_payload(&ResolvedRequest::from_plan(event, result).plan());
     }
     render_result(&viewer, result, &html! {})

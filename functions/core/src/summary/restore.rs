@@ -10,7 +10,7 @@ use jiff::Timestamp;
 
 use super::events::with_suggestion;
 use super::status;
-use crate::model::point::time_limit::parse_at;
+use crate::model::point::time_limit::with_absolute_times;
 
 /// The gist of each warning that may be a reason not to apply a plan.
 const CAUTIONS: [(WarningType, &str); 9] = [
@@ -74,12 +74,7 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
                 summary = summary.with_sentence(caution);
             }
         }
-        // A relative `at` would mean a later time with every event.
-        let at = parse_at(event.at.as_deref(), now).ok().flatten();
-        let event = Event {
-            at: at.map(|at| at.to_string()),
-            ..event.clone()
-        };
+        let event = with_absolute_times(event.clone(), now);
         summary.plan = plan_again(result, &ResolvedRequest::from_plan(event, result));
     }
     if result.undo.is_some() {

@@ -179,6 +179,7 @@ impl CliCommand for PlanCommand {
         let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();
         if !names_snapshots || at.is_some() {
             let mut fields = point_fields!(event);
+            fields.next_at = Some(&mut event.next_at);
             if event.cut_over != Some(false) && event.members.is_none() {
                 fields.purpose = PointPurpose::StartEtcd;
             }
@@ -200,7 +201,8 @@ impl CliCommand for PlanCommand {
             ..event.clone()
         };
         let response = if session.options.invoke {
-            send_with_fallback(as_typed, event.etcd_cluster.clone(), send).await?
+            let warn = |note: &str| session.spinner.note(note);
+            send_with_fallback(as_typed, event.etcd_cluster.clone(), send, warn).await?
         } else {
             send(as_typed).await?
         };

@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, printable, text};
 use jiff::Timestamp;
@@ -32,6 +33,16 @@ pub(crate) fn parse_time_field(
             format!("`{}` {reason}", printable::value(input)),
         )),
     }
+}
+
+/// Resolves a valid event's relative times, which would otherwise be later in each suggested event.
+pub(crate) fn with_absolute_times(mut event: Event, now: Timestamp) -> Event {
+    for field in [&mut event.at, &mut event.next_at] {
+        if let Ok(Some(time)) = parse_at(field.as_deref(), now) {
+            *field = Some(time.to_string());
+        }
+    }
+    event
 }
 
 /// Parses `at` for an event that can also name its recovery point.

@@ -79,7 +79,7 @@ fn lost_etcd_cluster_instead(
     others: &OtherEtcdClusters,
 ) -> Option<Text> {
     if !context.request.is_main_implied
-        || context.is_lost()
+        || context.diagnosis.as_ref()?.is_lost()
         || earlier_data_advice(&plan.warnings).is_some()
     {
         return None;

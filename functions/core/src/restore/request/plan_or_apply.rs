@@ -46,7 +46,7 @@ pub(super) fn plan_request(
     Ok(RestoreRequest {
         id,
         is_main_implied: fields.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
-        next_at: parse_next_at(fields, now)?.or(selector.time_limit()),
+        next_at: selector.time_limit().or(parse_next_at(fields, now)?),
         selector,
         zone: parse_zone(fields)?,
         replace: fields.should_replace(),

@@ -83,7 +83,7 @@ pub(crate) fn move_members(
         others: (!candidate.is_whole()).then(|| "empty".to_owned()),
         recovery_point: None,
         at: None,
-        next_at: event.next_at.or(event.at),
+        next_at: event.at.or(event.next_at),
         members: None,
         zone: None,
         ..event

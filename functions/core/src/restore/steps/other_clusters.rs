@@ -17,7 +17,7 @@ use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::point::candidate::restore_candidates;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::startup_blocker;
-use crate::model::point::time_limit::is_within_time_limit;
+use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit};
 use crate::model::raft::quorum;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::volume_plan::source::RestoreSources;
@@ -34,6 +34,8 @@ pub(crate) struct OtherEtcdClusters {
     lost: Vec<(EtcdCluster, Option<Event>)>,
     /// The etcd clusters that are between two stages, each with the event for the second.
     waiting: Vec<(EtcdCluster, Event)>,
+    /// The time after which their points must have no data.
+    limit: Option<Timestamp>,
 }
 
 impl OtherEtcdClusters {
@@ -50,7 +52,10 @@ impl OtherEtcdClusters {
         let limit = time_limit(request, selection, &evidence.own.points);
         let zones = request.chosen_zones(&selection.sources);
 
-        let mut others = Self::default();
+        let mut others = Self {
+            limit,
+            ..Self::default()
+        };
         for (other, diagnosis) in evidence.others.iter().zip(diagnoses) {
             if other.has_unfinished_recovery {
                 continue;
@@ -116,7 +121,10 @@ impl OtherEtcdClusters {
         }
         let Some((name, Some(event))) = self.lost.iter().find(|(_, event)| event.is_some()) else {
             let names = self.lost_names();
-            return Some(text!["Decide which snapshots to restore {names} from"]);
+            let limit = describe_time_limit(self.limit);
+            return Some(text![
+                "No recovery point{limit} is usable. Decide which snapshots to restore {names} from"
+            ]);
         };
         let mut advice = Text::default();
         if let Some(limit) = event.at.as_ref().or(event.next_at.as_ref()) {

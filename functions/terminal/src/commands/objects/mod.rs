@@ -160,7 +160,8 @@ async fn resolve_points(
         event.to = Some(
             session
                 .find_point_at(cluster, name, flag::TO_AT, to_at, PointPurpose::Read)
-                .await?,
+                .await?
+                .recovery_point,
         );
     }
     Ok(())

@@ -19,7 +19,7 @@ pub(crate) async fn apply_or_undo(
 ) -> Result<CliOutput, OperationError> {
     let send = async |event| session.run_operation::<RestoreService>(event).await;
     let outcome = if session.options.invoke {
-        send_with_fallback(event, None, send).await
+        send_with_fallback(event, None, send, |note| session.spinner.note(note)).await
     } else {
         send(event).await
     };

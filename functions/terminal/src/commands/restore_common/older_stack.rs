@@ -9,6 +9,7 @@ pub(crate) async fn send_with_fallback<T>(
     event: Event,
     default_etcd_cluster: Option<String>,
     send: impl AsyncFn(Event) -> Result<T, OperationError>,
+    warn: impl Fn(&str),
 ) -> Result<T, OperationError> {
     let older = Event {
         next_at: None,
@@ -16,11 +17,19 @@ pub(crate) async fn send_with_fallback<T>(
         ..event.clone()
     };
     let has_older_form = older != event;
+    let limit = event.next_at.clone();
     match send(event).await {
         Err(error)
             if has_older_form && error.cause.name() == OperationErrorKind::Invalid.name() =>
         {
-            send(older).await
+            let response = send(older).await?;
+            if let Some(limit) = limit {
+                warn(&format!(
+                    "The deployed stack is too old to keep your time limit. Add --at {limit} when you plan \
+                     the next etcd cluster."
+                ));
+            }
+            Ok(response)
         }
         result => result,
     }
@@ -42,7 +51,7 @@ mod tests {
             Err::<(), _>(error("failed"))
         };
         let event = serde_json::from_value(event.clone()).unwrap();
-        send_with_fallback(event, Some("main".to_owned()), fail)
+        send_with_fallback(event, Some("main".to_owned()), fail, |_| ())
             .await
             .unwrap_err();
         events.take()
