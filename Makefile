@@ -33,7 +33,7 @@ quick: check-build-tools ## Runs the lints and unit tests that do not need the A
 	LIVES=2 PROPTEST_CASES=16 $(CARGO) test $(QUICK) --lib --locked -- $(LONG_UNIT_TESTS:%=--skip %) $(TESTS)
 
 test: check-tools ## Runs the lints, docs checks and most tests. Use it before a pull request
-	@$(TOGETHER) build-tests check-without-cargo
+	@$(TOGETHER) build-tests $(CHECKS)
 	@$(TOGETHER) scenarios unit-tests check-filters
 	@$(MAKE) --no-print-directory report-skipped
 

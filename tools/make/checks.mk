@@ -9,7 +9,7 @@ NOT_READ := -name node_modules -o -name __pycache__ -o -path tools/programs -o -
 	-o -path tools/recording -o -path tools/costs -o -path tools/emulator -o -path tools/build
 
 # `make test` reruns these checks only when their inputs change.
-target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
+target/template.checked: template.yaml README.md docs/console.md docs/deploy.md $(wildcard functions/*/Cargo.toml) \
 	$(shell find infra tools \( $(NOT_READ) \) -prune -o -type f -print) | stack-tools
 	@$(MAKE) lint-template
 	@mkdir -p $(@D) && touch $@

@@ -28,9 +28,13 @@ NO_CLOCK := The simulated clock needs Linux with CONFIG_PROC_CHILDREN and CONFIG
 ifeq ($(SIMULATED_CLOCK),yes)
 VOLUME_TESTS := --test volumes --test memory
 SCENARIOS := $(or $(TESTS),$(LONG_SCENARIOS:%=--skip %))
+CHECKS := check-without-cargo
+SCENARIO_TOOLS := stack-tools
 else
 VOLUME_TESTS := --test volumes
-SCENARIOS := moto::
+SCENARIOS := $(or $(TESTS),moto::)
+# The checks run the manual's commands, which are written for Linux.
+CHECKS := local-aws
 endif
 
 check-clock:
@@ -38,9 +42,10 @@ check-clock:
 
 report-skipped:
 	@test "$(SIMULATED_CLOCK)" = yes || printf '%s\n' \
-		"SKIPPED: the memory tests, and all scenarios except backup, pruning, restore and undo on moto." "$(NO_CLOCK)"
+		"SKIPPED: the docs, template and Python checks, the memory tests, and all scenarios except the main job on moto." \
+		"$(NO_CLOCK)"
 
-scenarios: local-aws stack-tools ## Runs the scenarios of make test, or those that match TESTS=backup::prune
+scenarios: local-aws $(SCENARIO_TOOLS) ## Runs the scenarios of make test, or those that match TESTS=backup::prune
 	@RUST_TEST_THREADS=$(TEST_THREADS) $(FEWER_CASES) $(CARGO_TEST) --test scenarios -- $(SCENARIOS)
 
 # Unit tests run in parallel with the scenarios, so their output is printed at the end.
@@ -55,7 +60,7 @@ check-filters: ## Checks that each test filter matches a test, and that each tes
 # libtest reports durations only with an unstable option. The runner allows that for the tests, and not for the compiler.
 TIMED := --config 'target."cfg(unix)".runner = "env RUSTC_BOOTSTRAP=1"'
 
-slowest: check-tools local-aws stack-tools build-tests ## Prints the 30 slowest tests of make test and make test-long
+slowest: check-tools check-clock local-aws stack-tools build-tests ## Prints the 30 slowest tests of make test and make test-long
 	@$(CARGO_TEST) $(TIMED) -- -Zunstable-options --report-time $(TESTS) > $(TARGET)/durations.log \
 		|| { cat $(TARGET)/durations.log; exit 1; }
 	@sed -n 's/^test \(.*\) \.\.\. ok <\(.*\)s>$$/\2 s  \1/p' $(TARGET)/durations.log | sort -rn | sed -n 1,30p
@@ -71,6 +76,7 @@ RANDOM_MODULES = $(shell grep -rl 'proptest!' functions/*/src | sed -E 's,^funct
 long-checks:
 	$(CARGO_TEST) --quiet --test volumes --test memory -- $(LONG_VOLUME_TESTS) hostile::
 	LIVES=30 $(CARGO_TEST) --quiet --lib -- $(LONG_UNIT_TESTS) $(RANDOM_MODULES) life::following_
+	$(CARGO_TEST) --quiet --doc
 	RUSTDOC=$(CURDIR)/tools/build/rustdoc $(CARGO_TEST) --doc
 
 # Compiling the benchmarks and the other tools lints them.
@@ -92,7 +98,7 @@ $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd:
 WITH_ETCDS = ETCD=$(ETCD) ETCD_3_1=$(ETCD_3_1) ETCD_3_2=$(ETCD_3_2) ETCD_3_3=$(ETCD_3_3) ETCD_3_5=$(ETCD_3_5)
 
 # Needs Linux, e2fsprogs, micromamba or etcd 3.1 to 3.4, and apt-get or etcd 3.5.
-test-etcd: check-tools local-aws $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) ## Tests verdicts, recoveries and replays against real etcd
+test-etcd: check-tools check-clock local-aws $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) ## Tests verdicts, recoveries and replays against real etcd
 	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test etcds -- --ignored
 	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_
 
@@ -125,5 +131,5 @@ test-public-objects: check-tools ## Decodes Kubernetes' own test data in OBJECTS
 MINUTES := 10
 SEED = $(shell date +%s)
 
-soak: check-tools local-aws ## Runs random sequences with injected AWS faults, for MINUTES=10
+soak: check-tools check-clock local-aws ## Runs random sequences with injected AWS faults, for MINUTES=10
 	MODEL_MINUTES=$(MINUTES) MODEL_SEED=$(SEED) nice $(CARGO_TEST) --test scenarios -- --nocapture model::invariants

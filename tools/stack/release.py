@@ -115,7 +115,7 @@ def write(folder: Path, version: str, text: str, builds: Builds) -> None:
         file.write_bytes(zipped(built.executable))
         file.with_suffix(".cdx.json").write_text(built.components)
         (folder / f"{PROGRAM}-{name}-linux-{architecture}.tar.gz").write_bytes(archived(cli.executable))
-        (folder / f"{PROGRAM}-{name}-linux-{architecture}.cdx.json").write_text(cli.components)
+        (folder / f"{PROGRAM}-{name}-linux-{architecture}.tar.gz.cdx.json").write_text(cli.components)
         print(f"{file.name}: {mebibytes(file.stat().st_size)}, unpacked {mebibytes(len(built.executable))}")
     stack = json.dumps(template(name, list(builds)), separators=(",", ":")).encode()
     (folder / "stack.json").write_bytes(stack)
