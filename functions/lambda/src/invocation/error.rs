@@ -78,7 +78,7 @@ fn advice_json(error: &OperationError, docs: &DocsBaseUrl) -> Option<Value> {
     Some(advice)
 }
 
-/// Decodes an error from a function of any version. This is the inverse of [`encode_error`].
+/// Decodes an error from a function of any version. This is the inverse of `encode_error`.
 #[must_use]
 pub fn decode_error(error_type: &str, message: &str) -> OperationError {
     let Some(cause) = parse_cause(error_type) else {
