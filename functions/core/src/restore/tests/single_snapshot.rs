@@ -220,6 +220,35 @@ fn gaps_are_filled_only_from_the_same_member_in_this_account() {
 }
 
 #[test]
+fn event_without_gaps_warns_that_the_volume_is_ignored() {
+    let request = with_zone(snapshot_request("snap-foreign", full_identity()));
+    let volume = old_volume("a").with_id(foreign_snapshot().volume.as_str());
+    let count_warnings = |volumes| {
+        let warnings = plan_restore(&request, volumes, vec![foreign_snapshot()]).warnings;
+        warnings
+            .iter()
+            .filter(|warning| warning.kind == WarningType::NewVolumeDiffers)
+            .count()
+    };
+    assert_eq!(count_warnings(vec![volume]), count_warnings(Vec::new()) + 1);
+}
+
+#[test]
+fn snapshot_tags_reach_the_new_volume_only_if_copied_from_the_old_one() {
+    let request = snapshot_request("snap-foreign", SnapshotIdentity::default());
+    let volume = old_volume("a").with_id(foreign_snapshot().volume.as_str());
+    for (tags, is_copied) in [(kops_tags("a"), true), (Tags::new(), false)] {
+        let snapshot = Snapshot {
+            tags,
+            ..foreign_snapshot()
+        }
+        .with_tag("ticket", "42");
+        let plan = plan_restore(&request, vec![volume.clone()], vec![snapshot]);
+        assert_eq!(plan.members[0].final_tags.contains_key("ticket"), is_copied);
+    }
+}
+
+#[test]
 fn guessed_zone_is_only_suggested() {
     let observed = RestoreObservation {
         region: Some("eu-west-1".to_owned()),
