@@ -83,10 +83,9 @@ long-checks:
 lint-tools:
 	$(DENY_WARNINGS) $(CARGO_BUILD) --bins
 
-# cargo writes per-crate build times to cargo-timings/ in its target directory.
 build-tests:
 	cargo fmt --all --check
-	@$(DENY_WARNINGS) $(CARGO_TEST) --no-run --timings
+	@$(DENY_WARNINGS) $(CARGO_TEST) --no-run
 
 # Debian's build, because conda-forge has no etcd 3.5. Override with ETCD_3_5=/path/to/etcd; etcdutl must be next to it.
 ETCD_3_5 ?= $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd
