@@ -313,6 +313,9 @@ class Etcds(Members):
             return int(self.call(server, "kv/range", request).get("count", 0))
 
         keys = {server.member: [count(server, prefix) for prefix in prefixes] for server in members}
+        # `hashkv` fails for a revision that the member has not applied yet. A linearizable read waits for it.
+        for server in members:
+            self.call(server, "kv/range", {"key": to_base64("health")})
         # A hash covers only what has reached the database, which etcd commits ten times a second.
         for _ in range(600):
             hashes = {server.member: self.hash(server, revision) for server in members}
