@@ -106,6 +106,17 @@ impl LocalAccount {
         self.set("creating_volumes", false).await;
     }
 
+    /// Sets whether EC2 rejects a deleted volume's client token (aws-ebs-csi-driver#1951). By
+    /// default, it returns the deleted volume.
+    pub async fn reject_spent_tokens(&self, rejects: bool) {
+        self.set("rejects_spent_tokens", rejects).await;
+    }
+
+    /// Sets whether the KMS key works. If not, `CreateVolume` succeeds, and EC2 deletes the volume.
+    pub async fn set_key_usable(&self, is_usable: bool) {
+        self.set("unusable_key", !is_usable).await;
+    }
+
     /// Changes one byte in each of the next `blocks` blocks that are requested.
     pub async fn damage_next_blocks(&self, blocks: u32) {
         self.set("damaged_blocks", blocks).await;

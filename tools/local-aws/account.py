@@ -17,6 +17,8 @@ DEFAULT_SETTINGS = {
     "page_size": None,
     "pending_snapshots": False,
     "creating_volumes": False,
+    "rejects_spent_tokens": False,
+    "unusable_key": False,
     "damaged_blocks": 0,
     "short_blocks": 0,
     "completed_uploads_last": False,

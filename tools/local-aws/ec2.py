@@ -157,7 +157,8 @@ class LocalEC2(StatusCheckCalls):
             raise EC2ClientError("InvalidZone.NotFound", f"The zone '{zone}' does not exist.")
         params = {name: value for name, value in self.querystring.items() if name != "ClientToken"}
         known = self.account.client_tokens.get((self.region, token)) if token else None
-        if known and known[0] != params:
+        is_spent = known and known[1]["volumeId"] not in self.ec2_backend.volumes
+        if known and (known[0] != params or (is_spent and self.account.settings["rejects_spent_tokens"])):
             raise EC2ClientError("IdempotentParameterMismatch", f"The client token {token} came with other parameters")
         if known:
             return views.response("CreateVolume", **known[1])
@@ -180,6 +181,8 @@ class LocalEC2(StatusCheckCalls):
             volume.forced_state = None
         if token:
             self.account.client_tokens[self.region, token] = (params, view)
+        if self.account.settings["unusable_key"]:
+            backend.delete_volume(volume.id)
         return views.response("CreateVolume", **view)
 
     def _encrypt_by_default(self, volume: Any, source: Any) -> None:

@@ -68,8 +68,8 @@ explained! {
          `recover` manually",
     /// A restore or recovery is unfinished.
     RestoreUnderWay = "RestoreUnderWay" => "Finish or undo it",
-    /// New control-plane nodes will use a changed launch template, or Karpenter will terminate its
-    /// nodes that are missing from the restored data.
+    /// New control-plane nodes will use a changed launch template or fail to start a member, or
+    /// Karpenter will terminate its nodes that are missing from the restored data.
     NodesAffected = "NodesAffected" => "Review before confirming",
     /// A control-plane Auto Scaling group cannot launch nodes, so the recovery may end without
     /// them.
@@ -137,7 +137,7 @@ explained! {
     /// EC2 would reject a call in this plan.
     ApplyWouldFail = "ApplyWouldFail" =>
         "Fix the cause, such as an IAM policy or quota, and plan again",
-    /// A restored volume has a different size, encryption, zone or `Name` tag.
+    /// A new volume has a different size, encryption, zone or `Name` tag.
     NewVolumeDiffers = "NewVolumeDiffers" =>
         "Update the cluster spec before the next `kops update cluster`",
     /// The membership has changed. The restore retires the volumes of members that are not in the

@@ -162,6 +162,30 @@ async fn deleted_new_volume_aborts_restore() {
 }
 
 #[tokio::test]
+async fn spent_client_token_leads_to_a_new_plan() {
+    for rejects in [false, true] {
+        let (account, restore, apply) = setup_planned_rollback().await;
+        let before = account.volumes().await;
+        account.reject_spent_tokens(rejects).await;
+        for is_usable in [false, true] {
+            account.set_key_usable(is_usable).await;
+            let error = restore
+                .invoke_with_timeout(Duration::from_mins(2), apply.clone())
+                .await
+                .unwrap_err();
+            let message = error.to_string().to_lowercase();
+            assert!(
+                message.contains("plan again") && message.contains("kms"),
+                "{error}"
+            );
+            assert_volumes_unchanged(&account, &before).await;
+        }
+        let apply = plan_restore(&restore, main_event(json!({"replace": true}))).await;
+        restore.invoke(apply).await.unwrap();
+    }
+}
+
+#[tokio::test]
 async fn apply_waits_for_eventually_consistent_volume() {
     let (account, restore, apply) = setup_planned_rollback().await;
     account

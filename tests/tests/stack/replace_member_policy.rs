@@ -30,6 +30,11 @@ async fn roles_allow_every_call_of_replacement() {
     let function = plane.recover_function().start().await;
     fail_volume(&account, &plane).await;
     account.clear_calls().await;
+    account.reject_spent_tokens(true).await;
+    account.set_key_usable(false).await;
+    let mut failing = start_replacement(&account, &function).await;
+    failing.finish(&function, STEP_TIMEOUT).await;
+    account.set_key_usable(true).await;
     let mut execution = start_replacement(&account, &function).await;
     let end = execution.finish(&function, STEP_TIMEOUT).await;
     assert_eq!(end["outcome"], "recovered", "{end:#}");

@@ -9,7 +9,7 @@ mod response;
 
 pub use command::Recover;
 pub use event::Event;
-pub use replacement::{MemberReplacement, ReplacedVolume};
+pub use replacement::{EtcdOutage, MemberReplacement, ReplacedVolume};
 pub use response::{
     Change, EtcdClusterReport, Execution, GroupReport, Mail, Nodes, Outcome, Response, Way,
 };

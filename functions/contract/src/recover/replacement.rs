@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::advice::Text;
-use crate::text;
+use crate::{humanize, text};
 
 /// The first etcd-manager version that removes a lost member's ID by itself.
 const MIN_ETCD_MANAGER_VERSION: &str = "v3.0.20260531";
@@ -19,6 +19,33 @@ pub struct MemberReplacement {
     pub node: Option<String>,
     /// The volumes in each etcd cluster that has lost the member. Empty until there is a plan.
     pub volumes: Vec<ReplacedVolume>,
+    /// Set if the replacement was refused or stopped, and found etcd without a quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outage: Option<EtcdOutage>,
+}
+
+/// An etcd cluster that is down.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct EtcdOutage {
+    /// The etcd cluster's name.
+    pub etcd_cluster: String,
+    /// The members that are not working.
+    pub members: Vec<String>,
+    /// Whether too few members have intact data. Otherwise they only need to run again.
+    pub needs_recovery: bool,
+}
+
+impl EtcdOutage {
+    /// Describes the outage in one sentence that fits into an email's subject.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        let (name, members) = (&self.etcd_cluster, humanize::members(&self.members));
+        if self.needs_recovery {
+            return format!("etcd {name} is DOWN without {members}, so run `recover`");
+        }
+        format!("etcd {name} is DOWN, with no writes on {members}")
+    }
 }
 
 /// A replaced member's volumes in one etcd cluster.

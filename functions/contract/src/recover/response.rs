@@ -2,8 +2,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::MemberReplacement;
 use super::event::Event;
+use super::replacement::{EtcdOutage, MemberReplacement};
 use crate::advice::{Steps, Text};
 use crate::error::{Refusal, RefusalKind};
 use crate::warning::Warning;
@@ -65,8 +65,8 @@ pub struct Response {
     /// The operator's remaining steps.
     #[serde(flatten)]
     pub next_steps: Steps,
-    /// Temporary snapshots of surviving members that the function took for planning and has not yet
-    /// deleted. They are deleted by the recovery, or by a later plan once they are an hour old.
+    /// Temporary snapshots that a plan or a member replacement has not yet deleted. They are deleted
+    /// by the recovery, or by a later plan once they have expired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub probes: Vec<String>,
     /// The event that confirms this plan, and starts its execution.
@@ -227,6 +227,12 @@ impl Response {
     #[must_use]
     pub fn newest_launch(&self) -> Option<Timestamp> {
         self.groups.iter().filter_map(|group| group.launched).max()
+    }
+
+    /// Returns the outage that a member replacement has found.
+    #[must_use]
+    pub fn outage(&self) -> Option<&EtcdOutage> {
+        self.replacement.as_ref()?.outage.as_ref()
     }
 
     /// Returns whether the response contains a refusal of the given kind.

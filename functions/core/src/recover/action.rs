@@ -97,6 +97,8 @@ impl RecoveryPhase {
 pub enum RecoveryAction {
     /// Read these snapshots.
     Read(Vec<SnapshotId>),
+    /// Read every database page and WAL record of this snapshot.
+    ReadDeeply(SnapshotId),
     /// Make AWS calls, in three groups.
     Call {
         /// Calls whose permissions are checked first. AWS must allow all of them.

@@ -41,6 +41,7 @@ pub use action::{AwsCall, CreateSnapshotParams, NextAction, RecoveryAction, Reco
 pub use etcd_backup_contract::recover::{
     Change, EtcdClusterReport, GroupReport, Outcome, Recover, Response, Way,
 };
+pub use observed::client_tokens::SentTokens;
 pub use observed::instances::{Instance, InstanceState};
 pub use observed::stores::{StoreControlFiles, StoreSpec};
 pub use observed::{ObservedCluster, RecoverySettings};

@@ -9,11 +9,11 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{AwsCall, CreateSnapshotParams, RecoveryAction, StepStatus, try_calls};
 use super::observed::{ObservedCluster, RecoverySettings};
-use super::replacement;
 use super::survivors::inspection;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::required_tags::compatible_custom_tags;
 use crate::model::ec2::tags::{self, Tags};
+use crate::model::members::fresh;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::Snapshot;
 
@@ -159,14 +159,22 @@ pub(super) fn is_temp_snapshot(snapshot: &Snapshot, description: &str) -> bool {
 /// including killed and aborted ones.
 pub(super) fn all(observed: &ObservedCluster) -> Vec<SnapshotId> {
     let mut temp_snapshots = inspection::all(observed);
-    temp_snapshots
-        .extend(replacement::all_temp_snapshots(observed).map(|snapshot| snapshot.id.clone()));
+    temp_snapshots.extend(of_replacements(observed).map(|snapshot| snapshot.id.clone()));
     for record in &observed.records() {
         for direction in Way::ALL {
             temp_snapshots.extend(for_recovery(observed, record, *direction));
         }
     }
     temp_snapshots
+}
+
+/// Returns the temporary snapshots of all plans and runs of member replacements.
+pub(super) fn of_replacements(observed: &ObservedCluster) -> impl Iterator<Item = &Snapshot> {
+    observed.snapshots.iter().filter(|snapshot| {
+        snapshot.description.starts_with(fresh::DESCRIPTION_PREFIX)
+            && is_temp_snapshot(snapshot, &snapshot.description)
+            && !observed.attempted_deletions.contains(&snapshot.id)
+    })
 }
 
 /// Returns all temporary snapshots of one recovery, or of its undo, depending on the given

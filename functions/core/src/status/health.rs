@@ -1,6 +1,6 @@
 //! Diagnoses one etcd cluster and its members, and determines the most urgent action.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::diagnosis::Diagnosis;
@@ -69,6 +69,8 @@ pub struct HealthReport {
     pub members: Vec<MemberHealth>,
     /// The members that have lost their data, with the remedy.
     pub lost: Option<MemberLoss>,
+    /// The lost members that may have joined on new volumes since the last verified backup.
+    pub(super) may_have_joined: BTreeSet<Member>,
     /// Problems of members that still have their volumes.
     pub faults: Vec<HealthFault>,
     /// The steps to repair the members, if that is the most urgent action.
@@ -322,6 +324,7 @@ impl<'a> HealthAssessor<'a> {
             need,
             steps: Vec::new(),
             finding: diagnosis.finding(),
+            may_have_joined: state.health.may_have_joined(),
             newest: state.newest_complete(),
             verified: state.newest_verified(),
             explanation,

@@ -123,6 +123,12 @@ fn restore_step(health: &HealthReport) -> Step {
             ", recover it. ",
             summary
         ];
+    } else if !health.may_have_joined.is_empty() {
+        let members = humanize::members(&health.may_have_joined);
+        summary = text![
+            "The new volume of {members} is not counted, but may have the latest data, which a recovery keeps. ",
+            summary
+        ];
     }
     let step = Step::new(summary);
     let manual = manual_restore_advice(plan.into());

@@ -9,7 +9,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::raft::RaftPosition;
 use crate::model::raft::startup::PositionUnknown;
 use crate::model::raft::verdict::Verdict;
-use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::{CorruptVolumes, Snapshot};
 
 /// The snapshots that EC2 listed for a `verify` run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -23,6 +23,20 @@ pub struct ObservedSnapshots {
 impl ObservedSnapshots {
     pub(super) fn find(&self, id: &SnapshotId) -> Option<&Snapshot> {
         self.snapshots.iter().find(|snapshot| snapshot.id == *id)
+    }
+
+    /// Makes these inspections deep where the volume's last verdict is `corrupt`.
+    pub(super) fn deepen_after_damage(&self, inspections: &mut [SnapshotInspection]) {
+        let corrupt = CorruptVolumes::find(&self.snapshots);
+        let suspects: BTreeSet<&SnapshotId> = self
+            .snapshots
+            .iter()
+            .filter(|snapshot| corrupt.needs_deep_read(snapshot))
+            .map(|snapshot| &snapshot.id)
+            .collect();
+        for inspection in inspections {
+            inspection.deep |= suspects.contains(&inspection.snapshot);
+        }
     }
 
     /// Merges in the follow-up listing of this tool's snapshots, without duplicates. Warnings about

@@ -44,7 +44,7 @@ pub fn plan(
     settings: &VerifySettings,
     now: Timestamp,
 ) -> Result<VerifyPlan, Refusal> {
-    let inspections = match request {
+    let mut inspections = match request {
         VerifyRequest::Snapshot { id, deep } => {
             plan_snapshot(observed, id, *deep, &settings.clusters)?
         }
@@ -63,6 +63,7 @@ pub fn plan(
         }
         VerifyRequest::Sweep => plan_sweep(observed, settings, now),
     };
+    observed.deepen_after_damage(&mut inspections.list);
     Ok(VerifyPlan::Inspect(inspections))
 }
 

@@ -21,13 +21,19 @@ pub(crate) fn compose(
     dashboard: &str,
     now: Timestamp,
 ) -> Mail {
-    let subject = format!("{}: {}", subject_prefix(response), response.cluster);
+    let prefix = match response.outage() {
+        Some(outage) => outage.describe(),
+        None => subject_prefix(response).to_owned(),
+    };
+    let subject = format!("{prefix}: {}", response.cluster);
     let refusals = response.refusals.iter().map(|refusal| &refusal.message);
     let reasons: Vec<&Text> = refusals.chain(&response.stopped).collect();
     let mut paragraphs = Vec::new();
     if let Some(first) = reasons.first() {
         paragraphs.push(text!["{subject}."]);
-        paragraphs.push(text!["Cause: ", Notice::new(&subject, first).cause]);
+        if response.outage().is_none() {
+            paragraphs.push(text!["Cause: ", Notice::new(&subject, first).cause]);
+        }
     } else {
         paragraphs.push(response.completion_headline(now));
     }

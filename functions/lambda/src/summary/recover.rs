@@ -13,7 +13,7 @@ pub(crate) fn summarize(response: &Response, now: Timestamp) -> Summary {
     if let Some(first_letter) = subject.get_mut(..1) {
         first_letter.make_ascii_uppercase();
     }
-    let summary = match response.outcome {
+    let mut summary = match response.outcome {
         Outcome::Planned => summarize_plan(response, now),
         Outcome::Waiting => Summary::new(format!(
             "Waiting for {} of {cluster}. Send the same event again in a minute.",
@@ -41,6 +41,14 @@ pub(crate) fn summarize(response: &Response, now: Timestamp) -> Summary {
                 .with_sentence("Now follow `next_steps`.")
         }
     };
+    if response
+        .outage()
+        .is_some_and(|outage| outage.needs_recovery)
+        && let Some(recovery) =
+            single_suggested_recovery(response.next_steps.iter().map(|step| &step.what))
+    {
+        summary = summary.with_recover(recovery.clone());
+    }
     match &response.nodes {
         Some(nodes) => summary.with_sentence(&nodes.describe()),
         None => summary,
@@ -61,6 +69,9 @@ fn summarize_plan(response: &Response, now: Timestamp) -> Summary {
     }
     summary = summary.with_sentence(&response.consequences(now));
     summary = with_urgent_warnings(summary, &response.warnings);
+    if response.replacement.is_some() && !response.warnings.is_empty() {
+        summary = summary.with_sentence("Read `warnings` before you start.");
+    }
     if let Some(groups) = response.describe_stopped_groups() {
         summary = summary.with_sentence(&format!("{groups}."));
     }

@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::advice::{Shell, Tool};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::model::recovery::storage::RecordTags;
 use etcd_backup_core::model::restore_tags::retirement::TagChange;
-use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, VolumeSource};
+use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, ReturnedVolume, VolumeSource};
 use etcd_backup_core::recover::{AwsCall, CreateSnapshotParams};
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -28,7 +28,9 @@ const MAX_ATTEMPTS: u32 = 18;
 /// The resource that a call created, if any.
 enum CreatedResource {
     Nothing,
-    Volume(VolumeId),
+    Volume(ReturnedVolume),
+    /// No volume, because EC2 rejected this client token. The planner decides what follows.
+    RejectedToken(String),
     Snapshot(SnapshotId),
 }
 
@@ -211,13 +213,8 @@ impl RecoveryRunner<'_> {
         let ec2 = &self.ec2;
         let permit = ec2.permit().await;
         match call {
-            AwsCall::CreateVolume(new) => {
-                let volume = ec2.create_volume_with_tag_fallback(new, &permit).await?;
-                return Ok(CreatedResource::Volume(volume));
-            }
-            AwsCall::CreateBlankVolume(new) => {
-                ec2.create_volume_with_tag_fallback(new, &permit).await?;
-            }
+            AwsCall::CreateVolume(new) => return self.create_volume(new, &permit).await,
+            AwsCall::CreateBlankVolume(new) => return self.create_volume(new, &permit).await,
             AwsCall::CreateSnapshot(new) => {
                 let created = with_tag_fallback(new, async |tags| {
                     ec2.snapshot_volume(&new.volume, &new.description, tags)
@@ -250,11 +247,36 @@ impl RecoveryRunner<'_> {
         Ok(CreatedResource::Nothing)
     }
 
+    async fn create_volume(
+        &self,
+        new: &NewVolume<impl VolumeSource>,
+        permit: &Permit,
+    ) -> Result<CreatedResource, AwsError> {
+        match self.ec2.create_volume_with_tag_fallback(new, permit).await {
+            Err(error) if error.kind == AwsErrorKind::TokenRejected => {
+                Ok(CreatedResource::RejectedToken(new.client_token.clone()))
+            }
+            result => result.map(CreatedResource::Volume),
+        }
+    }
+
     /// Records a call's effect locally, because the next listing may not show it yet.
     fn record_effect(&mut self, call: &AwsCall, created: CreatedResource) {
         match (call, created) {
             (AwsCall::CreateVolume(new), CreatedResource::Volume(volume)) => {
-                self.observed.created.insert(new.snapshot.clone(), volume);
+                self.observed
+                    .created
+                    .insert(new.snapshot.clone(), volume.id);
+            }
+            (AwsCall::CreateBlankVolume(new), CreatedResource::Volume(volume)) => {
+                self.observed
+                    .sent_tokens
+                    .record(&new.client_token, Some(volume), self.ec2.now());
+            }
+            (_, CreatedResource::RejectedToken(token)) => {
+                self.observed
+                    .sent_tokens
+                    .record(&token, None, self.ec2.now());
             }
             (AwsCall::CreateSnapshot(new), CreatedResource::Snapshot(snapshot)) => {
                 if new.tags.contains_key(tags::TEMP_SNAPSHOT) {

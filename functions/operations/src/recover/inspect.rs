@@ -3,6 +3,7 @@
 
 use etcd_backup_contract::position::Ancestry;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::snapshot::CorruptVolumes;
 use etcd_backup_core::model::survivor_rebuild::AncestryQuery;
 use etcd_backup_core::recover::RequiredRead;
 use etcd_backup_etcd::history::{check_ancestry, find_last_put};
@@ -35,7 +36,11 @@ impl RecoveryRunner<'_> {
             match request {
                 RequiredRead::Snapshot(snapshot) => snapshots.push(snapshot),
                 RequiredRead::Ancestry(comparison) => comparisons.push(comparison),
-                RequiredRead::Survivor(temp_snapshot) => self.read_survivor(temp_snapshot).await?,
+                RequiredRead::Survivor(temp_snapshot) => {
+                    self.sink
+                        .progress(ProgressUpdate::Started("Reading a survivor's data"));
+                    self.read_deeply(temp_snapshot).await?;
+                }
             }
         }
         if !snapshots.is_empty() || !comparisons.is_empty() {
@@ -61,10 +66,22 @@ impl RecoveryRunner<'_> {
         snapshots: &[SnapshotId],
     ) -> Result<(), AwsError> {
         let (ebs, cache, concurrency) = (&self.ebs, &self.cache, self.ec2.concurrency());
+        let corrupt = CorruptVolumes::find(&self.observed.snapshots);
+        let mut suspects = snapshots.to_vec();
+        suspects.retain(|id| {
+            self.observed
+                .snapshot(id)
+                .is_some_and(|snapshot| corrupt.needs_deep_read(snapshot))
+        });
         let inspect = async |id| {
+            let depth = if suspects.contains(id) {
+                InspectionDepth::Deep
+            } else {
+                InspectionDepth::Shallow
+            };
             let reader =
                 CachedSnapshotReader::open(ebs, id, cache, concurrency, MAX_CACHE_BYTES).await?;
-            reader.inspect(InspectionDepth::Shallow).await
+            reader.inspect(depth).await
         };
         let mut reads = stream::iter(snapshots)
             .map(async |id| (id, inspect(id).await))
@@ -97,10 +114,8 @@ impl RecoveryRunner<'_> {
             .map_err(|error| snapshot_read_error(snapshot, error))
     }
 
-    /// Inspects every page of a survivor's data, because all members will receive that data.
-    async fn read_survivor(&mut self, temp_snapshot: SnapshotId) -> Result<(), AwsError> {
-        self.sink
-            .progress(ProgressUpdate::Started("Reading a survivor's data"));
+    /// Inspects every page of a member's data, and finds the time of its last write.
+    pub(super) async fn read_deeply(&mut self, temp_snapshot: SnapshotId) -> Result<(), AwsError> {
         let failed = |error| snapshot_read_error(&temp_snapshot, error);
         let reader = self
             .open_snapshot(&temp_snapshot, MAX_SURVIVOR_CACHE_BYTES)

@@ -119,8 +119,7 @@ impl RecoveryRunner<'_> {
         launch_sources: &[Option<LaunchSource>],
     ) -> Result<(), AwsError> {
         let observed = &self.observed;
-        let mut unlisted = observed.referenced_volumes();
-        unlisted.retain(|id| !observed.volumes.iter().any(|volume| volume.id == *id));
+        let unlisted = observed.unlisted_volumes();
         let launches = observed
             .groups
             .iter()

@@ -8,6 +8,7 @@ use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{links, text};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::restore_tags::id::RestoreId;
+use etcd_backup_core::recover::replacement::{SnapshotCleanup, snapshots_to_delete};
 use etcd_backup_core::recover::{
     self, AwsCall, CurrentPhase, ObservedCluster, ProposalOutcome, Recover, RecoveryJob,
     RecoveryPhase, RecoveryProposal, RecoveryRequest, RecoverySettings, RequiredRead,
@@ -184,14 +185,18 @@ impl RecoveryRunner<'_> {
             .await
     }
 
-    pub(super) async fn delete_unused_temp_snapshots(
+    /// Deletes these temporary snapshots, and the expired ones of member replacements.
+    pub async fn delete_unused_temp_snapshots(
         &mut self,
         temp_snapshots: &[SnapshotId],
     ) -> Vec<Warning> {
         // A recovery in progress needs these snapshots for its quorum check, and deletes them
         // itself.
         if !self.observed.has_open_record() {
-            self.delete_temp_snapshots(temp_snapshots).await;
+            let mut unused =
+                snapshots_to_delete(&self.observed, SnapshotCleanup::OnlyExpired, self.ec2.now());
+            unused.extend_from_slice(temp_snapshots);
+            self.delete_temp_snapshots(&unused).await;
         }
         std::mem::take(&mut self.retry_state.warnings)
     }

@@ -86,6 +86,7 @@ impl RecoveryRunner<'_> {
                     return Err(RecoveryInterruption::Refused(refusals));
                 }
                 RecoveryAction::Read(_)
+                | RecoveryAction::ReadDeeply(_)
                 | RecoveryAction::Call { .. }
                 | RecoveryAction::Wait { .. }
                 | RecoveryAction::Adopt(_) => {}
@@ -172,6 +173,7 @@ impl RecoveryRunner<'_> {
     ) -> Result<(), AwsError> {
         match action {
             RecoveryAction::Read(snapshots) => self.inspect_snapshots(&snapshots).await?,
+            RecoveryAction::ReadDeeply(snapshot) => self.read_deeply(snapshot).await?,
             RecoveryAction::Call {
                 dry_runs: preflight_calls,
                 optional,

@@ -6,7 +6,7 @@ use std::time::Duration;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 use etcd_backup_core::recover::replacement::{
-    self, Ending, ReplacementPlan, ReplacementRequest, SnapshotCleanup,
+    self, Ending, ReplacementPlan, ReplacementProposal, ReplacementRequest, SnapshotCleanup,
 };
 use etcd_backup_core::recover::{
     ObservedCluster, Outcome, RecoveryAction, RecoveryJob, RecoverySettings, Response, Way,
@@ -22,22 +22,22 @@ use crate::aws::error::{AwsError, AwsErrorKind};
 
 /// How long a plan may inspect the members, even if something keeps deleting its snapshots.
 const INSPECTION_TIMEOUT: Duration = Duration::from_mins(20);
-/// How long an operator waits for the cleanup after Ctrl-C.
-const INTERRUPTED_CLEANUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an operator waits for calls that the result does not need.
+const OPTIONAL_CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns which temporary snapshots to delete after planning has ended with this response.
 fn cleanup_without_plan<'a>(
     request: &'a ReplacementRequest,
     response: &Response,
-) -> Option<SnapshotCleanup<'a>> {
+) -> SnapshotCleanup<'a> {
     if response.outcome == Outcome::Waiting {
-        return None;
+        return SnapshotCleanup::OnlyExpired;
     }
     // The member may have joined after its run was killed.
-    if response.is_refused_for(RefusalKind::NothingLost) {
-        return Some(SnapshotCleanup::Member(&request.member));
+    if response.outcome == Outcome::Recovered || response.is_refused_for(RefusalKind::NothingLost) {
+        return SnapshotCleanup::Member(&request.member);
     }
-    Some(SnapshotCleanup::Plan(&request.member))
+    SnapshotCleanup::Plan(&request.member)
 }
 
 impl RecoveryRunner<'_> {
@@ -53,17 +53,14 @@ impl RecoveryRunner<'_> {
             Err(RecoveryStartError::EarlyResponse(response)) => {
                 cleanup_without_plan(request, response)
             }
-            _ => Some(SnapshotCleanup::Plan(&request.member)),
+            _ => SnapshotCleanup::Plan(&request.member),
         };
-        if let Some(cleanup) = cleanup
-            && !request.dry_run
-        {
+        if !request.dry_run {
             self.clean_up_replacement(cleanup).await;
         }
-        let warnings = &mut self.retry_state.warnings;
         match &mut planned {
-            Ok((_, response)) => response.warnings.append(warnings),
-            Err(RecoveryStartError::EarlyResponse(response)) => response.warnings.append(warnings),
+            Ok((_, response)) => self.report_cleanup(response),
+            Err(RecoveryStartError::EarlyResponse(response)) => self.report_cleanup(response),
             Err(RecoveryStartError::Failed(_)) => {}
         }
         planned
@@ -78,26 +75,36 @@ impl RecoveryRunner<'_> {
         replacement::check_cluster(&self.observed, request)
             .map_err(|refusal| self.refuse_replacement(request, refusal))?;
         if !request.dry_run {
-            let before = self.observed.volumes.clone();
             self.inspect_members(request, until).await?;
-            // The loop lists only tagged volumes, but one that has lost its tags matters too.
-            let listed = &self.observed.volumes;
-            let unlisted = before
-                .iter()
-                .map(|volume| &volume.id)
-                .filter(|id| listed.iter().all(|volume| volume.id != **id));
-            let untagged = self.ec2.volumes_by_id(unlisted).await;
-            let untagged = untagged.map_err(|error| self.replacement_error(request, error))?;
-            self.observed.volumes.extend(untagged);
+            let listed = self.list_untagged_volumes().await;
+            listed.map_err(|error| self.replacement_error(request, error))?;
         }
-        let (plan, calls) =
+        let proposal =
             replacement::propose(&self.observed, request, &self.settings, self.ec2.now())
                 .map_err(|refusal| self.refuse_replacement(request, refusal))?;
+        let (plan, calls) = match proposal {
+            ReplacementProposal::Ready(plan, calls) => (plan, calls),
+            ReplacementProposal::Joined(plan) => {
+                return Err(self
+                    .replacement_response(request, Ending::Joined(&plan))
+                    .into());
+            }
+        };
         retry_on_timeout(self.sink, async || self.dry_run_all(&calls).await)
             .await
             .map_err(|error| self.replacement_error(request, error))?;
-        let response = replacement::plan_response(&self.observed, request, &plan);
+        let response = replacement::plan_response(&self.observed, request, &plan, &self.settings);
         Ok((plan, response))
+    }
+
+    /// The loop lists only tagged volumes, but one that has lost its tags matters too.
+    async fn list_untagged_volumes(&mut self) -> Result<(), AwsError> {
+        let untagged = self
+            .ec2
+            .volumes_by_id(&self.observed.unlisted_volumes())
+            .await?;
+        self.observed.volumes.extend(untagged);
+        Ok(())
     }
 
     async fn inspect_members(
@@ -133,7 +140,7 @@ impl RecoveryRunner<'_> {
             let message = text!["the members could not be inspected: ", reason];
             Ending::Refused(Refusal::new(RefusalKind::SnapshotNotCompleted, message))
         };
-        Err(replacement::response(&self.observed, request, ending).into())
+        Err(self.replacement_response(request, ending).into())
     }
 
     /// Checks that a confirmed plan still applies. The run repeats the checks that need snapshots.
@@ -165,8 +172,8 @@ impl RecoveryRunner<'_> {
         };
         let cleanup = self.clean_up_replacement(SnapshotCleanup::Run(&request.member, &job.id));
         // The next replacement or recovery deletes whatever is left.
-        timeout(INTERRUPTED_CLEANUP_TIMEOUT, cleanup).await.ok();
-        replacement::response(&self.observed, request, Ending::Stopped(plan, reason))
+        timeout(OPTIONAL_CALL_TIMEOUT, cleanup).await.ok();
+        self.replacement_response(request, Ending::Stopped(plan, reason))
     }
 
     pub(super) async fn run_replacement(
@@ -200,20 +207,41 @@ impl RecoveryRunner<'_> {
             Ending::Joined(_) => SnapshotCleanup::Member(&request.member),
             _ => SnapshotCleanup::Run(&request.member, &job.id),
         };
+        // The result must not depend on this listing, which only refines its advice.
+        timeout(OPTIONAL_CALL_TIMEOUT, self.list_untagged_volumes())
+            .await
+            .ok();
         self.clean_up_replacement(cleanup).await;
-        let mut response = replacement::response(&self.observed, request, ending);
+        let mut response = self.replacement_response(request, ending);
         response.id = Some(job.id.to_string());
-        response.warnings.append(&mut self.retry_state.warnings);
+        self.report_cleanup(&mut response);
         response
     }
 
+    pub(super) fn replacement_response(
+        &self,
+        request: &ReplacementRequest,
+        ending: Ending<'_>,
+    ) -> Response {
+        replacement::response(&self.observed, request, ending, self.ec2.now())
+    }
+
     async fn clean_up_replacement(&mut self, cleanup: SnapshotCleanup<'_>) {
-        let mut snapshots = replacement::temp_snapshots(&self.observed, cleanup, self.ec2.now());
-        // A stale listing may miss some that this run has created.
-        snapshots.append(&mut self.retry_state.temp_snapshots);
-        snapshots.sort();
-        snapshots.dedup();
+        let mut snapshots =
+            replacement::snapshots_to_delete(&self.observed, cleanup, self.ec2.now());
+        if !matches!(cleanup, SnapshotCleanup::OnlyExpired) {
+            // A stale listing may miss some that this run has created.
+            let created = self.retry_state.temp_snapshots.drain(..);
+            snapshots.extend(created.filter(|id| self.observed.snapshot(id).is_none()));
+        }
         self.delete_temp_snapshots(&snapshots).await;
+    }
+
+    /// Adds the temporary snapshots that remain, and any failure to delete one.
+    fn report_cleanup(&mut self, response: &mut Response) {
+        let remaining = replacement::all_temp_snapshots(&self.observed);
+        response.probes = remaining.iter().map(ToString::to_string).collect();
+        response.warnings.append(&mut self.retry_state.warnings);
     }
 
     async fn observe_for_replacement(
@@ -246,6 +274,7 @@ impl RecoveryRunner<'_> {
         request: &ReplacementRequest,
         refusal: Refusal,
     ) -> RecoveryStartError {
-        replacement::response(&self.observed, request, Ending::Refused(refusal)).into()
+        self.replacement_response(request, Ending::Refused(refusal))
+            .into()
     }
 }

@@ -4,6 +4,7 @@ use scenarios::cli::LambdaApiStub;
 use scenarios::control_plane::Joining;
 
 use super::*;
+use crate::recover::replacement::second_failure::damage_peer_during_execution;
 use crate::recover::replacement::{REPLACE_FLAG, assert_replaced, setup_lost_member};
 
 async fn lambda_only_shell(plane: &ControlPlane<'_>) -> TestShell {
@@ -119,4 +120,27 @@ async fn invoke_replaces_member_only_when_confirmed() {
 
     assert_eq!(followed["replacement"], end["replacement"]);
     assert_replaced(&account, &plane, &["main"]).await;
+}
+
+#[tokio::test]
+async fn invoke_reports_outage_during_replacement() {
+    let account = LocalAws::account();
+    let (plane, _) = setup_lost_member(&account, Joining::AfterRemoval).await;
+    let shell = lambda_only_shell(&plane).await;
+    let function = plane.recover_function().start().await;
+    let command = format!("recover {REPLACE_FLAG} --invoke --yes");
+
+    let (output, _) = tokio::join!(
+        shell.run(&command),
+        damage_peer_during_execution(&account, &plane, &function)
+    );
+
+    assert_eq!(output.code, 1);
+    for expected in [
+        "etcd main is DOWN without members b, c",
+        "--invoke",
+        "terraform import",
+    ] {
+        assert!(output.text().contains(expected), "{expected}: {output:?}");
+    }
 }

@@ -93,8 +93,15 @@ async fn join_timeout_names_old_id_to_remove() {
     assert!(email("message").ends_with(end["execution"]["link"].as_str().unwrap()));
 
     plane.remove_member("main", "b").await;
-    let again = invoke_expecting(&function, &replace_event(), "refused").await;
-    assert_eq!(again["refusals"][0]["type"], "NothingLost");
+    let again = invoke_expecting(&function, &replace_event(), "recovered").await;
+    for result in [&end, &again] {
+        assert!(
+            result["next_steps"]
+                .to_string()
+                .contains("terraform import"),
+            "{result:#}"
+        );
+    }
     assert_replaced(&account, &plane, &["main"]).await;
 }
 

@@ -2,6 +2,7 @@
 
 mod crashes;
 mod flows;
+pub(crate) mod second_failure;
 
 use std::time::Duration;
 

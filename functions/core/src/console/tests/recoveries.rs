@@ -260,6 +260,7 @@ fn ended_replacement_shows_next_steps_and_no_undo() {
                 member: "b".to_owned(),
                 node: None,
                 volumes: Vec::new(),
+                outage: None,
             }),
             etcd_clusters: Vec::new(),
             next_steps: [Step::new("A manual step")].into_iter().collect(),

@@ -58,6 +58,7 @@ impl Ec2Listing {
             status_checks: Some(&self.status_checks),
             inactive_nodes: Some(&self.inactive_nodes),
             groups: self.groups_error.is_none().then_some(&self.groups),
+            fresh: None,
         }
     }
 

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::status::TroubleKind;
 use jiff::Timestamp;
 
-use super::data::{has_data, latest_point_with_data, volume_cluster_ids};
+use super::confirmed_outage::ConfirmedOutage;
+use super::data::{has_data, is_unverified, latest_point_with_data, volume_cluster_ids};
 use super::evidence::{
     MemberEvidence, PartialMembershipChange, WriteStall, detect_membership_change,
     detect_write_stall,
@@ -14,6 +15,7 @@ use super::fault::{HealthFault, HealthSignals};
 use super::history::MembershipHistory;
 use super::member_list::{MemberList, TagCorrections};
 use super::replacement::MemberResources;
+use super::sample::Sample;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -82,7 +84,8 @@ pub(crate) struct MembershipHealth<'a> {
     pub(super) states: BTreeMap<Member, MemberCondition>,
     pub(super) membership_change: Option<PartialMembershipChange>,
     pub(super) write_stall: Option<WriteStall>,
-    /// The lost members' new volumes that `verify` has never read.
+    pub confirmed_outage: Option<ConfirmedOutage>,
+    /// The lost members' new volumes that may have received data without `verify` seeing it.
     pub(super) unverified: BTreeMap<Member, &'a Volume>,
     /// The members whose WAL advanced between two temporary snapshots, if any were taken.
     seen_writing: Option<BTreeSet<Member>>,
@@ -116,16 +119,25 @@ impl<'a> MembershipHealth<'a> {
         let mut volumes_with_data = Vec::new();
         let mut unverified = BTreeMap::new();
         for member in names {
+            let has_joined = |volume: &Volume| {
+                signals
+                    .fresh?
+                    .has_joined(member, volume, &member_list, points)
+            };
             let (with_data, without_data): (Vec<&Volume>, Vec<&Volume>) = member_list
                 .volumes
                 .iter()
                 .filter(|(owner, _)| owner == member)
                 .map(|(_, volume)| *volume)
-                .partition(|volume| has_data(member, volume, &before, points));
+                .partition(|volume| {
+                    has_joined(volume).unwrap_or_else(|| has_data(member, volume, &before, points))
+                });
             if with_data.is_empty()
                 && let Some(volume) = without_data
                     .iter()
-                    .filter(|volume| is_unverified(volume, member, points))
+                    .filter(|volume| {
+                        has_joined(volume).is_none() && is_unverified(volume, member, points)
+                    })
                     .max_by_key(|volume| volume.is_attached())
             {
                 unverified.insert(member.clone(), *volume);
@@ -146,6 +158,7 @@ impl<'a> MembershipHealth<'a> {
         let snapshots = points.iter().flat_map(|point| &point.snapshots);
         let mut members = Self {
             etcd_cluster: etcd_cluster.clone(),
+            confirmed_outage: ConfirmedOutage::detect(etcd_cluster, &member_list, signals, points),
             member_list,
             volumes_with_data,
             etcdctl: EtcdctlVersion::from_verdicts(
@@ -166,31 +179,43 @@ impl<'a> MembershipHealth<'a> {
                 && latest_inspected_snapshot(points, member, &volume.id).is_none()
         };
         members.mark_absent_members(is_new);
+        members.add_cluster_evidence(points);
+        members
+    }
+
+    /// Adds the findings that depend on every member's state.
+    fn add_cluster_evidence(&mut self, points: &[RecoveryPoint]) {
         let evidence = MemberEvidence {
-            etcd_cluster,
-            member_list: &members.member_list,
-            count: members.states.len(),
-            has_lost_members: !members.lost_members().is_empty(),
-            damaged: members.damaged(),
-            down: members.disabling_faults(),
+            etcd_cluster: &self.etcd_cluster,
+            member_list: &self.member_list,
+            count: self.states.len(),
+            has_lost_members: !self.lost_members().is_empty(),
+            damaged: self.damaged(),
+            down: self.disabling_faults(),
         };
         let membership_change = detect_membership_change(&evidence, points);
         // A full volume or database explains why nothing is written, and has its own remedy.
-        if members
+        let is_full = !self
             .faults_by_kind(&[TroubleKind::Full, TroubleKind::DatabaseFull])
-            .is_empty()
-        {
-            members.write_stall = detect_write_stall(&evidence, points);
+            .is_empty();
+        let is_writing = self
+            .member_list
+            .volumes
+            .iter()
+            .filter_map(|(_, volume)| self.signals.fresh?.sample(&volume.id))
+            .any(Sample::is_advancing);
+        if !is_full && !is_writing {
+            let confirmed = self
+                .confirmed_outage
+                .as_ref()
+                .and_then(|outage| outage.stall);
+            self.write_stall = confirmed.or_else(|| detect_write_stall(&evidence, points));
         }
-        members.membership_change = membership_change;
-        if members.healthy().len() < members.states.len() {
-            members.history = MembershipHistory::from_points(
-                &members.member_list,
-                &members.volumes_with_data,
-                points,
-            );
+        self.membership_change = membership_change;
+        if self.healthy().len() < self.states.len() {
+            self.history =
+                MembershipHistory::from_points(&self.member_list, &self.volumes_with_data, points);
         }
-        members
     }
 
     /// Marks members without a running node as stopped, but only if the other members cannot form a
@@ -299,6 +324,15 @@ impl<'a> MembershipHealth<'a> {
                 .insert(member.clone(), MemberCondition::Working(None));
         }
         self
+    }
+
+    /// Returns the lost members that may have joined on an attached volume since it was verified.
+    pub(crate) fn may_have_joined(&self) -> BTreeSet<Member> {
+        let attached = self
+            .unverified
+            .iter()
+            .filter(|(_, volume)| volume.is_attached());
+        attached.map(|(member, _)| member.clone()).collect()
     }
 
     pub(crate) fn names(&self) -> BTreeSet<Member> {
@@ -417,13 +451,6 @@ impl<'a> MembershipHealth<'a> {
             .filter(|(_, volume)| !volume.is_attached());
         detached.map(|(member, _)| member).collect()
     }
-}
-
-/// Returns whether `verify` has never read the volume. Such a volume could hold etcd data even
-/// though it counts as blank.
-fn is_unverified(volume: &Volume, member: &Member, points: &[RecoveryPoint]) -> bool {
-    volume.state.can_be_snapshotted()
-        && latest_inspected_snapshot(points, member, &volume.id).is_none()
 }
 
 /// Returns a lost member's unusable volumes: those that have failed, and those on which the member

@@ -7,6 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::symptom::{JOIN_TIMEOUT, latest_inspected_snapshot};
+use crate::model::raft::quorum;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// How far back to look for a verified point. Older verdicts are not used to decide whether a
@@ -62,6 +64,27 @@ pub(super) fn has_data(
     before
         .values()
         .any(|earlier| !volume_cluster_ids(&earlier.volume.id, points).is_disjoint(&cluster_ids))
+}
+
+/// Returns whether a volume that counts as blank could hold etcd data. Either `verify` has never
+/// read it, or its member was about to join when it did.
+pub(super) fn is_unverified(volume: &Volume, member: &Member, points: &[RecoveryPoint]) -> bool {
+    if !volume.state.can_be_snapshotted() {
+        return false;
+    }
+    let Some(inspected) = latest_inspected_snapshot(points, member, &volume.id) else {
+        return true;
+    };
+    let has_intact_quorum = |point: &RecoveryPoint| {
+        let snapshots = point.selected_snapshots().into_values();
+        snapshots.filter_map(ManagedSnapshot::position).count()
+            >= quorum(point.expected_members().len())
+    };
+    inspected.started.duration_since(volume.created) < JOIN_TIMEOUT
+        && volume_cluster_ids(&volume.id, points).is_empty()
+        && points
+            .iter()
+            .any(|point| point.slot == inspected.slot && has_intact_quorum(point))
 }
 
 /// Returns the etcd cluster IDs that `verify` has found on this volume. Also searches invalid

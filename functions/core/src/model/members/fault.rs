@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::status::{MemberTrouble, TroubleKind};
 
+use super::fresh::FreshReads;
 use crate::model::ec2::ids::{Cluster, InstanceId, Member};
 use crate::model::ec2::node_state::{InactiveNode, InactiveNodes, InactiveState};
 use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
@@ -50,6 +51,8 @@ pub(crate) struct HealthSignals<'a> {
     /// The Auto Scaling groups, possibly including other clusters', or `None` if they were not
     /// fetched.
     pub groups: Option<&'a [ScalingGroup]>,
+    /// This run's reads, or `None` if it relies on stored verdicts.
+    pub fresh: Option<FreshReads<'a>>,
 }
 
 impl<'a> HealthSignals<'a> {
@@ -60,6 +63,7 @@ impl<'a> HealthSignals<'a> {
             status_checks: None,
             inactive_nodes: None,
             groups: None,
+            fresh: None,
         }
     }
 
@@ -72,7 +76,10 @@ impl<'a> HealthSignals<'a> {
         volume: &Volume,
         points: &[RecoveryPoint],
     ) -> Option<HealthFault> {
-        let symptom = detect_symptom(points, member, volume);
+        let mut symptom = detect_symptom(points, member, volume);
+        if let Some(fresh) = self.fresh {
+            symptom = fresh.update_symptom(symptom, member, volume, points);
+        }
         let empty_groups = self.empty_groups_for(cluster, volume);
         let impairment = self
             .status_checks

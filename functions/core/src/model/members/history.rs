@@ -10,7 +10,7 @@ use super::member_list::MemberList;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::symptom::latest_inspected_snapshot;
+use crate::model::point::symptom::{latest_inspected_snapshot, may_be_joining};
 use crate::model::snapshot::ManagedSnapshot;
 
 /// How long a new member's `state` and key files can take to reach the disk.
@@ -28,6 +28,8 @@ pub(super) struct MembershipHistory {
     pub not_joined: BTreeSet<Member>,
     /// The members that `verify` has seen only once since they joined.
     pub just_joined: BTreeSet<Member>,
+    /// The members whose volumes had only just been attached at the latest recovery point.
+    pub recently_attached: BTreeSet<Member>,
     /// Each member's ID on the last volume that had its data.
     ids: BTreeMap<Member, EtcdId>,
     /// The members that the tags have gained since the latest point with data.
@@ -58,6 +60,12 @@ impl MembershipHistory {
         for (member, volume) in &member_list.volumes {
             if volume.state.can_be_snapshotted() && !volumes_with_data.contains(&volume.id) {
                 blank_volumes.insert(&volume.id);
+            }
+            if points
+                .first()
+                .is_some_and(|newest| may_be_joining(volume, newest.started()))
+            {
+                history.recently_attached.insert(member.clone());
             }
             history.record_join(member, volume, points);
         }

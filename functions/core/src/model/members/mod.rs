@@ -2,11 +2,14 @@
 //! use this module, so they agree when given the same evidence.
 
 // Evidence.
+mod confirmed_outage;
 pub(crate) mod data;
 mod evidence;
 mod fault;
+pub(crate) mod fresh;
 mod history;
 mod member_list;
+pub(crate) mod sample;
 
 // Repair steps that need no assessment.
 pub mod lost;
@@ -31,6 +34,7 @@ pub use fault::HealthFault;
 pub(crate) use fault::HealthSignals;
 pub(crate) use finding::unverified_volumes_advice;
 pub(crate) use member_list::{MemberList, TagCorrections};
+pub(crate) use offer::replace_member_offer;
 pub(crate) use outage::abandon_members_advice;
 pub(crate) use quorum_state::QuorumState;
 pub(crate) use repair::confirm_fix_step;

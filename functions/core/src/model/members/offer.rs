@@ -16,9 +16,17 @@ use super::fault::HealthFault;
 use super::quorum_state::QuorumState;
 use super::shared_nodes::{SharedNodes, loses_quorum};
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::Member;
+use crate::model::ec2::ids::{Cluster, Member};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::trial;
+
+pub(crate) fn replace_member_offer(cluster: &Cluster, member: &Member) -> Text {
+    let recover = Recover {
+        replace_member: Some(member.to_string()),
+        ..commands::recover(cluster)
+    };
+    text!["To plan an automatic replacement, ", recover]
+}
 
 impl SharedNodes<'_> {
     /// Returns the sentence that offers to replace the target's lost or damaged member, if that
@@ -36,11 +44,7 @@ impl SharedNodes<'_> {
                 return None;
             }
         }
-        let recover = Recover {
-            replace_member: Some(member.to_string()),
-            ..commands::recover(cluster)
-        };
-        Some(text!["To plan an automatic replacement, ", recover])
+        Some(replace_member_offer(cluster, &member))
     }
 
     /// Adds the offer, if there is one, to the first of the target's manual steps. That step has
@@ -86,7 +90,14 @@ impl MembershipHealth<'_> {
     fn allows_replacing(&self, member: &Member) -> bool {
         let broken = self.lost_or_unable_to_start();
         let is_one_of_several = broken.contains(member) && broken.len() > 1;
+        let may_be_joining = self.unable_to_start().contains(member)
+            && self.history.recently_attached.contains(member);
+        let volumes = &self.member_list.volumes;
+        let has_duplicate_volume =
+            broken.contains(member) && volumes.len() > self.filter_by_volume(|_| true).len();
         self.quorum() == QuorumState::Available
+            && !may_be_joining
+            && !has_duplicate_volume
             && self.serving().len() >= self.quorum_size()
             && !is_one_of_several
             && !self.has_stranded_nodes()

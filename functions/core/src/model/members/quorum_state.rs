@@ -92,11 +92,10 @@ impl MembershipHealth<'_> {
     pub(super) fn finding(&self) -> Option<ClusterFinding<'_>> {
         match self.quorum_from_states() {
             QuorumState::Lost => {
-                let may_run = self
-                    .unverified
-                    .values()
-                    .filter(|volume| volume.is_attached());
-                let certainly_lost = self.lost_members().len().saturating_sub(may_run.count());
+                let certainly_lost = self
+                    .lost_members()
+                    .len()
+                    .saturating_sub(self.may_have_joined().len());
                 self.has_quorum_without(certainly_lost)
                     .then_some(ClusterFinding::UnverifiedVolumes)
             }

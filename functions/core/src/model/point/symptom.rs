@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
 use super::recovery_point::RecoveryPoint;
 use super::replaced_data::is_data_replaced;
@@ -172,6 +172,14 @@ fn has_had_time_to_join(volume: &Volume, snapshot: &ManagedSnapshot) -> bool {
     volume
         .attached_since
         .is_some_and(|since| snapshot.started.duration_since(since) >= JOIN_TIMEOUT)
+}
+
+/// Returns whether a member that reads as corrupt at this time may just be receiving its data.
+pub(crate) fn may_be_joining(volume: &Volume, at: Timestamp) -> bool {
+    volume.is_attached()
+        && volume
+            .attached_since
+            .is_none_or(|since| at.duration_since(since) < JOIN_TIMEOUT)
 }
 
 /// Returns whether snapshots show that etcd has not written to this member's volume for a long

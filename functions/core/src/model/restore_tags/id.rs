@@ -161,6 +161,6 @@ mod tests {
             token("main", "a") != token("main", "b") && token("main", "a") != token("events", "a")
         );
         let long = token("main", &"a".repeat(127));
-        assert!(long.is_ascii() && long.len() + "-b".len() <= 64, "{long}");
+        assert!(long.is_ascii() && long.len() + "-1-b".len() <= 64, "{long}");
     }
 }

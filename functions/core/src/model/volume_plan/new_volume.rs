@@ -1,8 +1,10 @@
 //! Parameters for creating a volume.
 
 use etcd_backup_contract::restore::VolumeSettings;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
-use crate::model::ec2::ids::{SnapshotId, Zone};
+use crate::model::ec2::ids::{SnapshotId, VolumeId, Zone};
 use crate::model::ec2::tags::{self, Tags};
 
 /// Keys of the tags that identify a volume as part of a restore in progress. They are removed at
@@ -39,6 +41,15 @@ pub struct NewVolume<Source = SnapshotId> {
     /// The tags that policies require at creation (`VOLUME_TAGS`). They are removed at cutover,
     /// because `kops update cluster` would remove them too.
     pub required_tags: Tags,
+}
+
+/// The volume that `CreateVolume` returned. An earlier call may have created it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReturnedVolume {
+    /// The volume's ID.
+    pub id: VolumeId,
+    /// When EC2 created the volume.
+    pub created: Timestamp,
 }
 
 /// The source of an empty volume. It is a separate type, so that no restore can create one.

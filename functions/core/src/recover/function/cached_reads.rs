@@ -14,6 +14,7 @@ use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::survivor_rebuild::AncestryQuery;
 use crate::recover::observed::ObservedCluster;
+use crate::recover::observed::client_tokens::SentTokens;
 use crate::recover::replacement::ReplacementPlan;
 
 /// The cached subset of [`ObservedCluster`], where the fields are documented. A stack can be
@@ -27,6 +28,8 @@ pub struct CachedReads {
     ancestries: Vec<(AncestryQuery, Ancestry)>,
     has_waited_for_survivors: bool,
     created: BTreeMap<SnapshotId, VolumeId>,
+    #[serde(skip_serializing_if = "SentTokens::is_empty")]
+    sent_tokens: SentTokens,
     not_snapshotted: BTreeSet<VolumeId>,
     #[serde(rename = "settled_probes")]
     attempted_deletions: BTreeSet<SnapshotId>,
@@ -85,6 +88,7 @@ impl CachedReads {
         });
         Self {
             created: observed.created.clone(),
+            sent_tokens: observed.sent_tokens.clone(),
             attempted_deletions: observed.attempted_deletions.clone(),
             record,
             ..Self::for_plan(observed)
@@ -111,6 +115,7 @@ impl CachedReads {
         observed.ancestries = self.ancestries.into_iter().collect();
         observed.has_waited_for_survivors = self.has_waited_for_survivors;
         observed.created = self.created;
+        observed.sent_tokens = self.sent_tokens;
         observed.not_snapshotted = self.not_snapshotted;
         observed.attempted_deletions = self.attempted_deletions;
         if let Some(record) = self.record

@@ -6,6 +6,7 @@ use super::ObservedCluster;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::members::fresh::FreshReads;
 use crate::model::members::{HealthSignals, MemberList, MembershipHealth, TagCorrections};
 use crate::model::raft::findings::verdict_tag;
 use crate::model::raft::verdict::{self, Verdict};
@@ -48,6 +49,14 @@ impl ObservedCluster {
             status_checks: Some(&self.status_checks),
             inactive_nodes: Some(&self.inactive_nodes),
             groups: Some(&self.groups),
+            fresh: Some(self.fresh_reads()),
+        }
+    }
+
+    pub(crate) fn fresh_reads(&self) -> FreshReads<'_> {
+        FreshReads {
+            snapshots: &self.snapshots,
+            findings: &self.findings,
         }
     }
 

@@ -1,5 +1,6 @@
 //! The observed AWS state of a cluster that a recovery depends on.
 
+pub(super) mod client_tokens;
 pub(super) mod instances;
 mod members;
 pub(super) mod stores;
@@ -10,6 +11,7 @@ use etcd_backup_contract::findings::Findings;
 use etcd_backup_contract::position::Ancestry;
 use jiff::Timestamp;
 
+use self::client_tokens::SentTokens;
 use self::instances::Instance;
 use self::stores::StoreControlFiles;
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, SnapshotId, VolumeId};
@@ -45,7 +47,7 @@ pub struct ObservedCluster {
     /// The Kubernetes cluster's name.
     pub cluster: Cluster,
     /// Volumes with an etcd tag or restore tags, and volumes [referenced by snapshots and
-    /// records](Self::referenced_volumes).
+    /// records](Self::unlisted_volumes).
     pub volumes: Vec<Volume>,
     /// This account's snapshots of the cluster, both recovery points and temporary snapshots.
     pub snapshots: Vec<Snapshot>,
@@ -71,7 +73,7 @@ pub struct ObservedCluster {
     pub backups: BTreeMap<EtcdCluster, Result<contents::StoreContents, UnreadableStore>>,
     /// The findings for each snapshot that this run has read.
     pub findings: BTreeMap<SnapshotId, Findings>,
-    /// The time of the last write in each survivor snapshot that was read in depth.
+    /// The time of the last write in each snapshot that was read in depth.
     pub last_writes: BTreeMap<SnapshotId, Option<Timestamp>>,
     /// The results of log ancestry checks.
     pub ancestries: BTreeMap<AncestryQuery, Ancestry>,
@@ -81,6 +83,8 @@ pub struct ObservedCluster {
     /// The volume IDs that EC2 returned to this run, by source snapshot. Unlike tags, these cannot
     /// be forged.
     pub created: BTreeMap<SnapshotId, VolumeId>,
+    /// EC2's responses to this run's client tokens.
+    pub sent_tokens: SentTokens,
     /// Volumes for which this run's snapshot request failed. The recovery can proceed without those
     /// snapshots.
     pub not_snapshotted: BTreeSet<VolumeId>,
@@ -126,6 +130,7 @@ impl ObservedCluster {
             ancestries: BTreeMap::new(),
             has_waited_for_survivors: false,
             created: BTreeMap::new(),
+            sent_tokens: SentTokens::default(),
             not_snapshotted: BTreeSet::new(),
             attempted_deletions: BTreeSet::new(),
         }
@@ -145,10 +150,10 @@ impl ObservedCluster {
         }
     }
 
-    /// Returns the volumes referenced by snapshots and records, which may matter even if they have
+    /// Returns the volumes referenced by snapshots and records, but not listed. They may only have
     /// lost their tags.
     #[must_use]
-    pub fn referenced_volumes(&self) -> BTreeSet<VolumeId> {
+    pub fn unlisted_volumes(&self) -> BTreeSet<VolumeId> {
         let mut referenced: BTreeSet<VolumeId> = self
             .snapshots
             .iter()
@@ -157,6 +162,7 @@ impl ObservedCluster {
         for record in self.records() {
             referenced.extend(record.volumes().cloned());
         }
+        referenced.retain(|id| self.volumes.iter().all(|volume| volume.id != *id));
         referenced
     }
 
@@ -231,7 +237,9 @@ impl ObservedCluster {
             .find(|volume| volume.id == *id && !volume.is_deleting_or_deleted())
     }
 
-    pub(super) fn snapshot(&self, id: &SnapshotId) -> Option<&Snapshot> {
+    /// Looks up a snapshot.
+    #[must_use]
+    pub fn snapshot(&self, id: &SnapshotId) -> Option<&Snapshot> {
         self.snapshots.iter().find(|snapshot| snapshot.id == *id)
     }
 

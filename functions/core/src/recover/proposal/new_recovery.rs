@@ -11,9 +11,10 @@ use super::proposer::Proposer;
 use super::readiness::{DraftProposal, check_readiness};
 use super::target::RecoveryTarget;
 use super::targets::{SelectedTargets, select_targets};
-use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::members::{QuorumState, would_not_survive_restart};
 use crate::model::point::time_limit::future_time_warning;
+use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryIntent};
 use crate::recover::action::AwsCall;
@@ -46,6 +47,7 @@ pub(super) fn propose_new_recovery(
     let mut etcd = BTreeMap::new();
     let mut warnings: Vec<Warning> = restored
         .iter()
+        .filter(|target| !has_read_new_volumes(proposer, target, &plans[target.points.name()]))
         .filter_map(|target| target.members.warning())
         .collect();
     warnings.extend(future_time_warning(proposer.request.at, proposer.now));
@@ -106,6 +108,32 @@ pub(super) fn propose_new_recovery(
             unverified,
         },
     )
+}
+
+/// Returns whether each volume that was assumed to be blank has since proved to be a survivor, or to
+/// have no usable data. The warning about such volumes is then out of date.
+fn has_read_new_volumes(
+    proposer: &Proposer<'_>,
+    target: &RecoveryTarget<'_>,
+    plan: &EtcdRecoveryPlan,
+) -> bool {
+    let Proposer { observed, now, .. } = *proposer;
+    let members = &target.members;
+    let is_settled = |id: &VolumeId| {
+        let is_kept = plan
+            .restored
+            .surviving_members()
+            .any(|(_, survivor)| survivor.volume == *id);
+        inspection::best_snapshot(observed, id, now)
+            .and_then(|snapshot| observed.findings.get(&snapshot.id))
+            .is_some_and(|findings| is_kept || findings.verdict == Verdict::Corrupt)
+    };
+    members.quorum() == QuorumState::Lost
+        && members.member_list.volumes.iter().all(|(_, volume)| {
+            members.volumes_with_data.contains(&volume.id)
+                || !volume.state.can_be_snapshotted()
+                || is_settled(&volume.id)
+        })
 }
 
 /// Returns the survivors that still need a temporary snapshot, if any.

@@ -1,13 +1,15 @@
 //! An etcd cluster that a recovery may have to restore.
 
-use super::outcome::ProposalError;
+use super::outcome::{ProposalError, RequiredRead};
 use super::proposer::Proposer;
 use super::request::RecoveryRequest;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::data::is_blank;
 use crate::model::members::diagnosis::Treatment;
 use crate::model::members::{MembershipHealth, QuorumState};
+use crate::recover::observed::ObservedCluster;
 use crate::recover::points::PointCatalog;
+use crate::recover::temp_snapshots;
 
 /// An etcd cluster, with its recovery points and its members.
 pub(super) struct RecoveryTarget<'a> {
@@ -41,6 +43,11 @@ impl<'a> RecoveryTarget<'a> {
         }
         let members =
             MembershipHealth::assess(&points.etcd_cluster, observed.health_signals(), &points.all);
+        if proposer.request.wants_newest_data() && !members.needs_recovery() {
+            for (_, volume) in &members.member_list.volumes {
+                read_replacement_snapshot(observed, volume)?;
+            }
+        }
         Ok(Self { points, members })
     }
 
@@ -50,5 +57,22 @@ impl<'a> RecoveryTarget<'a> {
     pub(super) fn is_lost(&self, request: &RecoveryRequest) -> bool {
         let can_rebuild = self.members.treatment() == Some(Treatment::Rebuild);
         self.members.quorum() == QuorumState::Lost || (can_rebuild && request.wants_newest_data())
+    }
+}
+
+/// Requests a deep read of the volume's latest snapshot from a member replacement, if there is one.
+/// A replacement that finds damage leaves its snapshot, because no recovery point shows that yet.
+pub(super) fn read_replacement_snapshot(
+    observed: &ObservedCluster,
+    volume: &Volume,
+) -> Result<(), ProposalError> {
+    let latest = temp_snapshots::of_replacements(observed)
+        .filter(|snapshot| snapshot.volume == volume.id && snapshot.check_readable().is_none())
+        .max_by_key(|snapshot| snapshot.started);
+    match latest {
+        Some(snapshot) if !observed.last_writes.contains_key(&snapshot.id) => Err(
+            ProposalError::NeedsReads(vec![RequiredRead::Survivor(snapshot.id.clone())]),
+        ),
+        _ => Ok(()),
     }
 }

@@ -4,7 +4,7 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 
 use super::outcome::ProposalError;
-use super::target::RecoveryTarget;
+use super::target::{RecoveryTarget, read_replacement_snapshot};
 use crate::model::members::untagged::retag_advice;
 use crate::model::point::replaced_data::source_volumes;
 use crate::model::snapshot::ManagedSnapshot;
@@ -28,6 +28,7 @@ pub(super) fn refusals(
             {
                 points.read_unless_archived(last)?;
             }
+            read_replacement_snapshot(points.observed, volume)?;
             if !members.is_untagged_on_purpose(&snapshot.member_ref.member, volume, &points.all) {
                 refusals.push(refusal);
             }

@@ -8,9 +8,9 @@ use etcd_backup_contract::restore::VolumeSettings;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use super::checks::not_replaceable;
-use super::loss::MemberHistory;
+use super::backups::MemberBackups;
 use super::plan::{ReplacementPlan, member_ref};
+use super::refusal::not_replaceable;
 use crate::model::ec2::digest::DigestBuilder;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
@@ -21,7 +21,6 @@ use crate::model::restore_tags::retirement::{TagChange, decode_saved_tags, retir
 use crate::model::snapshot::backup_tags::decode_volume_tags;
 use crate::model::volume_plan::new_volume::{Blank, NewVolume};
 use crate::model::volume_plan::planned_volume::member_tags;
-use crate::recover::action::AwsCall;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 
 impl ReplacementPlan {
@@ -41,23 +40,22 @@ impl ReplacementPlan {
         Ok(changes)
     }
 
-    /// Returns the calls that create the blank volumes that are still missing.
-    pub(super) fn creations(
+    /// Returns the blank volumes that do not exist yet, each with its first client token.
+    pub(super) fn missing_volumes(
         &self,
         observed: &ObservedCluster,
         settings: &RecoverySettings,
-    ) -> Result<Vec<AwsCall>, Refusal> {
-        let mut calls = Vec::new();
+    ) -> Result<Vec<NewVolume<Blank>>, Refusal> {
+        let mut volumes = Vec::new();
         for (name, lost) in &self.lost {
             if let Some(old) = lost.volume.old()
                 && self.new_volume(observed, name).is_none()
             {
                 let member_ref = member_ref(observed, name, &self.member);
-                let volume = blank_volume(observed, &member_ref, old, settings)?;
-                calls.push(AwsCall::CreateBlankVolume(Box::new(volume)));
+                volumes.push(blank_volume(observed, &member_ref, old, settings)?);
             }
         }
-        Ok(calls)
+        Ok(volumes)
     }
 }
 
@@ -72,15 +70,15 @@ pub(super) fn describe_volume(
         tags.extend(volume.tags.clone());
         return Ok((volume.to_recorded(), tags));
     }
-    let history = MemberHistory::new(observed, member_ref.clone());
-    let from_backup = history.snapshots_of(id).find_map(|managed| {
+    let backups = MemberBackups::new(observed, member_ref.clone());
+    let from_backup = backups.snapshots_of(id).find_map(|managed| {
         let tags = decode_volume_tags(&observed.snapshot(&managed.id)?.tags)?;
         Some(((*managed.volume).clone(), tags))
     });
     from_backup.ok_or_else(|| not_replaceable(text!["no backup shows the settings of {id}"]))
 }
 
-fn blank_volume(
+pub(super) fn blank_volume(
     observed: &ObservedCluster,
     member_ref: &MemberRef,
     old: &VolumeId,

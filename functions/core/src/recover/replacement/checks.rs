@@ -1,32 +1,27 @@
 //! The conditions under which a replacement is safe. The plan checks them, and the run checks them
 //! again before each change.
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::{links, printable, text};
 
-use super::evidence::{Evidence, Sample, most_current};
+use super::evidence::Evidence;
 use super::node::alive_nodes;
-use super::plan::ReplacementPlan;
+use super::plan::{MemberVolume, ReplacementPlan};
+use super::refusal::{not_replaceable, protokube_refusal};
 use crate::model::ec2::ids::EtcdCluster;
-use crate::model::ec2::volume::Volume;
+use crate::model::ec2::volume::{Volume, VolumeState, describe_failure};
+use crate::model::members::sample::{Sample, most_current};
 use crate::model::raft::quorum;
 use crate::model::restores::in_progress::restores_in_progress;
+use crate::model::snapshot::Snapshot;
 use crate::model::store::version::EtcdSemver;
 use crate::recover::observed::ObservedCluster;
 use crate::recover::observed::stores::StoreSpec;
 use crate::recover::outage::ZoneOutage;
 use crate::recover::points::MAIN;
 use crate::recover::stores::control_file_refusals;
-
-pub(super) fn not_replaceable(reason: impl Into<Text>) -> Refusal {
-    Refusal::new(RefusalKind::MemberNotReplaceable, reason)
-}
-
-pub(super) fn protokube_refusal() -> Refusal {
-    not_replaceable("protokube runs this etcd, and only etcd-manager adds a blank member by itself")
-}
 
 pub(super) fn check_no_restore(observed: &ObservedCluster) -> Result<(), Refusal> {
     let restores = restores_in_progress(&observed.volumes);
@@ -85,7 +80,67 @@ fn store_spec<'a>(
     spec.map_err(|reason| refusal(text!["the spec of {name} cannot be read: {reason}"]))
 }
 
+fn changed(reason: Text) -> Result<(), Refusal> {
+    Err(Refusal::new(RefusalKind::PlanChanged, reason))
+}
+
 impl ReplacementPlan {
+    /// Checks that nothing but a replacement of this member has changed the cluster since the plan.
+    pub fn check_unchanged(&self, observed: &ObservedCluster) -> Result<(), Refusal> {
+        check_no_restore(observed)?;
+        self.check_peer_volumes(observed)?;
+        self.check_own_volumes(observed)
+    }
+
+    pub(super) fn check_peer_volumes(&self, observed: &ObservedCluster) -> Result<(), Refusal> {
+        for (name, peers) in &self.peers {
+            let mut usable = observed.live_volumes(name);
+            usable.retain(|volume| volume.state.can_be_snapshotted());
+            let Some(id) = peers
+                .iter()
+                .find(|id| usable.iter().all(|volume| volume.id != **id))
+            else {
+                continue;
+            };
+            let mut snapshots = observed
+                .snapshots
+                .iter()
+                .filter(|snapshot| snapshot.volume == *id);
+            let owner = match snapshots.find_map(Snapshot::to_managed) {
+                Some(backup) => format!("member {}", backup.member_ref.member),
+                None => "another member".to_owned(),
+            };
+            return changed(text![
+                "{owner} of {name} has lost its volume {id} since the plan"
+            ]);
+        }
+        Ok(())
+    }
+
+    pub(super) fn check_own_volumes(&self, observed: &ObservedCluster) -> Result<(), Refusal> {
+        let member = &self.member;
+        for (name, lost) in &self.lost {
+            match (&self.new_volumes(observed, name)[..], &lost.volume) {
+                ([], MemberVolume::Blank(id)) => {
+                    return changed(text!["the blank volume {id} is gone"]);
+                }
+                ([], _) => {}
+                ([volume], _) if volume.state == VolumeState::Error => {
+                    return changed(describe_failure(volume).into());
+                }
+                ([volume], _)
+                    if volume.snapshot.is_none() && lost.volume.old() != Some(&volume.id) => {}
+                (volumes, _) => {
+                    let ids = join(volumes.iter().map(|volume| &volume.id));
+                    return changed(text![
+                        "member {member} of {name} must have exactly one blank volume, but has {ids}"
+                    ]);
+                }
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that etcd is in a steady state, and keeps every quorum without the node.
     pub(super) fn check_etcd(
         &self,
@@ -98,11 +153,19 @@ impl ReplacementPlan {
             check_steady_state(observed, name, &intact)?;
 
             let is_lost = self.lost.contains_key(name);
-            let has_second_loss =
-                intact.len() < peers.len() || intact.iter().any(|peer| peer.is_dead());
-            if is_lost && has_second_loss {
+            let is_broken = |volume: &Volume| {
+                evidence
+                    .sample(volume)
+                    .is_none_or(|sample| !sample.later.verdict.is_restorable() || sample.is_dead())
+            };
+            let members = observed.live_member_volumes(name);
+            let broken = members
+                .iter()
+                .find(|live| peers.contains(&live.volume) && is_broken(live.volume));
+            if is_lost && let Some(second) = broken {
+                let member = printable::value(second.member);
                 return Err(not_replaceable(text![
-                    "another member of {name} is blank, damaged or unreadable too"
+                    "member {member} of {name} is blank, damaged or unreadable too"
                 ]));
             }
             if is_lost

@@ -1,23 +1,26 @@
 //! Temporary snapshots that show which members are running. A check takes them in rounds, and
 //! compares the last two.
 //!
-//! They have their own descriptions, so no recovery uses them. A recovery assumes that the data does
-//! not change after its snapshots, which is only true without a quorum.
+//! They have their own descriptions, so no recovery rebuilds etcd from them. A recovery assumes that
+//! the data does not change after its snapshots, which is only true without a quorum.
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::findings::{EtcdId, Findings};
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::text;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::tags::{self, Membership};
 use crate::model::ec2::volume::Volume;
+use crate::model::members::fresh::DESCRIPTION_PREFIX;
+use crate::model::members::sample::Sample;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::recover::action::{AwsCall, RecoveryAction, StepStatus, require_calls};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
-use crate::recover::temp_snapshots::{self, build_request, is_temp_snapshot};
+use crate::recover::points::MAIN;
+use crate::recover::temp_snapshots::{self, build_request, of_replacements};
 
 /// The value of the tag that marks the snapshots as temporary.
 const OWNER: &str = "replace-member";
@@ -38,66 +41,25 @@ const MAX_AGE_AT_RETRY: SignedDuration = SignedDuration::from_mins(3);
 pub(super) enum Check<'a> {
     /// Plans have no ID yet, so that a resent event finds its pending snapshots.
     Plan,
-    BeforeVolumes(&'a RestoreId),
+    /// Repeated after each spent client token. The number counts those.
+    BeforeVolumes(&'a RestoreId, usize),
     BeforeTermination(&'a RestoreId),
+    Attach(&'a RestoreId),
     Join(&'a RestoreId),
+    /// Begins once another member has lost its volume.
+    SecondLoss(&'a RestoreId),
 }
 
-fn description_prefix() -> String {
-    format!("etcd-volume-backup probe={OWNER} ")
-}
-
-fn run_prefix(member: &Member, run: Option<&RestoreId>) -> String {
+pub(super) fn run_prefix(member: &Member, run: Option<&RestoreId>) -> String {
     let run = run.map_or("plan", RestoreId::as_str);
     format!("{}run={run} ", member_prefix(member))
 }
 
-fn member_prefix(member: &Member) -> String {
-    format!("{}member={member} ", description_prefix())
+pub(super) fn member_prefix(member: &Member) -> String {
+    format!("{DESCRIPTION_PREFIX}member={member} ")
 }
 
-/// The temporary snapshots that are no longer needed, besides expired ones.
-#[derive(Debug, Clone, Copy)]
-pub enum SnapshotCleanup<'a> {
-    /// Those of the member's plan, so that the next plan takes new ones.
-    Plan(&'a Member),
-    /// Those of one run that has stopped.
-    Run(&'a Member, &'a RestoreId),
-    /// All of a member that has joined, including those of killed runs.
-    Member(&'a Member),
-}
-
-/// Returns the temporary snapshots to delete.
-#[must_use]
-pub fn temp_snapshots(
-    observed: &ObservedCluster,
-    cleanup: SnapshotCleanup<'_>,
-    now: Timestamp,
-) -> Vec<SnapshotId> {
-    let prefix = match cleanup {
-        SnapshotCleanup::Plan(member) => run_prefix(member, None),
-        SnapshotCleanup::Run(member, id) => run_prefix(member, Some(id)),
-        SnapshotCleanup::Member(member) => member_prefix(member),
-    };
-    all_temp_snapshots(observed)
-        .filter(|snapshot| snapshot.description.starts_with(&prefix) || is_expired(snapshot, now))
-        .map(|snapshot| snapshot.id.clone())
-        .collect()
-}
-
-/// Returns the temporary snapshots of all plans and runs.
-pub(in crate::recover) fn all_temp_snapshots(
-    observed: &ObservedCluster,
-) -> impl Iterator<Item = &Snapshot> {
-    let prefix = description_prefix();
-    observed.snapshots.iter().filter(move |snapshot| {
-        snapshot.description.starts_with(&prefix)
-            && is_temp_snapshot(snapshot, &snapshot.description)
-            && !observed.attempted_deletions.contains(&snapshot.id)
-    })
-}
-
-fn is_expired(snapshot: &Snapshot, now: Timestamp) -> bool {
+pub(super) fn is_expired(snapshot: &Snapshot, now: Timestamp) -> bool {
     now.duration_since(snapshot.started) > MAX_AGE
 }
 
@@ -130,17 +92,35 @@ impl<'a> Sampler<'a> {
         }
         temp_snapshots::read(self.observed, all())?;
 
-        let findings = |snapshot: &Snapshot| self.observed.findings.get(&snapshot.id);
         let mut samples = BTreeMap::new();
         for (first, second) in earlier.iter().zip(&later) {
-            if let (Some(earlier), Some(later)) = (findings(first), findings(second)) {
-                samples.insert(&first.volume, Sample { earlier, later });
+            let Some(sample) = Sample::new(first, second, &self.observed.findings) else {
+                continue;
+            };
+            if self.may_hide_damage(sample, second) {
+                return Err(RecoveryAction::ReadDeeply(second.id.clone()));
             }
+            samples.insert(&first.volume, sample);
         }
         Ok(Evidence {
             samples,
             latest_round: later,
         })
+    }
+
+    /// Returns whether only a deep read could explain why a member has stopped. Outside `main`, the
+    /// other members are probably just idle.
+    fn may_hide_damage(&self, sample: Sample<'_>, snapshot: &Snapshot) -> bool {
+        let is_suspect = |(name, value): (&str, &str)| {
+            name == MAIN || Membership::parse(value).is_ok_and(|tag| tag.member == *self.member)
+        };
+        sample.stands_still()
+            && sample.later.verdict.is_restorable()
+            && !self.observed.last_writes.contains_key(&snapshot.id)
+            && self
+                .observed
+                .volume(&snapshot.volume)
+                .is_some_and(|volume| tags::etcd_tags(&volume.tags).any(is_suspect))
     }
 
     /// Starts the round after the one that gave this evidence, once it is due or the `deadline`
@@ -154,7 +134,10 @@ impl<'a> Sampler<'a> {
         let is_due = evidence
             .taken_at()
             .is_none_or(|taken| self.now.duration_since(taken) >= ROUND_INTERVAL * round);
-        if is_due || self.now >= deadline {
+        let has_new_damage = evidence.samples.values().any(|sample| {
+            sample.earlier.verdict.is_restorable() && sample.later.verdict == Verdict::Corrupt
+        });
+        if is_due || has_new_damage || self.now >= deadline {
             self.take_round(round + 1, &evidence.latest_round)?;
         }
         Ok(())
@@ -163,7 +146,7 @@ impl<'a> Sampler<'a> {
     /// Returns whether this check has taken any snapshots.
     pub(super) fn has_started(&self) -> bool {
         let description = self.description(1);
-        all_temp_snapshots(self.observed).any(|snapshot| snapshot.description == description)
+        of_replacements(self.observed).any(|snapshot| snapshot.description == description)
     }
 
     fn latest_round(&self) -> i32 {
@@ -208,7 +191,7 @@ impl<'a> Sampler<'a> {
 
     fn in_round(&self, round: i32) -> impl Iterator<Item = &'a Snapshot> {
         let description = self.description(round);
-        all_temp_snapshots(self.observed).filter(move |snapshot| {
+        of_replacements(self.observed).filter(move |snapshot| {
             let predates_run = self
                 .run_started
                 .is_some_and(|started| started.duration_since(snapshot.started) > MAX_AGE_AT_RETRY);
@@ -218,10 +201,13 @@ impl<'a> Sampler<'a> {
 
     fn description(&self, round: i32) -> String {
         let (run, check) = match self.check {
-            Check::Plan => (None, "plan"),
-            Check::BeforeVolumes(id) => (Some(id), "volumes"),
-            Check::BeforeTermination(id) => (Some(id), "node"),
-            Check::Join(id) => (Some(id), "join"),
+            Check::Plan => (None, "plan".to_owned()),
+            Check::BeforeVolumes(id, 0) => (Some(id), "volumes".to_owned()),
+            Check::BeforeVolumes(id, spent) => (Some(id), format!("volumes-{spent}")),
+            Check::BeforeTermination(id) => (Some(id), "node".to_owned()),
+            Check::Attach(id) => (Some(id), "attach".to_owned()),
+            Check::Join(id) => (Some(id), "join".to_owned()),
+            Check::SecondLoss(id) => (Some(id), "loss".to_owned()),
         };
         format!(
             "{}check={check} round={round}",
@@ -234,13 +220,6 @@ impl<'a> Sampler<'a> {
 pub(super) struct Evidence<'a> {
     samples: BTreeMap<&'a VolumeId, Sample<'a>>,
     latest_round: Vec<&'a Snapshot>,
-}
-
-/// One volume's contents at two times.
-#[derive(Clone, Copy)]
-pub(super) struct Sample<'a> {
-    pub earlier: &'a Findings,
-    pub later: &'a Findings,
 }
 
 impl<'a> Evidence<'a> {
@@ -261,50 +240,5 @@ impl<'a> Evidence<'a> {
             .iter()
             .map(|snapshot| snapshot.started)
             .min()
-    }
-}
-
-/// Returns the findings of the member that has applied the most, and so knows the current members.
-pub(super) fn most_current<'a>(samples: &[Sample<'a>]) -> Option<&'a Findings> {
-    samples
-        .iter()
-        .map(|sample| sample.later)
-        .max_by_key(|findings| findings.consistent_index)
-}
-
-/// Returns whether these members list `id` as a voter, and it is not the ID of one of them.
-pub(super) fn is_another_voter(id: EtcdId, peers: &[Sample<'_>]) -> bool {
-    let voters = most_current(peers).and_then(|findings| findings.voters.as_ref());
-    voters.is_some_and(|voters| voters.contains(&id))
-        && peers.iter().all(|peer| peer.later.member_id != Some(id))
-}
-
-impl Sample<'_> {
-    pub(super) fn is_advancing(self) -> bool {
-        self.earlier.wal_last_index.is_some()
-            && self.later.wal_last_index > self.earlier.wal_last_index
-    }
-
-    /// Returns whether etcd cannot start from the volume, and is not running on it either.
-    pub(super) fn is_dead(self) -> bool {
-        let cannot_start =
-            |findings: &Findings| findings.verdict == Verdict::Corrupt || findings.unstartable;
-        // The database shows progress even if the WAL is unreadable.
-        let progress = |findings: &Findings| (findings.wal_last_index, findings.consistent_index);
-        cannot_start(self.earlier)
-            && cannot_start(self.later)
-            && progress(self.earlier) == progress(self.later)
-    }
-
-    /// Returns whether the member is a voter in the peers' cluster, and has all that they had
-    /// committed one round earlier. `unstartable` is ignored, because etcd-manager's files reach
-    /// the disk minutes after it has joined.
-    pub(super) fn has_caught_up(self, peers: &[Sample<'_>]) -> bool {
-        let own = self.later;
-        own.verdict.is_restorable()
-            && own.member_id.is_some_and(|id| is_another_voter(id, peers))
-            && peers.iter().all(|peer| {
-                own.cluster_id == peer.later.cluster_id && own.wal_last_index >= peer.earlier.commit
-            })
     }
 }

@@ -1,28 +1,92 @@
-//! Watches the new member join.
+//! Watches the new member join, and the other members keep their quorum meanwhile.
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::{links, text};
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
-use super::evidence::{Check, Evidence, is_another_voter};
-use super::run::ReplacementRun;
+use super::context::ReplacementRun;
+use super::evidence::{Check, Evidence, Sampler};
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::volume::Volume;
+use crate::model::members::MembershipHealth;
+use crate::model::members::sample::other_voters;
 use crate::model::raft::etcdctl;
 use crate::recover::action::{RecoveryAction, RecoveryPhase, StepStatus};
+use crate::recover::points::MAIN;
 
 /// How long an attached member may take to join. etcd-manager normally needs up to two minutes.
 const MAX_JOIN_TIME: SignedDuration = SignedDuration::from_mins(10);
+/// How long a node may boot before the peers are checked again.
+const FIRST_CHECK_DELAY: SignedDuration = SignedDuration::from_mins(1);
 
-impl ReplacementRun<'_> {
-    pub(super) fn wait_until_joined(self) -> StepStatus {
-        let Self { plan, observed, .. } = self;
-        let mut volumes = Vec::new();
-        for name in plan.lost.keys() {
-            volumes.extend(plan.new_volume(observed, name));
-            volumes.extend(plan.peer_volumes(observed, name));
+impl<'a> ReplacementRun<'a> {
+    /// Returns `main` and the etcd clusters that the member has to join.
+    fn watched_clusters(self) -> impl Iterator<Item = &'a EtcdCluster> {
+        let names = self.plan.peers.keys();
+        names.filter(|name| name.as_str() == MAIN || self.plan.lost.contains_key(*name))
+    }
+
+    fn watcher(self, check: Check<'a>) -> Sampler<'a> {
+        let volumes = self
+            .watched_clusters()
+            .flat_map(|name| self.observed.member_volumes(name));
+        self.sampler(check, volumes.collect())
+    }
+
+    fn find_outage(self) -> Option<MembershipHealth<'a>> {
+        self.watched_clusters()
+            .map(|name| self.observed.assess_members(name))
+            .find(|health| health.confirmed_outage.is_some())
+    }
+
+    fn stop_without_quorum(self) -> StepStatus {
+        match self.find_outage() {
+            Some(_) => Err(RecoveryAction::stop("no member can join without a quorum")),
+            None => Ok(()),
         }
-        let sampler = self.sampler(Check::Join(&self.job.id), volumes);
+    }
+
+    /// Ends the run after another member has lost its volume. Unless the listing already proves an
+    /// outage, new snapshots must first show whether the replaced member keeps the quorum.
+    pub(super) fn end_after_second_loss(self, loss: Refusal) -> StepStatus {
+        let has_too_few_volumes = self.find_outage().is_some_and(|health| {
+            health.needs_recovery() && !health.has_quorum_on(Volume::is_attached)
+        });
+        if !has_too_few_volumes {
+            let evidence = self.watcher(Check::SecondLoss(&self.job.id)).evidence()?;
+            let has_joined = self
+                .plan
+                .lost
+                .keys()
+                .all(|name| self.has_joined(name, &evidence));
+            if has_joined && self.find_outage().is_none() {
+                return Ok(());
+            }
+        }
+        Err(RecoveryAction::stop(loss.message))
+    }
+
+    pub(super) fn wait_until_attached(self) -> StepStatus {
+        let Some(Volume { id, .. }) = self.new_volumes().find(|volume| !volume.is_attached())
+        else {
+            return Ok(());
+        };
+        let since = self.phase_start(RecoveryPhase::Attach).unwrap_or(self.now);
+        if self.now.duration_since(since) >= FIRST_CHECK_DELAY {
+            let sampler = self.watcher(Check::Attach(&self.job.id));
+            let evidence = sampler.evidence()?;
+            self.stop_without_quorum()?;
+            sampler.start_next_round(&evidence, Timestamp::MAX)?;
+        }
+        Err(RecoveryAction::wait(text!["no node has attached {id} yet"]))
+    }
+
+    pub(super) fn wait_until_joined(self) -> StepStatus {
+        let plan = self.plan;
+        let sampler = self.watcher(Check::Join(&self.job.id));
         let evidence = sampler.evidence()?;
+        self.stop_without_quorum()?;
         let missing: Vec<&EtcdCluster> = plan
             .lost
             .keys()
@@ -42,11 +106,7 @@ impl ReplacementRun<'_> {
                 .map(|name| self.describe_failure(name, &evidence));
             return Err(RecoveryAction::stop(Text::join(reasons, ". Also, ")));
         }
-        if let Err(calls @ RecoveryAction::Call { .. }) =
-            sampler.start_next_round(&evidence, deadline)
-        {
-            return Err(calls);
-        }
+        sampler.start_next_round(&evidence, deadline)?;
         let member = &plan.member;
         Err(RecoveryAction::wait(text![
             "member {member} has not joined and caught up yet"
@@ -67,9 +127,10 @@ impl ReplacementRun<'_> {
     fn describe_failure(self, name: &EtcdCluster, evidence: &Evidence<'_>) -> Text {
         let (member, minutes) = (&self.plan.member, MAX_JOIN_TIME.as_mins());
         let mut reason = text!["member {member} has not joined {name} within {minutes} minutes"];
-        let peers = evidence.intact(&self.plan.peer_volumes(self.observed, name));
+        // The new volume is included, so that the ID on it is never removed.
+        let peers = evidence.intact(&self.observed.member_volumes(name));
         if let Some(old_id) = self.plan.lost[name].old_id
-            && is_another_voter(old_id, &peers)
+            && other_voters(&peers).contains(&old_id)
         {
             reason.push(text![
                 ", and the others still list its old ID. Remove that ID with etcdctl for {name} on \

@@ -7,55 +7,36 @@ use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use super::checks::not_replaceable;
-use super::evidence::{Evidence, Sample};
+use super::backups::MemberBackups;
+use super::evidence::Evidence;
 use super::plan::{LostMember, MemberVolume};
-use crate::model::ec2::ids::{MemberRef, VolumeId};
-use crate::model::ec2::slot::Slot;
+use super::refusal::not_replaceable;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::kops::discovery::{claiming_volumes, claims_member};
-use crate::model::point::symptom::JOIN_TIMEOUT;
-use crate::model::restore_tags::retirement::decode_saved_tags;
-use crate::model::snapshot::{ManagedSnapshot, Snapshot};
-use crate::recover::observed::ObservedCluster;
+use crate::model::members::sample::other_voters;
+use crate::model::point::symptom::{JOIN_TIMEOUT, may_be_joining};
 use crate::recover::proposal::untagged::untagged_volume_refusal;
 
-/// A member of one etcd cluster, with its backups.
-pub(super) struct MemberHistory<'a> {
-    observed: &'a ObservedCluster,
-    member_ref: MemberRef,
-    newest_first: Vec<ManagedSnapshot>,
-}
-
-/// Returns whether a member that reads as corrupt may just be receiving its data.
-fn may_be_joining(volume: &Volume, now: Timestamp) -> bool {
-    volume.is_attached()
-        && volume
-            .attached_since
-            .is_none_or(|since| now.duration_since(since) < JOIN_TIMEOUT)
+/// Returns whether the member is not running on this volume, and never will again.
+fn is_dead(volume: &Volume, peers: &[&Volume], evidence: &Evidence<'_>) -> bool {
+    evidence
+        .sample(volume)
+        .is_some_and(|sample| sample.is_dead() || sample.is_removed(&evidence.intact(peers)))
 }
 
 /// Returns whether a volume that has held etcd's data may be retired.
-pub(super) fn is_broken(volume: &Volume, evidence: &Evidence<'_>, now: Timestamp) -> bool {
+pub(super) fn is_broken(
+    volume: &Volume,
+    peers: &[&Volume],
+    evidence: &Evidence<'_>,
+    now: Timestamp,
+) -> bool {
     volume.state == VolumeState::Error
-        || (evidence.sample(volume).is_some_and(Sample::is_dead) && !may_be_joining(volume, now))
+        || (is_dead(volume, peers, evidence) && !may_be_joining(volume, now))
 }
 
-impl<'a> MemberHistory<'a> {
-    pub(super) fn new(observed: &'a ObservedCluster, member_ref: MemberRef) -> Self {
-        let managed = observed.snapshots.iter().filter_map(Snapshot::to_managed);
-        let mut newest_first: Vec<_> = managed
-            .filter(|snapshot| *snapshot.member_ref == member_ref)
-            .collect();
-        newest_first.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.started));
-        Self {
-            observed,
-            member_ref,
-            newest_first,
-        }
-    }
-
+impl MemberBackups<'_> {
     /// Returns the member's loss, or `None` if it is not lost. Without `evidence`, stored verdicts
     /// decide.
     pub(super) fn find_loss(
@@ -96,7 +77,11 @@ impl<'a> MemberHistory<'a> {
         if claiming.is_empty() {
             self.check_name_is_unused()?;
         }
-        let old_id = lost_volume.and_then(|id| self.member_id_on(id));
+        // Once there is a blank volume, the listed ID may be the new one.
+        let listed_id = evidence
+            .filter(|_| volume.old().is_some())
+            .and_then(|evidence| self.listed_id(evidence));
+        let old_id = listed_id.or_else(|| self.member_id_on(lost_volume?));
         Ok(Some(LostMember { volume, old_id }))
     }
 
@@ -137,14 +122,12 @@ impl<'a> MemberHistory<'a> {
         let is_replacement = !has_held_data && self.previous_volume(Some(&id)).is_some();
 
         let is_dead = if let Some(evidence) = evidence {
-            let mut peers = self.observed.member_volumes(name);
-            peers.retain(|peer| peer.id != id);
             match evidence.sample(volume) {
-                Some(sample) if sample.has_caught_up(&evidence.intact(&peers)) => return Ok(None),
+                Some(_) if self.is_working(evidence, now) => return Ok(None),
                 Some(sample) if sample.later.layout.is_none() && !has_held_data => {
                     return Ok(Some(MemberVolume::Blank(id)));
                 }
-                Some(sample) => sample.is_dead(),
+                Some(_) => is_dead(volume, &self.peers(), evidence),
                 None if volume.state == VolumeState::Creating => false,
                 None => {
                     let message =
@@ -162,7 +145,7 @@ impl<'a> MemberHistory<'a> {
         if is_dead && !is_replacement {
             let minutes = JOIN_TIMEOUT.as_mins();
             let message = text![
-                "etcd cannot start from {id}, but it has been attached for less than {minutes} \
+                "etcd cannot run on {id}, but it has been attached for less than {minutes} \
                  minutes, and a member that is still joining looks the same. Try again later"
             ];
             return Err(Refusal::new(RefusalKind::NothingLost, message));
@@ -170,60 +153,31 @@ impl<'a> MemberHistory<'a> {
         Ok(is_replacement.then_some(MemberVolume::Blank(id)))
     }
 
-    /// Returns the volume that the member had last, apart from its `current` one. A volume gives
-    /// the same answer before and after it is retired, so concurrent runs agree on a client token.
-    pub(super) fn previous_volume(&self, current: Option<&VolumeId>) -> Option<&VolumeId> {
-        let backed_up = self
-            .newest_first
-            .iter()
-            .map(|snapshot| (Slot::at(snapshot.started), &snapshot.volume.id));
-        let retired = self.observed.volumes.iter().filter_map(|volume| {
-            let retired_at = Slot::parse(volume.tags.get(tags::RETIRED_AT)?)?;
-
-            let was_last = volume.is_retired_for_blank()
-                && claims_member(&decode_saved_tags(&volume.tags)?, &self.member_ref);
-            was_last.then_some((retired_at, &volume.id))
-        });
-        let candidates = backed_up
-            .chain(retired)
-            .filter(|(_, id)| Some(*id) != current);
-        candidates
-            .max_by_key(|(last_seen, _)| *last_seen)
-            .map(|(_, id)| id)
+    fn peers(&self) -> Vec<&Volume> {
+        let mut volumes = self
+            .observed
+            .member_volumes(&self.member_ref.etcd_cluster.name);
+        volumes.retain(|volume| !claims_member(&volume.tags, &self.member_ref));
+        volumes
     }
 
-    pub(super) fn snapshots_of(&self, volume: &VolumeId) -> impl Iterator<Item = &ManagedSnapshot> {
-        self.newest_first
-            .iter()
-            .filter(move |snapshot| snapshot.volume.id == *volume)
-    }
-
-    /// Returns the member's ID in the latest backup of this volume that is known to show one.
-    fn member_id_on(&self, volume: &VolumeId) -> Option<EtcdId> {
-        self.snapshots_of(volume).find_map(|snapshot| {
-            let position = snapshot
-                .position()
-                .or_else(|| self.observed.position(&snapshot.id))?;
-            position.member.map(EtcdId)
-        })
-    }
-
-    /// Returns the backups that may show the member's ID, where `verify` has recorded none: the
-    /// latest of its current volume, and of the one before.
-    pub(super) fn backups_to_read(&self) -> Vec<&'a Snapshot> {
-        let current = claiming_volumes(&self.observed.volumes, &self.member_ref)
-            .next()
-            .map(|volume| &volume.id);
-        let mut backups = Vec::new();
-        for volume in current.into_iter().chain(self.previous_volume(current)) {
-            if self.member_id_on(volume).is_some() {
-                break;
-            }
-            let mut listed = self
-                .snapshots_of(volume)
-                .filter_map(|managed| self.observed.snapshot(&managed.id));
-            backups.extend(listed.find(|snapshot| snapshot.check_readable().is_none()));
+    /// Returns the only voter that is none of the peers. Unlike a backup, this also finds an ID
+    /// that the member got in the last hour.
+    fn listed_id(&self, evidence: &Evidence<'_>) -> Option<EtcdId> {
+        match other_voters(&evidence.intact(&self.peers()))[..] {
+            [id] => Some(id),
+            _ => None,
         }
-        backups
+    }
+
+    /// Returns whether the member keeps up with the others, and would also start again.
+    pub(super) fn is_working(&self, evidence: &Evidence<'_>, now: Timestamp) -> bool {
+        let peers = evidence.intact(&self.peers());
+        claiming_volumes(&self.observed.volumes, &self.member_ref).any(|volume| {
+            evidence.sample(volume).is_some_and(|sample| {
+                sample.has_caught_up(&peers)
+                    && (!sample.cannot_start() || may_be_joining(volume, now))
+            })
+        })
     }
 }

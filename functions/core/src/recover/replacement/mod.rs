@@ -4,20 +4,25 @@
 //! Unlike a recovery, a replacement stores no record, so it can never block a restore or recovery.
 //! Its progress is read from the volumes and the node, and a new plan continues an interrupted one.
 
+mod backups;
 mod blank_volume;
 mod checks;
+mod cleanup;
+mod context;
 mod evidence;
 mod join;
 mod loss;
+mod next_steps;
 mod node;
 mod plan;
 mod propose;
+mod refusal;
 mod report;
 mod run;
+mod warnings;
 
-pub(super) use evidence::all_temp_snapshots;
-pub use evidence::{SnapshotCleanup, temp_snapshots};
+pub use cleanup::{SnapshotCleanup, all_temp_snapshots, snapshots_to_delete};
 pub use plan::{ReplacementPlan, ReplacementRequest};
-pub use propose::{check_cluster, next_planning_action, propose};
+pub use propose::{ReplacementProposal, check_cluster, next_planning_action, propose};
 pub use report::{Ending, plan_response, response};
 pub use run::next_action;

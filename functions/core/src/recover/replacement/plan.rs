@@ -38,7 +38,7 @@ pub struct ReplacementPlan {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LostMember {
     pub(super) volume: MemberVolume,
-    /// The member's ID in etcd, according to the lost volume's snapshots.
+    /// The ID that the member had in etcd, if it is known.
     pub(super) old_id: Option<EtcdId>,
 }
 
@@ -98,17 +98,22 @@ impl ReplacementPlan {
 
     /// Returns the broken volumes that a node could still find.
     pub(super) fn volumes_to_retire<'a>(&self, observed: &'a ObservedCluster) -> Vec<&'a Volume> {
-        let mut volumes = Vec::new();
-        for (name, lost) in &self.lost {
-            if let MemberVolume::Broken(id) = &lost.volume {
-                let member_ref = member_ref(observed, name, &self.member);
-                volumes.extend(
-                    claiming_volumes(&observed.volumes, &member_ref)
-                        .find(|volume| volume.id == *id),
-                );
-            }
-        }
-        volumes
+        self.lost
+            .keys()
+            .filter_map(|name| self.volume_to_retire(observed, name))
+            .collect()
+    }
+
+    pub(super) fn volume_to_retire<'a>(
+        &self,
+        observed: &'a ObservedCluster,
+        name: &EtcdCluster,
+    ) -> Option<&'a Volume> {
+        let MemberVolume::Broken(id) = &self.lost[name].volume else {
+            return None;
+        };
+        let member_ref = member_ref(observed, name, &self.member);
+        claiming_volumes(&observed.volumes, &member_ref).find(|volume| volume.id == *id)
     }
 
     pub(super) fn peer_volumes<'a>(

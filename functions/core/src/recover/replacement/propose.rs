@@ -8,12 +8,11 @@ use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use super::checks::{
-    check_no_restore, check_stores, check_zones, not_replaceable, protokube_refusal,
-};
+use super::backups::MemberBackups;
+use super::checks::{check_no_restore, check_stores, check_zones};
 use super::evidence::{Check, Evidence, Sampler};
-use super::loss::MemberHistory;
-use super::plan::{ReplacementPlan, ReplacementRequest, member_ref};
+use super::plan::{LostMember, MemberVolume, ReplacementPlan, ReplacementRequest, member_ref};
+use super::refusal::{not_replaceable, protokube_refusal};
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::Snapshot;
@@ -21,6 +20,15 @@ use crate::recover::action::{AwsCall, NextAction, RecoveryAction, RecoveryPhase,
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::MAIN;
 use crate::recover::temp_snapshots;
+
+/// The result of planning, unless the request is refused.
+#[derive(Debug)]
+pub enum ReplacementProposal {
+    /// The plan to confirm, and the calls with which to check that AWS permits it.
+    Ready(ReplacementPlan, Vec<AwsCall>),
+    /// The member has joined on this plan's blank volumes, so only the closing steps remain.
+    Joined(ReplacementPlan),
+}
 
 /// Runs the checks that need no temporary snapshots.
 pub fn check_cluster(
@@ -116,19 +124,19 @@ fn gather_evidence<'a>(
     };
     let evidence = sampler.evidence()?;
     for name in candidates(observed, request) {
-        let history = MemberHistory::new(observed, member_ref(observed, &name, &request.member));
-        temp_snapshots::read(observed, history.backups_to_read())?;
+        let backups = MemberBackups::new(observed, member_ref(observed, &name, &request.member));
+        temp_snapshots::read(observed, backups.next_backup_to_read())?;
     }
     Ok(evidence)
 }
 
-/// Plans the replacement. Also returns the calls with which to check that AWS permits it.
+/// Plans the replacement.
 pub fn propose(
     observed: &ObservedCluster,
     request: &ReplacementRequest,
     settings: &RecoverySettings,
     now: Timestamp,
-) -> Result<(ReplacementPlan, Vec<AwsCall>), Refusal> {
+) -> Result<ReplacementProposal, Refusal> {
     check_cluster(observed, request)?;
     let evidence = if request.dry_run {
         None
@@ -147,12 +155,17 @@ pub fn propose(
     let member = &request.member;
     let mut lost = BTreeMap::new();
     for name in candidates(observed, request) {
-        let history = MemberHistory::new(observed, member_ref(observed, &name, member));
-        if let Some(loss) = history.find_loss(evidence.as_ref(), now)? {
+        let backups = MemberBackups::new(observed, member_ref(observed, &name, member));
+        if let Some(loss) = backups.find_loss(evidence.as_ref(), now)? {
             lost.insert(name, loss);
         }
     }
     if lost.is_empty() {
+        if let Some(evidence) = &evidence
+            && let Some(plan) = finished_plan(observed, request, evidence, now)
+        {
+            return Ok(ReplacementProposal::Joined(plan));
+        }
         let message = text![
             "member {member} is not lost: it has its volumes, and either keeps up with the others \
              or can start from them"
@@ -176,7 +189,10 @@ pub fn propose(
     }
     plan.check_node(observed)?;
 
-    let mut calls = plan.creations(observed, settings)?;
+    let missing = plan.missing_volumes(observed, settings)?.into_iter();
+    let mut calls: Vec<AwsCall> = missing
+        .map(|new| AwsCall::CreateBlankVolume(Box::new(new)))
+        .collect();
     calls.extend(
         plan.retirements(observed, now)?
             .into_iter()
@@ -190,7 +206,41 @@ pub fn propose(
             plan.check_membership(observed, evidence)?;
         }
     }
-    Ok((plan, calls))
+    Ok(ReplacementProposal::Ready(plan, calls))
+}
+
+/// Describes a recent replacement whose member now works in every requested etcd cluster.
+fn finished_plan(
+    observed: &ObservedCluster,
+    request: &ReplacementRequest,
+    evidence: &Evidence<'_>,
+    now: Timestamp,
+) -> Option<ReplacementPlan> {
+    let mut lost = BTreeMap::new();
+    for name in candidates(observed, request) {
+        let backups = MemberBackups::new(observed, member_ref(observed, &name, &request.member));
+        if !backups.is_working(evidence, now)
+            || observed.assess_members(&name).confirmed_outage.is_some()
+        {
+            return None;
+        }
+        if let Some(blank) = backups.recent_blank_volume(now) {
+            let volume = MemberVolume::Blank(blank.id.clone());
+            lost.insert(
+                name,
+                LostMember {
+                    volume,
+                    old_id: None,
+                },
+            );
+        }
+    }
+    (!lost.is_empty()).then(|| ReplacementPlan {
+        member: request.member.clone(),
+        lost,
+        node: None,
+        peers: BTreeMap::new(),
+    })
 }
 
 /// Returns the etcd cluster's usable volumes, apart from those of the `lost` member. If there is

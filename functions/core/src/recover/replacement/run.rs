@@ -1,21 +1,23 @@
 //! Decides a replacement's next action. As in a recovery, the steps are checked from the start each
 //! time, so a run can be killed, repeated or joined by another at any point.
 
-use etcd_backup_contract::advice::{Text, join};
-use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::{links, text};
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::{links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::checks::{check_no_restore, check_stores, check_zones};
-use super::evidence::{Check, Evidence, Sampler};
+use super::context::ReplacementRun;
+use super::evidence::{Check, Evidence};
 use super::loss::is_broken;
-use super::plan::{MemberVolume, ReplacementPlan};
+use super::plan::ReplacementPlan;
 use crate::model::ec2::tags::Tags;
-use crate::model::ec2::volume::{Volume, VolumeState, describe_failure};
+use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::restore_tags::retirement::TagChange;
 use crate::recover::action::{
     AwsCall, NextAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
 };
+use crate::recover::observed::client_tokens::{MAX_TOKENS, TokenChoice};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::run::job::{PHASE_TIMEOUT, RecoveryJob};
 
@@ -24,14 +26,12 @@ const CHANGE_TIMEOUT: SignedDuration = SignedDuration::from_mins(3);
 /// How long after its plan a replacement ends, even if it keeps returning to an earlier phase.
 const MAX_DURATION: SignedDuration = SignedDuration::from_hours(3);
 
-/// The inputs for deciding one action.
-#[derive(Clone, Copy)]
-pub(super) struct ReplacementRun<'a> {
-    pub plan: &'a ReplacementPlan,
-    pub observed: &'a ObservedCluster,
-    pub job: &'a RecoveryJob,
-    settings: &'a RecoverySettings,
-    now: Timestamp,
+/// The calls that create the missing blank volumes.
+#[derive(Default)]
+struct Creations {
+    calls: Vec<AwsCall>,
+    /// The most client tokens that any of the calls has skipped.
+    spent_tokens: usize,
 }
 
 /// Decides the next action of a confirmed replacement.
@@ -68,13 +68,18 @@ impl<'a> ReplacementRun<'a> {
 
         let Self { plan, observed, .. } = self;
         self.in_phase(CheckQuorum, self.check_still_valid())?;
-        let lacks_volume = plan
-            .lost
-            .keys()
-            .any(|name| plan.new_volume(observed, name).is_none());
-        if lacks_volume || !plan.volumes_to_retire(observed).is_empty() {
-            self.in_phase(CheckQuorum, self.check_before_volumes())?;
-            self.in_phase(CreateBlank, self.replace_volumes())?;
+        if let Err(loss) = plan.check_peer_volumes(observed) {
+            return self.in_phase(CheckQuorum, self.end_after_second_loss(loss));
+        }
+        let creations = self.in_phase(CreateBlank, self.creations())?;
+        if !creations.calls.is_empty() || !plan.volumes_to_retire(observed).is_empty() {
+            self.in_phase(
+                CheckQuorum,
+                self.check_before_volumes(creations.spent_tokens),
+            )?;
+            // Retire first, so that no node finds two volumes.
+            self.in_phase(CreateBlank, self.retire_volumes())?;
+            self.in_phase(CreateBlank, require_calls(creations.calls))?;
         }
         self.in_phase(CreateBlank, self.wait_until_created())?;
         if let Some(node) = plan.node_to_terminate(observed) {
@@ -89,14 +94,15 @@ impl<'a> ReplacementRun<'a> {
     }
 
     /// Attributes an unfinished step to its phase, and stops the run if that phase has timed out.
-    fn in_phase(self, phase: RecoveryPhase, status: StepStatus) -> Result<(), NextAction> {
-        let Err(action) = status else { return Ok(()) };
+    fn in_phase<T>(self, phase: RecoveryPhase, status: StepStatus<T>) -> Result<T, NextAction> {
+        let action = match status {
+            Ok(value) => return Ok(value),
+            Err(action) => action,
+        };
         let (timeout, reason): (_, Text) = match phase {
             RecoveryPhase::CreateBlank => (
                 CHANGE_TIMEOUT,
-                "the member still lacks a usable blank volume. If EC2 deleted it, check its KMS key. \
-                 Then let kops create the volume"
-                    .into(),
+                "the member still lacks a usable blank volume".into(),
             ),
             RecoveryPhase::TerminateNode => (
                 CHANGE_TIMEOUT,
@@ -104,9 +110,16 @@ impl<'a> ReplacementRun<'a> {
             ),
             RecoveryPhase::Attach => (
                 PHASE_TIMEOUT,
-                text!["no node has attached the blank volume (", links::DETACHED_VOLUMES, ")"],
+                text![
+                    "no node has attached the blank volume (",
+                    links::DETACHED_VOLUMES,
+                    ")"
+                ],
             ),
-            _ => (PHASE_TIMEOUT, "the temporary snapshots have not given a result".into()),
+            _ => (
+                PHASE_TIMEOUT,
+                "the temporary snapshots have not given a result".into(),
+            ),
         };
         let is_overdue = self
             .phase_start(phase)
@@ -119,13 +132,6 @@ impl<'a> ReplacementRun<'a> {
         Err(NextAction { phase, action })
     }
 
-    pub(super) fn phase_start(self, phase: RecoveryPhase) -> Option<Timestamp> {
-        self.job
-            .current
-            .filter(|current| current.phase == phase)
-            .map(|current| current.since)
-    }
-
     fn check_still_valid(self) -> StepStatus {
         if self.now.duration_since(self.job.id.planned_at()) > MAX_DURATION {
             let hours = MAX_DURATION.as_hours();
@@ -133,28 +139,20 @@ impl<'a> ReplacementRun<'a> {
                 "the plan is over {hours} hours old"
             ]));
         }
-        self.plan.check_unchanged(self.observed).map_err(stop)
+        check_no_restore(self.observed).map_err(stop)?;
+        self.plan.check_own_volumes(self.observed).map_err(stop)
     }
 
-    pub(super) fn sampler(self, check: Check<'a>, volumes: Vec<&'a Volume>) -> Sampler<'a> {
-        Sampler {
-            observed: self.observed,
-            settings: self.settings,
-            member: &self.plan.member,
-            run_started: Some(self.job.confirmed_at),
-            check,
-            volumes,
-            now: self.now,
-        }
-    }
-
-    /// Repeats the plan's safety checks with new snapshots.
-    fn check_safety(self, check: Check<'a>) -> StepStatus<Evidence<'a>> {
+    /// Repeats the plan's safety checks with new snapshots of the peers, and of `volumes`.
+    fn check_safety(
+        self,
+        check: Check<'a>,
+        mut volumes: Vec<&'a Volume>,
+    ) -> StepStatus<Evidence<'a>> {
         let Self { plan, observed, .. } = self;
         check_zones(observed).map_err(stop)?;
         check_stores(observed).map_err(stop)?;
         plan.check_node(observed).map_err(stop)?;
-        let mut volumes = plan.volumes_to_retire(observed);
         for name in plan.peers.keys() {
             volumes.extend(plan.peer_volumes(observed, name));
         }
@@ -165,10 +163,19 @@ impl<'a> ReplacementRun<'a> {
 
     /// A node that has not mounted a volume attaches a blank one by itself, so creating the volume
     /// needs the same checks as terminating the node.
-    fn check_before_volumes(self) -> StepStatus {
-        let evidence = self.check_safety(Check::BeforeVolumes(&self.job.id))?;
-        for volume in self.plan.volumes_to_retire(self.observed) {
-            if !is_broken(volume, &evidence, self.now) {
+    fn check_before_volumes(self, spent_tokens: usize) -> StepStatus {
+        let Self { plan, observed, .. } = self;
+        let check = Check::BeforeVolumes(&self.job.id, spent_tokens);
+        let evidence = self.check_safety(check, plan.volumes_to_retire(observed))?;
+        for name in plan.lost.keys() {
+            if let Some(volume) = plan.volume_to_retire(observed, name)
+                && !is_broken(
+                    volume,
+                    &plan.peer_volumes(observed, name),
+                    &evidence,
+                    self.now,
+                )
+            {
                 let id = &volume.id;
                 return Err(RecoveryAction::stop(text![
                     "{id} has been written or attached since the plan, so its member may be working"
@@ -181,9 +188,12 @@ impl<'a> ReplacementRun<'a> {
     }
 
     fn check_before_termination(self) -> StepStatus {
-        let evidence = self.check_safety(Check::BeforeTermination(&self.job.id))?;
+        let evidence = self.check_safety(
+            Check::BeforeTermination(&self.job.id),
+            self.new_volumes().collect(),
+        )?;
         // kops or another run may have created the volumes, even after the plan.
-        let earlier_check = self.sampler(Check::BeforeVolumes(&self.job.id), Vec::new());
+        let earlier_check = self.sampler(Check::BeforeVolumes(&self.job.id, 0), Vec::new());
         let is_first_change = !earlier_check.has_started();
         if is_first_change {
             self.plan
@@ -193,8 +203,7 @@ impl<'a> ReplacementRun<'a> {
         Ok(())
     }
 
-    /// Retires the broken volumes, and only then creates blank ones, so that no node finds two.
-    fn replace_volumes(self) -> StepStatus {
+    fn retire_volumes(self) -> StepStatus {
         let retirements = self
             .plan
             .retirements(self.observed, self.now)
@@ -207,19 +216,54 @@ impl<'a> ReplacementRun<'a> {
                 ..change.clone()
             })
         }))?;
-        require_calls(retirements.into_iter().map(AwsCall::Retag))?;
-        require_calls(
-            self.plan
-                .creations(self.observed, self.settings)
-                .map_err(stop)?,
-        )
+        require_calls(retirements.into_iter().map(AwsCall::Retag))
     }
 
-    fn new_volumes(self) -> impl Iterator<Item = &'a Volume> {
-        self.plan
-            .lost
-            .keys()
-            .filter_map(move |name| self.plan.new_volume(self.observed, name))
+    fn creations(self) -> StepStatus<Creations> {
+        let Self {
+            plan,
+            observed,
+            job,
+            ..
+        } = self;
+        let mut creations = Creations::default();
+        for mut new in plan
+            .missing_volumes(observed, self.settings)
+            .map_err(stop)?
+        {
+            match observed
+                .sent_tokens
+                .choose(&new.client_token, job.id.planned_at(), self.now)
+            {
+                TokenChoice::Send { token, spent } => {
+                    new.client_token = token;
+                    creations
+                        .calls
+                        .push(AwsCall::CreateBlankVolume(Box::new(new)));
+                    creations.spent_tokens = creations.spent_tokens.max(spent);
+                }
+                TokenChoice::Wait => {
+                    return Err(RecoveryAction::wait("EC2 does not list a blank volume yet"));
+                }
+                TokenChoice::Failed(id) => {
+                    let key = printable::sentence(
+                        new.kms_key.as_deref().unwrap_or("the default for EBS"),
+                    );
+                    return Err(RecoveryAction::stop(text![
+                        "the blank volume {id} is gone. If nobody deleted or untagged it, EC2 could \
+                         not use its KMS key ({key}). Check that the key is enabled, and that this \
+                         role may use it"
+                    ]));
+                }
+                TokenChoice::Exhausted => {
+                    return Err(RecoveryAction::stop(text![
+                        "{MAX_TOKENS} earlier blank volumes of this member are gone, so kops has to \
+                         create the next one, as in the manual steps"
+                    ]));
+                }
+            }
+        }
+        Ok(creations)
     }
 
     fn wait_until_created(self) -> StepStatus {
@@ -230,56 +274,5 @@ impl<'a> ReplacementRun<'a> {
             Some(Volume { id, .. }) => Err(RecoveryAction::wait(text!["EC2 is creating {id}"])),
             None => Ok(()),
         }
-    }
-
-    fn wait_until_attached(self) -> StepStatus {
-        match self.new_volumes().find(|volume| !volume.is_attached()) {
-            Some(Volume { id, .. }) => {
-                Err(RecoveryAction::wait(text!["no node has attached {id} yet"]))
-            }
-            None => Ok(()),
-        }
-    }
-}
-
-impl ReplacementPlan {
-    /// Checks that nothing but a replacement of this member has changed the cluster since the plan.
-    pub fn check_unchanged(&self, observed: &ObservedCluster) -> Result<(), Refusal> {
-        let changed = |reason: Text| Err(Refusal::new(RefusalKind::PlanChanged, reason));
-        check_no_restore(observed)?;
-        for (name, peers) in &self.peers {
-            let live = observed.live_volumes(name);
-            for id in peers {
-                if !live
-                    .iter()
-                    .any(|volume| volume.id == *id && volume.state.can_be_snapshotted())
-                {
-                    return changed(text![
-                        "{id} of {name} has been lost or retired since the plan"
-                    ]);
-                }
-            }
-        }
-        let member = &self.member;
-        for (name, lost) in &self.lost {
-            match (&self.new_volumes(observed, name)[..], &lost.volume) {
-                ([], MemberVolume::Blank(id)) => {
-                    return changed(text!["the blank volume {id} is gone"]);
-                }
-                ([], _) => {}
-                ([volume], _) if volume.state == VolumeState::Error => {
-                    return changed(describe_failure(volume).into());
-                }
-                ([volume], _)
-                    if volume.snapshot.is_none() && lost.volume.old() != Some(&volume.id) => {}
-                (volumes, _) => {
-                    let ids = join(volumes.iter().map(|volume| &volume.id));
-                    return changed(text![
-                        "member {member} of {name} must have exactly one blank volume, but has {ids}"
-                    ]);
-                }
-            }
-        }
-        Ok(())
     }
 }

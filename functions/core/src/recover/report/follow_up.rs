@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Step, Text, join};
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::recover::Way;
 use etcd_backup_contract::{objects, text};
 
@@ -13,10 +14,11 @@ use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::kops::spec::update_volume_size_step;
 use crate::model::kops::terraform;
-use crate::model::members::SharedNodes;
 use crate::model::members::replacement::{MemberReplacement, MemberResources};
+use crate::model::members::{SharedNodes, replace_member_offer};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::findings::verdict_tag;
+use crate::model::raft::verdict::common_layout;
 use crate::model::recovery::record::{RecordedMember, RecoveryRecord};
 use crate::recover::nodes::ControlPlaneView;
 use crate::recover::observed::ObservedCluster;
@@ -268,12 +270,14 @@ fn replacement_instructions(
     members: &BTreeSet<Member>,
     resources: &MemberResources,
 ) -> Text {
-    let verdicts = record
+    let verdicts: Vec<_> = record
         .members()
         .into_iter()
         .filter(|member| member.member_ref.etcd_cluster == *etcd_cluster)
         .filter_map(|member| observed.findings.get(member.snapshot))
-        .map(|findings| verdict_tag(findings, record.started_at()));
+        .map(|findings| verdict_tag(findings, record.started_at()))
+        .collect();
+    let layout = common_layout(verdicts.iter().cloned().map(Some));
     let replacement = MemberReplacement {
         etcd_cluster,
         members,
@@ -284,6 +288,15 @@ fn replacement_instructions(
         observed.assess_members(&etcd_cluster.name),
         observed.assess_live_clusters(),
     );
-    let (steps, _) = SharedNodes::new(&target, &all).steps_or_wait(replacement.steps());
+    let (mut steps, prerequisite) =
+        SharedNodes::new(&target, &all).steps_or_wait(replacement.steps());
+    if let [member] = Vec::from_iter(members)[..]
+        && prerequisite.is_none()
+        && layout == Some(Layout::EtcdManager)
+        && replacement.etcdctl == EtcdctlVersion::Current
+    {
+        let offer = replace_member_offer(&etcd_cluster.cluster, member);
+        steps.insert(0, text![offer, ". The manual steps follow"]);
+    }
     Text::from_steps(steps)
 }

@@ -88,6 +88,7 @@ impl RecoverySimulation {
     pub(super) fn first_proposal(&mut self, request: &RecoveryRequest) -> ProposalOutcome {
         self.aws.findings.clear();
         self.aws.created.clear();
+        self.aws.sent_tokens = recover::SentTokens::default();
         self.aws.last_writes.clear();
         self.aws.ancestries.clear();
         self.aws.has_waited_for_survivors = false;
@@ -214,6 +215,7 @@ impl SimulatedRun {
         }
         match action {
             RecoveryAction::Read(snapshots) => sim.read(snapshots),
+            RecoveryAction::ReadDeeply(snapshot) => sim.read_deeply(snapshot),
             RecoveryAction::Call {
                 optional, required, ..
             } => {
@@ -309,7 +311,7 @@ impl SimulatedRun {
 
 fn describe_action(action: &RecoveryAction, sim: &RecoverySimulation) -> String {
     match action {
-        RecoveryAction::Read(_) => "read".to_owned(),
+        RecoveryAction::Read(_) | RecoveryAction::ReadDeeply(_) => "read".to_owned(),
         RecoveryAction::Call {
             optional, required, ..
         } => {

@@ -12,11 +12,13 @@ use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::recovery::record::RestoredEtcdCluster;
 use crate::model::snapshot::Snapshot;
+use crate::model::volume_plan::new_volume::NewVolume;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::planned_volume::PlannedVolume;
 use crate::recover::action::{
     AwsCall, CreateSnapshotParams, RecoveryAction, StepStatus, require_calls, try_snapshots,
 };
+use crate::recover::observed::client_tokens::TokenChoice;
 use crate::recover::survivors::snapshots as survivors;
 use crate::recover::volume_plan::{RecoveryVolumePlanner, RestoredMember};
 
@@ -100,7 +102,7 @@ impl RecoveryVolumes<'_> {
                 self.planned_volumes().map_err(RecoveryAction::stop)?
             {
                 if !observed.created.contains_key(&snapshot) {
-                    calls.push(AwsCall::CreateVolume(Box::new(planned_volume.new)));
+                    calls.push(self.creation(planned_volume.new)?);
                 }
             }
             require_calls(calls)?;
@@ -122,6 +124,38 @@ impl RecoveryVolumes<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Returns the call that creates this volume, with a client token that EC2 has not rejected.
+    fn creation(self, mut new: NewVolume) -> StepStatus<AwsCall> {
+        let Self {
+            observed,
+            record,
+            now,
+            ..
+        } = self;
+        let snapshot = &new.snapshot;
+        let exists = observed.volumes.iter().any(|volume| {
+            volume.snapshot.as_ref() == Some(snapshot)
+                && !volume.is_deleting_or_deleted()
+                && tags::has_value(&volume.tags, tags::RESTORE, record.id.as_str())
+        });
+        match observed
+            .sent_tokens
+            .choose(&new.client_token, record.id.planned_at(), now)
+        {
+            TokenChoice::Send { token, spent } if spent == 0 || !exists => {
+                new.client_token = token;
+                Ok(AwsCall::CreateVolume(Box::new(new)))
+            }
+            TokenChoice::Wait => Err(RecoveryAction::wait(text![
+                "EC2 has rejected the client token for {snapshot}"
+            ])),
+            _ => Err(RecoveryAction::stop(text![
+                "EC2 rejects the client token for {snapshot}, because an earlier attempt requested \
+                 a different volume. Undo this recovery, and start another"
+            ])),
+        }
     }
 
     /// Returns the planned volumes by source snapshot, or the reason that one cannot be created.

@@ -11,7 +11,7 @@ use etcd_backup_core::backup::SlotSnapshot;
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags::Tags;
 use etcd_backup_core::model::inventory::new_snapshot::PlannedSnapshot;
-use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, VolumeSource};
+use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, ReturnedVolume, VolumeSource};
 
 use super::client::{Ec2Client, Permit};
 use super::convert;
@@ -148,14 +148,20 @@ impl Ec2Client {
         &self,
         new_volume: &NewVolume<impl VolumeSource>,
         _permit: &Permit,
-    ) -> Result<VolumeId, AwsError> {
+    ) -> Result<ReturnedVolume, AwsError> {
         let response = self
             .create_volume_request(new_volume)
             .send()
             .await
             .map_err(|error| AwsError::from_sdk(CREATE_VOLUME, &error))?;
         let id = response.volume_id().and_then(|id| VolumeId::parse(id).ok());
-        id.ok_or_else(|| AwsError::invalid_response(CREATE_VOLUME, "no volume id"))
+        Ok(ReturnedVolume {
+            id: id.ok_or_else(|| AwsError::invalid_response(CREATE_VOLUME, "no volume id"))?,
+            created: response
+                .create_time()
+                .and_then(convert::time)
+                .unwrap_or_else(|| self.now()),
+        })
     }
 
     /// Creates a volume, retrying without its custom tags if an organization policy rejects them.
@@ -164,7 +170,7 @@ impl Ec2Client {
         &self,
         new_volume: &NewVolume<impl VolumeSource>,
         permit: &Permit,
-    ) -> Result<VolumeId, AwsError> {
+    ) -> Result<ReturnedVolume, AwsError> {
         match self.create_volume(new_volume, permit).await {
             Err(denied)
                 if denied.kind == AwsErrorKind::Denied && !new_volume.custom_tags.is_empty() =>

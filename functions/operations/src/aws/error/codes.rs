@@ -48,10 +48,11 @@ pub(super) fn classify(
         }
         "TagPolicyViolation" => (AwsErrorKind::Denied, Some(TAG_POLICY_HINT.into())),
         "IdempotentParameterMismatch" => (
-            AwsErrorKind::InvalidRequest,
+            AwsErrorKind::TokenRejected,
             Some(text![
                 Remedy::plan_again(),
-                ", because an earlier attempt with this `id` requested a different volume"
+                ", because an earlier attempt with this `id` requested a different volume, or its \
+                 volume is gone. EC2 deletes a new volume if it cannot use its KMS key"
             ]),
         ),
         "InvalidZone.NotFound"
@@ -349,7 +350,7 @@ mod tests {
             "CreateVolume",
             "IdempotentParameterMismatch",
             400,
-            AwsErrorKind::InvalidRequest,
+            AwsErrorKind::TokenRejected,
         ),
         (
             "CreateVolume",
@@ -648,7 +649,10 @@ mod tests {
             assert_eq!(kind, *expected, "{code} of {call}");
             let must_act = matches!(
                 kind,
-                AwsErrorKind::Denied | AwsErrorKind::Refused | AwsErrorKind::InvalidRequest
+                AwsErrorKind::Denied
+                    | AwsErrorKind::Refused
+                    | AwsErrorKind::InvalidRequest
+                    | AwsErrorKind::TokenRejected
             );
             assert_eq!(remedy.is_some(), must_act, "{code} of {call}");
             assert!(!(must_act && kind.is_transient()), "{code} of {call}");

@@ -38,6 +38,8 @@ pub enum AwsErrorKind {
     /// The request is invalid and had no effect. Only a different request can succeed.
     #[serde(rename = "Wrong")]
     InvalidRequest,
+    /// The client token was used with other parameters, or for a volume that has been deleted.
+    TokenRejected,
 }
 
 impl AwsErrorKind {
@@ -55,7 +57,8 @@ impl AwsErrorKind {
             | Self::DryRunAccepted
             | Self::Denied
             | Self::Refused
-            | Self::InvalidRequest => false,
+            | Self::InvalidRequest
+            | Self::TokenRejected => false,
         }
     }
 }

@@ -98,6 +98,7 @@ impl<'a> SnapshotAttempts<'a> {
                 | AwsErrorKind::AlreadyExists
                 | AwsErrorKind::DryRunAccepted
                 | AwsErrorKind::Refused
+                | AwsErrorKind::TokenRejected
                 | AwsErrorKind::InvalidRequest => {
                     return AttemptResult::Finished(MemberBackupOutcome::Failed(error.message));
                 }

@@ -88,6 +88,9 @@ impl RecoverService {
         response.probes = recovery
             .survivor_temp_snapshots()
             .iter()
+            .chain(&recover::replacement::all_temp_snapshots(
+                &recovery.observed,
+            ))
             .map(ToString::to_string)
             .collect();
         Ok(response)

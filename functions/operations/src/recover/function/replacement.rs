@@ -70,7 +70,12 @@ impl RecoveryRunner<'_> {
             .confirmation
             .check_age(self.ec2.now())
             .map_err(|refusal| self.refuse_replacement(request, refusal))?;
-        Ok(replacement::plan_response(&self.observed, request, plan))
+        Ok(replacement::plan_response(
+            &self.observed,
+            request,
+            plan,
+            &self.settings,
+        ))
     }
 
     /// Reports an execution that is running or, with an `end_reason`, has ended without a result.
@@ -90,7 +95,7 @@ impl RecoveryRunner<'_> {
         };
         Response {
             id: Some(job.id.to_string()),
-            ..replacement::response(&self.observed, request, ending)
+            ..self.replacement_response(request, ending)
         }
     }
 }

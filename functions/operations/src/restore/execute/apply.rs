@@ -134,8 +134,11 @@ impl ApplyExecutor<'_> {
         let has_kind = |kind: AwsErrorKind| failed.iter().any(|call| call.error.kind == kind);
         let needs_undo = !self.progress.created.is_empty();
 
-        // The snapshot is gone, or EC2 does not offer such a volume.
-        if has_kind(AwsErrorKind::NotFound) || has_kind(AwsErrorKind::InvalidRequest) {
+        // The snapshot is gone, EC2 does not offer such a volume, or it needs a new client token.
+        if has_kind(AwsErrorKind::NotFound)
+            || has_kind(AwsErrorKind::InvalidRequest)
+            || has_kind(AwsErrorKind::TokenRejected)
+        {
             if needs_undo {
                 return RestoreInterruption::PlanAgain(text![reason, "; first ", Remedy::Undo]);
             }

@@ -182,7 +182,7 @@ impl<'a> RestoreClient<'a> {
                 .create_volume_with_tag_fallback(&member.new, &permit)
                 .await
         };
-        with_deadline(self.deadline, call).await
+        Ok(with_deadline(self.deadline, call).await?.id)
     }
 
     async fn dry_run_change(&self, change: &TagChange) -> Result<(), AwsError> {

@@ -47,6 +47,12 @@ impl RecoveryFlow<'_> {
                 if !response.is_refused_for(RefusalKind::SnapshotNotCompleted) {
                     response.warnings.extend(self.clean_up().await);
                 }
+                if mode.can_confirm() {
+                    let expired =
+                        run_until_ctrl_c(Box::pin(self.recovery.delete_unused_temp_snapshots(&[])))
+                            .await;
+                    response.warnings.extend(expired.unwrap_or_default());
+                }
                 return Ok(*response);
             }
             Some(Err(RecoveryStartError::Failed(error))) => return Err(error),

@@ -77,9 +77,9 @@ async fn plan_and_confirm(
             refusals: vec![refusal],
             etcd_clusters: Vec::new(),
             replacement: plan.replacement.map(|planned| MemberReplacement {
-                member: planned.member,
                 node: None,
                 volumes: Vec::new(),
+                ..planned
             }),
             warnings: Vec::new(),
             apply: None,

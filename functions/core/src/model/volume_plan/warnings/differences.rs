@@ -7,10 +7,12 @@ use etcd_backup_contract::{links, printable, text};
 use super::cleanup_marks::cleanup_mark_warnings;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::shared_warning::{AffectedMembers, SharedWarnings};
-use crate::model::ec2::tags;
+use crate::model::ec2::tags::{self, Tags};
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
+
+const NAME_CHANGE_MESSAGE: &str = "kops finds a volume by its `Name` tag, so that tag changes";
 
 /// A difference between a member's new volume and the backed-up one.
 #[derive(PartialEq)]
@@ -30,7 +32,10 @@ pub(crate) fn volume_difference_warnings(
     let mut differences = SharedWarnings::new();
     for source in &sources.members {
         let member = source.member();
-        if let Some(renaming) = describe_name_change(source, &sources.member_ref(member)) {
+        if source.recorded.is_some()
+            && let Some(renaming) =
+                describe_name_change(&source.volume_tags, &sources.member_ref(member))
+        {
             differences.add(VolumeDifference::Name, member, renaming);
         }
         if let Some(value) = unreadable_settings(source) {
@@ -53,10 +58,7 @@ pub(crate) fn volume_difference_warnings(
 impl VolumeDifference {
     fn message(&self, affected: &AffectedMembers) -> Text {
         match self {
-            Self::Name => text![
-                "kops finds a volume by its `Name` tag, so the restore changes that tag: \
-                 {affected}"
-            ],
+            Self::Name => text!["{NAME_CHANGE_MESSAGE}: {affected}"],
             Self::UnknownSettings => Text::from(format!(
                 "the `{}` tag cannot be read on {affected}. The restore uses kops' default type, \
                  IOPS and throughput unless you specify others",
@@ -72,12 +74,21 @@ impl VolumeDifference {
     }
 }
 
-fn describe_name_change(source: &RestoreSource<'_>, member_ref: &MemberRef) -> Option<String> {
-    let old_name = source.volume_tags.get(tags::NAME)?;
+/// Warns if the member's new volume gets another `Name` than the one in `old_tags`.
+pub(crate) fn name_change_warning(old_tags: &Tags, member_ref: &MemberRef) -> Option<Warning> {
+    let change = describe_name_change(old_tags, member_ref)?;
+    Some(member_ref.warning(
+        WarningType::NewVolumeDiffers,
+        format!("{NAME_CHANGE_MESSAGE}: {change}"),
+    ))
+}
+
+fn describe_name_change(old_tags: &Tags, member_ref: &MemberRef) -> Option<String> {
+    let old_name = old_tags.get(tags::NAME)?;
     let name = member_ref
         .etcd_cluster
         .volume_name(member_ref.member.as_str());
-    if *old_name == name || source.recorded.is_none() {
+    if *old_name == name {
         return None;
     }
     Some(format!("`{}` becomes `{name}`", printable::value(old_name)))

@@ -5,6 +5,7 @@ use etcd_backup_contract::advice::{Remedy, Text, field_value, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, printable, text};
 
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::volume_plan::encryption::comparable_key;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::model::volume_plan::overrides::VolumeOverrides;
@@ -21,38 +22,14 @@ pub(crate) fn encryption_warnings(
     let etcd_cluster = &sources.etcd_cluster;
     let mut messages = Vec::new();
     if let Some(names) = matching_names(members, becomes_encrypted) {
-        let reason = if overrides.kms_key.is_some() {
-            text!["because ", field!(restore.kms_key), " is set"]
-        } else {
-            Text::from("because EBS encryption by default is enabled")
-        };
-        // kubernetes/kops#11234 allowed changes to `encryptedVolume`. Older versions need volumes
-        // that match the existing spec.
-        let without_key = if overrides.kms_key.is_some() {
-            text![" without ", field!(restore.kms_key)]
-        } else {
-            Text::default()
-        };
-        messages.push(text![
-            "the new volumes of {names} are encrypted, ",
-            reason,
-            ", but the old ones were not. `kops update cluster` would fail with `Field cannot be \
-             changed: Encrypted`, and Terraform would replace the restored volume with a blank \
-             one. Before you apply, set `encryptedVolume: true` for these members in the cluster \
-             spec (`kops edit cluster`). kops before 1.20.1 rejects that edit. With those \
-             versions, restore unencrypted snapshots",
-            without_key,
-            " while EBS encryption by default is turned off in this region",
-        ]);
+        messages.push(newly_encrypted_message(&names, overrides.kms_key.is_some()));
     }
-    if let Some(key) = members.iter().find_map(new_customer_key) {
-        let key = printable::sentence(key);
-        messages.push(text![
-            "the new volumes of {etcd_cluster} will be encrypted with {key}. If that key is \
-             customer managed, add it to the stack's KmsKeyArns parameter, and allow the \
-             control-plane nodes' IAM role to use it, including `kms:CreateGrant`. Before kops \
-             1.29 that role may have no KMS permissions, so the nodes could not attach the volumes"
-        ]);
+    if let Some(key) = members
+        .iter()
+        .filter(|member| becomes_encrypted(member))
+        .find_map(|member| customer_key(member.new.settings.kms_key.as_deref()))
+    {
+        messages.push(key_access_message(etcd_cluster, key));
     }
     if let Some(names) = matching_names(members, becomes_unencrypted) {
         messages.push(text![
@@ -85,6 +62,55 @@ pub(crate) fn encryption_warnings(
         .collect()
 }
 
+/// Returns the warnings for a blank volume that EBS encrypts by default, unlike the old one.
+pub(crate) fn default_encryption_warnings(
+    member_ref: &MemberRef,
+    key: Option<&str>,
+) -> Vec<Warning> {
+    let mut messages = vec![newly_encrypted_message(&member_ref.to_string(), false)];
+    messages.extend(customer_key(key).map(|key| key_access_message(&member_ref.etcd_cluster, key)));
+    messages
+        .into_iter()
+        .map(|message| member_ref.warning(WarningType::NewVolumeDiffers, message))
+        .collect()
+}
+
+fn newly_encrypted_message(names: &str, has_key_override: bool) -> Text {
+    let reason = if has_key_override {
+        text!["because ", field!(restore.kms_key), " is set"]
+    } else {
+        Text::from("because EBS encryption by default is enabled")
+    };
+    // kubernetes/kops#11234 allowed changes to `encryptedVolume`. Older versions need volumes
+    // that match the existing spec.
+    let without_key = if has_key_override {
+        text![" without ", field!(restore.kms_key)]
+    } else {
+        Text::default()
+    };
+    text![
+        "the new volumes of {names} are encrypted, ",
+        reason,
+        ", but the old ones were not. `kops update cluster` would fail with `Field cannot be \
+             changed: Encrypted`, and Terraform would replace the new volume with a blank \
+             one. Before you apply, set `encryptedVolume: true` for these members in the cluster \
+             spec (`kops edit cluster`). kops before 1.20.1 rejects that edit. With those \
+             versions, create unencrypted volumes",
+        without_key,
+        " while EBS encryption by default is turned off in this region",
+    ]
+}
+
+fn key_access_message(etcd_cluster: &EtcdClusterId, key: &str) -> Text {
+    let key = printable::sentence(key);
+    text![
+        "the new volumes of {etcd_cluster} will be encrypted with {key}. If that key is \
+             customer managed, add it to the stack's KmsKeyArns parameter, and allow the \
+             control-plane nodes' IAM role to use it, including `kms:CreateGrant`. Before kops \
+             1.29 that role may have no KMS permissions, so the nodes could not attach the volumes"
+    ]
+}
+
 /// Joins the names of the members that match the condition. Returns `None` if there are none.
 fn matching_names(
     members: &[MemberRestorePlan],
@@ -103,12 +129,10 @@ fn becomes_encrypted(member: &MemberRestorePlan) -> bool {
     was_unencrypted && member.new.settings.encrypted
 }
 
-/// Returns the new volume's KMS key if the member's volume was not encrypted before. Ignores the
-/// AWS managed key, because every role in the account can use that key
+/// Ignores the AWS managed key, which every role in the account can use
 /// (kubernetes/kubernetes#62171).
-fn new_customer_key(member: &MemberRestorePlan) -> Option<&str> {
-    let key = member.new.settings.kms_key.as_deref()?;
-    (becomes_encrypted(member) && !key.ends_with(AWS_MANAGED_KEY)).then_some(key)
+fn customer_key(key: Option<&str>) -> Option<&str> {
+    key.filter(|key| !key.ends_with(AWS_MANAGED_KEY))
 }
 
 fn becomes_unencrypted(member: &MemberRestorePlan) -> bool {

@@ -1,13 +1,16 @@
 //! Predicts whether protokube, etcd-manager and kops will accept the volumes after the restore.
 
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::restore::Acceptance;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef, VolumeId};
+use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
-use crate::model::kops::acceptance::{check_acceptance, describe_problems};
+use crate::model::kops::acceptance::{ExpectedVolume, check_acceptance, describe_problems};
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, RetireOnlyPlan};
+use crate::model::volume_plan::new_volume::{Blank, NewVolume, VolumeSource};
 
 /// Applies the discovery filters of protokube, etcd-manager and kops to the volumes as they will be
 /// after the restore.
@@ -27,10 +30,41 @@ pub(crate) fn predict_discovery(
             continue;
         };
         after_restore.retain(|volume| volume.id != id && !member.old.contains(&volume.id));
-        after_restore.push(volume_after_cutover(member, id.clone(), now));
+        after_restore.push(listed_volume(
+            &member.new,
+            member.final_tags.clone(),
+            id.clone(),
+            now,
+        ));
         expected.push(member.expected_discovery(id));
     }
     check_acceptance(&after_restore, &expected)
+}
+
+/// Like [`predict_discovery`], for a blank volume that takes the place of `old`.
+pub(crate) fn predict_blank_discovery(
+    volumes: &[Volume],
+    member_ref: &MemberRef,
+    old: &VolumeId,
+    new: &NewVolume<Blank>,
+) -> Acceptance {
+    let mut afterwards = volumes.to_vec();
+    afterwards.retain(|volume| volume.id != *old);
+    afterwards.push(listed_volume(
+        new,
+        new.all_tags(),
+        old.clone(),
+        Timestamp::MAX,
+    ));
+    let expected = ExpectedVolume {
+        member_ref: member_ref.clone(),
+        volume: old.clone(),
+        zone: new.zone.clone(),
+        encrypted: None,
+        generation: None,
+        layout: Some(Layout::EtcdManager),
+    };
+    check_acceptance(&afterwards, &[expected])
 }
 
 /// Returns a warning if the control-plane nodes or kops would not find the right volumes.
@@ -44,12 +78,12 @@ pub(crate) fn discovery_warning(
     let reason = describe_problems(forecast);
     let message = if forecast.starts_etcd() {
         format!(
-            "after this restore, `kops update cluster` would fail or modify the volumes. Fix this \
+            "with the new volumes, `kops update cluster` would fail or modify the volumes. Fix this \
              before you run it: {reason}"
         )
     } else {
         format!(
-            "after this restore, the control-plane nodes would not find the right volumes. Fix \
+            "with the new volumes, the control-plane nodes would not find the right volumes. Fix \
              this before they start: {reason}"
         )
     };
@@ -65,13 +99,18 @@ fn new_volume_id(member: &MemberRestorePlan) -> Option<VolumeId> {
     }
 }
 
-/// Returns the new volume as EC2 will list it after the cutover.
-fn volume_after_cutover(member: &MemberRestorePlan, id: VolumeId, now: Timestamp) -> Volume {
-    let settings = &member.new.settings;
+/// Returns the new volume as EC2 will list it, once it has the member's tags.
+fn listed_volume(
+    new: &NewVolume<impl VolumeSource>,
+    tags: Tags,
+    id: VolumeId,
+    now: Timestamp,
+) -> Volume {
+    let settings = &new.settings;
     Volume {
         id,
         state: VolumeState::Available,
-        zone: member.new.zone.clone(),
+        zone: new.zone.clone(),
         size_gib: settings.size_gib,
         volume_type: settings.volume_type.clone(),
         iops: settings.iops,
@@ -79,9 +118,9 @@ fn volume_after_cutover(member: &MemberRestorePlan, id: VolumeId, now: Timestamp
         encrypted: settings.encrypted,
         kms_key: settings.kms_key.clone(),
         created: now,
-        snapshot: Some(member.new.snapshot.clone()),
+        snapshot: new.snapshot.snapshot_id().cloned(),
         attached_to: Vec::new(),
         attached_since: None,
-        tags: member.final_tags.clone(),
+        tags,
     }
 }

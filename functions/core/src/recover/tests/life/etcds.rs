@@ -40,6 +40,22 @@ pub(in crate::recover::tests) fn visible_findings(disk: &Findings) -> Findings {
     findings
 }
 
+const LEAF_DAMAGE: &str = "a leaf page is zeroed";
+
+/// Damages a disk in a way that only a deep read finds.
+pub(in crate::recover::tests) fn damage_leaf_page(disk: &mut Findings) {
+    disk.verdict = Verdict::Corrupt;
+    disk.reason = Some(LEAF_DAMAGE.to_owned());
+}
+
+pub(in crate::recover::tests) fn read_disk(disk: &Findings, is_deep: bool) -> Findings {
+    let mut findings = visible_findings(disk);
+    if !is_deep && disk.reason.as_deref() == Some(LEAF_DAMAGE) {
+        (findings.verdict, findings.reason) = (Verdict::Ok, None);
+    }
+    findings
+}
+
 pub(in crate::recover::tests) fn blank_disk() -> Findings {
     Findings {
         verdict: Verdict::Corrupt,

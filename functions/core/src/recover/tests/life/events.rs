@@ -5,6 +5,7 @@ use etcd_backup_contract::point::Verdict;
 
 use super::ClusterLifecycle;
 use super::invariants::LifecycleResult;
+use crate::model::ec2::ids::VolumeId;
 use crate::model::fixtures::etcd_cluster;
 use crate::model::recovery::record::GroupSize;
 use crate::recover::AwsCall;
@@ -25,6 +26,8 @@ pub(super) enum MemberFault {
     NodeFailsToAttach,
     NodeStopped,
     NodeHangsOnShutdown,
+    /// An operator removes a working member's ID, along with those of the lost members.
+    RemovedFromEtcd,
 }
 
 impl ClusterLifecycle {
@@ -250,6 +253,7 @@ impl ClusterLifecycle {
                     self.sim.group(member).size = GroupSize::ZERO;
                 }
             }
+            MemberFault::RemovedFromEtcd => self.remove_from_etcd(etcd, &volume),
             MemberFault::GroupDeleted => self.delete_group(member),
             MemberFault::EtcdStops => {
                 self.etcds_mut().hung.insert(volume);
@@ -272,6 +276,22 @@ impl ClusterLifecycle {
                     }
                 }
             }
+        }
+    }
+
+    /// etcd refuses a removal that would cost its quorum (`mayRemoveMember` in
+    /// `server/etcdserver/server.go`), so the IDs of lost members have to go too.
+    fn remove_from_etcd(&mut self, etcd: &str, volume: &VolumeId) {
+        let mut others = self.etcds().serving[etcd].clone();
+        others.retain(|other| other != volume);
+        let voters: Vec<_> = others
+            .iter()
+            .filter_map(|other| self.sim.disks[other].member_id)
+            .collect();
+        for other in &others {
+            let disk = self.sim.disks.get_mut(other).unwrap();
+            disk.voters = Some(voters.clone());
+            disk.wal_last_index = disk.wal_last_index.map(|index| index + 1);
         }
     }
 

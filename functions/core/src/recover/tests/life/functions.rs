@@ -4,7 +4,7 @@ use etcd_backup_contract::status::Status;
 use jiff::SignedDuration;
 
 use super::invariants::LifecycleResult;
-use super::{ClusterLifecycle, visible_findings};
+use super::{ClusterLifecycle, read_disk};
 use crate::backup::acceptance::AcceptancePlan;
 use crate::backup::{self, BackupPlan, BackupTrigger};
 use crate::model::ec2::scope::{ClusterSet, Scope};
@@ -223,7 +223,7 @@ impl ClusterLifecycle {
                 .iter()
                 .find(|inspection| inspection.snapshot == snapshot.id)
                 && let Some(tag) = inspection.tag_after_reading(
-                    &visible_findings(&sim.snapshot_contents[&snapshot.id]),
+                    &read_disk(&sim.snapshot_contents[&snapshot.id], inspection.deep),
                     sim.now,
                 )
             {

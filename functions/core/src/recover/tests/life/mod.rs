@@ -29,7 +29,9 @@ use proptest::prelude::RngExt;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use self::etcds::WriteId;
-pub(super) use self::etcds::{EtcdSimulator, blank_disk, last_write, visible_findings};
+pub(super) use self::etcds::{
+    EtcdSimulator, blank_disk, damage_leaf_page, last_write, read_disk, visible_findings,
+};
 use self::invariants::{LifecycleResult, StartablePoint};
 use super::simulation::RecoverySimulation;
 use crate::model::ec2::slot::{Slot, SlotInterval};

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Part, Remedy, Request, Step, Text};
 use etcd_backup_contract::links;
 use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
+use etcd_backup_contract::summary::single_suggested_recovery;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::ClusterLifecycle;
@@ -16,7 +17,9 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::recovery::record::GroupSize;
 use crate::recover::replacement::ReplacementRequest;
 use crate::recover::tests::operator::undo_request;
-use crate::recover::{self, AwsCall, Outcome, ProposalOutcome, Recover, RecoveryProposal};
+use crate::recover::{
+    self, AwsCall, Outcome, ProposalOutcome, Recover, RecoveryProposal, Response,
+};
 use crate::{restore, verify};
 
 /// Maximum rounds of `status`. Exceeding this or the refusal limit means that the advice loops.
@@ -40,6 +43,14 @@ fn to_request(command: &Recover) -> recover::RecoveryRequest {
         again: command.again,
         undo: command.undo,
         ..recover::RecoveryRequest::default()
+    }
+}
+
+pub(super) fn replacement_request(member: &str) -> ReplacementRequest {
+    ReplacementRequest {
+        member: Member::parse(member).unwrap(),
+        etcd_clusters: BTreeSet::new(),
+        dry_run: false,
     }
 }
 
@@ -107,6 +118,7 @@ impl ClusterLifecycle {
             next_steps[0].what.as_str()
         ));
         let mut advice = Text::from_steps(next_steps.iter().map(|step| step.what.clone()));
+        self.check_offer_is_planned(&next_steps[0].what)?;
         if !advice.parts().any(is_command) {
             advice = Text::from_steps(next_steps.iter().map(Step::full_text));
         }
@@ -117,6 +129,26 @@ impl ClusterLifecycle {
             Self::check_no_rollback_advised(std::slice::from_ref(&remedy))?;
         }
         self.follow(&remedy)
+    }
+
+    /// Checks that an offered replacement is not refused on the evidence that `status` had too,
+    /// which is all that a dry run uses.
+    fn check_offer_is_planned(&self, step: &Text) -> LifecycleResult {
+        let offer = single_suggested_recovery([step]);
+        let Some(member) = offer.and_then(|command| command.replace_member.as_ref()) else {
+            return Ok(());
+        };
+        let dry_run = ReplacementRequest {
+            dry_run: true,
+            ..replacement_request(member)
+        };
+        match self.sim.clone().plan_replacement(&dry_run) {
+            Ok(_) => Ok(()),
+            Err(response) => Err(format!(
+                "an offered replacement must be planned: {}",
+                response.refusals[0].message.as_str()
+            )),
+        }
     }
 
     pub(super) fn follow(&mut self, command: &Part) -> LifecycleResult {
@@ -187,12 +219,27 @@ impl ClusterLifecycle {
     ) -> Result<Option<Part>, String> {
         let mut with_quorum = self.etcd_clusters.to_vec();
         with_quorum.retain(|etcd| self.has_quorum(etcd));
-        let request = ReplacementRequest {
-            member: Member::parse(member).unwrap(),
-            etcd_clusters: BTreeSet::new(),
-            dry_run: false,
-        };
-        let response = self.sim.replace_member(&request);
+        let response = self.sim.replace_member(&replacement_request(member));
+        if response.outcome != Outcome::Refused
+            && !with_quorum.iter().all(|etcd| self.has_quorum(etcd))
+        {
+            return Err("a replacement must keep every quorum".to_owned());
+        }
+        self.follow_replacement_result(etcd, member, response)
+    }
+
+    pub(super) fn follow_replacement_result(
+        &mut self,
+        etcd: &str,
+        member: &str,
+        response: Response,
+    ) -> Result<Option<Part>, String> {
+        if response
+            .outage()
+            .is_some_and(|outage| self.has_quorum(&outage.etcd_cluster))
+        {
+            return Err("a replacement must not report a working etcd as down".to_owned());
+        }
         let refusals = response.refusals.into_iter().map(|refusal| refusal.message);
         let reason = Text::from_steps(refusals.chain(response.stopped));
         self.log(format!(
@@ -200,11 +247,6 @@ impl ClusterLifecycle {
             response.outcome,
             reason.as_str()
         ));
-        if response.outcome != Outcome::Refused
-            && !with_quorum.iter().all(|etcd| self.has_quorum(etcd))
-        {
-            return Err("a replacement costs a quorum".to_owned());
-        }
         if response.outcome == Outcome::Recovered {
             let volumes = response.replacement.unwrap().volumes;
             if !volumes

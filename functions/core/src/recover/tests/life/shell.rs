@@ -81,6 +81,8 @@ impl ClusterLifecycle {
                     };
                 }
             }
+            // The model has no Terraform state.
+            (Tool::Terraform, _) => {}
             _ => return Err("she cannot run that".to_owned()),
         }
         Ok(())

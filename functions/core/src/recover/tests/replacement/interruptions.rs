@@ -7,7 +7,9 @@ use crate::recover::tests::life::last_write;
 use crate::recover::{RecoveryAction, RecoveryRequest};
 
 /// Returns the state before each action of a successful replacement.
-fn checkpoints(mut sim: RecoverySimulation) -> Vec<(RecoverySimulation, SimulatedReplacement)> {
+pub(super) fn checkpoints(
+    mut sim: RecoverySimulation,
+) -> Vec<(RecoverySimulation, SimulatedReplacement)> {
     let mut replacement = plan(&mut sim);
     let mut states = Vec::new();
     loop {
@@ -43,7 +45,7 @@ fn new_plan_continues_after_any_action() {
     for (mut sim, _killed) in checkpoints(lost_in_both()) {
         match sim.plan_replacement(&request()) {
             Ok(replacement) => assert_recovers(&mut sim, replacement),
-            Err(refusal) => assert_eq!(refusal.kind, RefusalKind::NothingLost),
+            Err(response) => assert_eq!(response.outcome, Outcome::Recovered),
         }
         assert_replaced_once(&mut sim);
     }
@@ -53,7 +55,7 @@ fn new_plan_continues_after_any_action() {
 fn interleaved_runs_replace_the_member_once() {
     for (mut sim, mut first) in checkpoints(lost_in_both()) {
         // The first run's call is in flight until the blank volumes exist.
-        let delayed = first.next_action(&sim);
+        let delayed = first.next_action(&mut sim);
         let Ok(mut second) = sim.plan_replacement(&request()) else {
             assert_replaced_once(&mut sim);
             continue;
@@ -84,7 +86,7 @@ fn stale_listing_repeats_only_harmless_calls() {
         let mut stale = sim.clone();
         stale.aws.volumes.clone_from(&earlier.aws.volumes);
         stale.aws.nodes.clone_from(&earlier.aws.nodes);
-        let action = replacement.next_action(&stale);
+        let action = replacement.next_action(&mut stale);
         assert!(!matches!(action, RecoveryAction::Stop { .. }), "{action:?}");
         replacement.run.execute(&mut sim, &action);
         assert_recovers(&mut sim, replacement);

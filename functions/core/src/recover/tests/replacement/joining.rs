@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::model::raft::etcdctl;
-use crate::recover::Response;
 
 /// Runs a replacement that stops in `phase` after that many minutes.
 #[track_caller]
@@ -96,18 +95,54 @@ fn member_that_does_not_join_in_ten_minutes_gets_member_remove() {
 }
 
 #[test]
-fn member_remove_is_omitted_if_the_old_id_is_removed_unknown_or_in_use() {
-    const BACKUP: &str = "snap-main-b-02:31";
-    let changes: [fn(&mut RecoverySimulation); 3] = [
-        |sim| remove_voter(sim, OLD_VOLUME),
-        |sim| *sim.content(BACKUP) = blank_disk(),
-        |sim| sim.content(BACKUP).member_id = disk(sim, "vol-old-main-a").member_id,
-    ];
-    for change in changes {
+fn member_remove_names_the_id_that_etcd_lists_now() {
+    for is_listed in [true, false] {
         let mut sim = lost_member(THREE);
         sim.inject_fault(ZoneFault::EtcdFailsToStart, "b");
-        change(&mut sim);
+        sim.content("snap-main-b-02:31").member_id = disk(&mut sim, "vol-old-main-a").member_id;
+        if !is_listed {
+            remove_voter(&mut sim, OLD_VOLUME);
+        }
         let response = assert_times_out(&mut sim, RecoveryPhase::Rejoin, 10);
-        assert!(!response.stopped.unwrap().as_str().contains("member remove"));
+        let command = etcdctl::remove_member_id(disk(&mut sim, OLD_VOLUME).member_id.unwrap());
+        let commands: Vec<Part> = response
+            .stopped
+            .unwrap()
+            .parts()
+            .filter(|part| matches!(part, Part::Run(_)))
+            .cloned()
+            .collect();
+        assert_eq!(
+            commands,
+            Vec::from_iter(is_listed.then_some(Part::Run(command)))
+        );
     }
+}
+
+#[test]
+fn every_result_has_the_import_but_only_a_joined_one_deletes_the_old_volume() {
+    let mut sim = damaged_member();
+    etcds(&mut sim).keeps_old_ids = true;
+    let stopped = sim.replace_member(&request());
+    let mut blocked = sim.clone();
+    queue_command(&mut blocked);
+    let refused = blocked.replace_member(&request());
+    remove_voter(&mut sim, OLD_VOLUME);
+    sim.advance_minutes(2);
+    let joined = sim.replace_member(&request());
+
+    for (response, outcome) in [
+        (stopped, Outcome::Stopped),
+        (refused, Outcome::Refused),
+        (joined, Outcome::Recovered),
+    ] {
+        assert_eq!(response.outcome, outcome);
+        assert!(import_step(&response).is_some(), "{response:?}");
+        let last = &response.next_steps.last().unwrap().what;
+        assert!(last.contains(OLD_VOLUME), "{last:?}");
+        assert_eq!(last.contains("Delete"), outcome == Outcome::Recovered);
+    }
+    assert_eq!(terminated_nodes(&sim), [OLD_NODE]);
+    sim.advance_seconds(24 * 3600);
+    assert_refused(sim, RefusalKind::NothingLost);
 }

@@ -8,13 +8,19 @@ use crate::model::ec2::status_checks::VolumeFault;
 use crate::model::snapshot::SnapshotState;
 
 #[test]
-fn failed_corrupt_or_unstartable_volume_is_retired_before_it_is_replaced() {
-    let faults: [fn(&mut RecoverySimulation); 4] = [
+fn broken_volume_is_retired_before_it_is_replaced() {
+    let faults: [fn(&mut RecoverySimulation); 7] = [
+        |sim| damage_leaf_page(disk(sim, OLD_VOLUME)),
+        |sim| remove_voter(sim, OLD_VOLUME),
         |sim| sim.volume(OLD_VOLUME).state = VolumeState::Error,
         |sim| disk(sim, OLD_VOLUME).verdict = Verdict::Corrupt,
         |sim| disk(sim, OLD_VOLUME).unstartable = true,
         // The file system is destroyed, so that only the backups show that etcd was on it.
         |sim| *disk(sim, OLD_VOLUME) = blank_disk(),
+        |sim| {
+            *disk(sim, OLD_VOLUME) = blank_disk();
+            sim.back_up();
+        },
     ];
     for inject in faults {
         let mut sim = healthy_cluster(THREE);
@@ -99,8 +105,6 @@ fn untagged_volume_is_not_lost() {
 fn new_member_is_not_lost_even_without_its_etcd_tag() {
     let mut sim = lost_member(THREE);
     assert_replaced(&mut sim);
-    assert_refused(sim.clone(), RefusalKind::NothingLost);
-
     sim.volume(NEW_VOLUME).tags.remove("k8s.io/etcd/main");
     assert_refused(sim, RefusalKind::NothingLost);
 }
@@ -166,4 +170,23 @@ fn blank_or_joining_volume_is_never_retired() {
         let replacement = plan(&mut sim);
         assert_stops_without_changes(&mut sim, replacement);
     }
+}
+
+#[test]
+fn member_that_another_etcd_does_not_list_is_not_lost() {
+    let mut sim = healthy_cluster(THREE);
+    remove_voter(&mut sim, OLD_VOLUME);
+    disk(&mut sim, OLD_VOLUME).cluster_id = Some(EtcdId(99));
+    assert_refused(sim, RefusalKind::NothingLost);
+}
+
+#[test]
+fn unstartable_member_of_idle_etcd_cluster_is_lost() {
+    let mut sim = healthy_cluster(THREE);
+    for member in THREE {
+        hang(&mut sim, &format!("vol-old-events-{member}"));
+    }
+    disk(&mut sim, "vol-old-events-b").unstartable = true;
+    let volumes = plan(&mut sim).shown.replacement.unwrap().volumes;
+    assert_eq!(volumes[0].old_volume.as_deref(), Some("vol-old-events-b"));
 }

@@ -1,26 +1,30 @@
 //! Tests of `replace_member`. The lost member is always b, and its first node is `i-b1`.
 
+mod client_tokens;
 mod events;
 mod interruptions;
 mod joining;
 mod members;
 mod nodes;
 mod refusals;
+mod second_failure;
+mod warnings;
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Part, Tool};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::findings::{EtcdId, Findings, Layout};
 use etcd_backup_contract::point::Verdict;
 
-use super::life::{EtcdSimulator, blank_disk};
+use super::life::{EtcdSimulator, blank_disk, damage_leaf_page};
 use super::simulation::replacement::SimulatedReplacement;
 use super::simulation::{RecoverySimulation, ZoneFault, zone};
 use crate::model::ec2::ids::{InstanceId, Member, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
 use crate::recover::replacement::ReplacementRequest;
-use crate::recover::{InstanceState, Outcome, RecoveryPhase};
+use crate::recover::{InstanceState, Outcome, RecoveryPhase, Response};
 
 const THREE: &[&str] = &["a", "b", "c"];
 const FIVE: &[&str] = &["a", "b", "c", "d", "e"];
@@ -129,6 +133,19 @@ fn terminated_nodes(sim: &RecoverySimulation) -> Vec<&str> {
 fn has_temp_snapshots(sim: &RecoverySimulation) -> bool {
     let mut snapshots = sim.aws.snapshots.iter();
     snapshots.any(|snapshot| snapshot.tags.contains_key(tags::TEMP_SNAPSHOT))
+}
+
+fn delete_volume(sim: &mut RecoverySimulation, id: &str) {
+    sim.aws.volumes.retain(|volume| volume.id.as_str() != id);
+}
+
+/// Returns the position of the step that imports the new volume into Terraform's state.
+fn import_step(response: &Response) -> Option<usize> {
+    let is_import = |part: &Part| matches!(part, Part::Run(command) if command.tool == Tool::Terraform && command.arguments.contains(&NEW_VOLUME.to_owned()));
+    response
+        .next_steps
+        .iter()
+        .position(|step| step.what.parts().any(is_import))
 }
 
 #[track_caller]

@@ -17,6 +17,10 @@ impl RecoverySimulation {
                     .unwrap();
                 anchor.tags.extend(tags.clone());
             }
+            AwsCall::CreateVolume(new) if self.is_rejected(&new.client_token) => self
+                .aws
+                .sent_tokens
+                .record(&new.client_token, None, self.now),
             AwsCall::CreateVolume(new) => self.create_volume(new),
             AwsCall::CreateBlankVolume(new) => self.create_volume_without_snapshot(new),
             AwsCall::Retag(TagChange {
@@ -46,20 +50,14 @@ impl RecoverySimulation {
     /// prefix.
     fn create_volume(&mut self, new: &NewVolume) {
         let member_ref = new.tags[tags::LINEAGE].replace('/', "-");
-        let has_token =
-            |volume: &&Volume| volume.tags.get(tags::RESTORE) == new.tags.get(tags::RESTORE);
-        let member_volumes: Vec<&Volume> = self
-            .aws
-            .volumes
-            .iter()
-            .filter(|volume| volume.id.as_str().ends_with(&member_ref))
-            .collect();
-        if let Some(existing) = member_volumes.iter().copied().find(has_token) {
-            assert_eq!(
-                (existing.size_gib, existing.iops),
-                (new.settings.size_gib, new.settings.iops),
-                "EC2 refuses a client token that comes again with other settings"
-            );
+        if let Some(existing) = self.token_volumes.get(&new.client_token) {
+            if let Some(volume) = self.aws.volume(&existing.id) {
+                assert_eq!(
+                    (volume.size_gib, volume.iops),
+                    (new.settings.size_gib, new.settings.iops),
+                    "a repeated client token must have the same settings"
+                );
+            }
             self.aws
                 .created
                 .insert(new.snapshot.clone(), existing.id.clone());
@@ -86,16 +84,24 @@ impl RecoverySimulation {
         self.aws
             .created
             .insert(new.snapshot.clone(), volume.id.clone());
-        self.aws.volumes.push(volume);
+        self.add_volume(&new.client_token, volume);
     }
 
     /// Creates a volume with an ID like `vol-empty1-main-b`, unless the client token has been used.
     fn create_volume_without_snapshot(&mut self, new: &NewVolume<Blank>) {
-        let requests = &mut self.blank_volume_requests;
-        if let Some(earlier) = requests.insert(new.client_token.clone(), new.clone()) {
-            assert_eq!(earlier, *new, "EC2 rejects a reused client token");
-            return;
+        let token = &new.client_token;
+        let earlier = self.blank_volume_requests.get(token);
+        let is_rejected = self.is_rejected(token) || earlier.is_some_and(|earlier| earlier != new);
+        if earlier.is_none() {
+            self.add_blank_volume(new);
         }
+        let response = (!is_rejected).then(|| self.token_volumes[token].clone());
+        self.aws.sent_tokens.record(token, response, self.now);
+    }
+
+    fn add_blank_volume(&mut self, new: &NewVolume<Blank>) {
+        let requests = &mut self.blank_volume_requests;
+        requests.insert(new.client_token.clone(), new.clone());
         let (etcd, _) = tags::etcd_tags(&new.tags).next().unwrap();
         let member = zone_member(&new.zone);
         let id = format!("vol-empty{}-{etcd}-{member}", requests.len());
@@ -112,7 +118,23 @@ impl RecoverySimulation {
             ..Volume::for_member(member).with_id(&id)
         };
         self.disks.insert(volume.id.clone(), blank_disk());
-        self.aws.volumes.push(volume);
+        self.add_volume(&new.client_token, volume);
+    }
+
+    fn add_volume(&mut self, token: &str, volume: Volume) {
+        let returned = ReturnedVolume {
+            id: volume.id.clone(),
+            created: volume.created,
+        };
+        self.token_volumes.insert(token.to_owned(), returned);
+        if !self.has_unusable_key {
+            self.aws.volumes.push(volume);
+        }
+    }
+
+    fn is_rejected(&self, token: &str) -> bool {
+        let is_deleted = |volume: &ReturnedVolume| self.aws.volume(&volume.id).is_none();
+        self.rejects_spent_tokens && self.token_volumes.get(token).is_some_and(is_deleted)
     }
 
     fn take_snapshot(&mut self, new: &CreateSnapshotParams) {

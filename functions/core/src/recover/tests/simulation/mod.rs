@@ -17,7 +17,7 @@ use super::super::{
     InstanceState, LaunchCapability, ObservedCluster, RequiredRead, ScalingGroup,
     StoreControlFiles,
 };
-use super::life::{EtcdSimulator, blank_disk, visible_findings};
+use super::life::{EtcdSimulator, blank_disk, read_disk};
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -31,9 +31,9 @@ use crate::model::raft::quorum;
 use crate::model::recovery::record::{GroupSize, RecoveryRecord};
 use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::retirement::TagChange;
-use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::model::snapshot::{CorruptVolumes, Snapshot, SnapshotState};
 use crate::model::store::contents::{StoreContents, StoreControlState, UnreadableStore};
-use crate::model::volume_plan::new_volume::{Blank, NewVolume};
+use crate::model::volume_plan::new_volume::{Blank, NewVolume, ReturnedVolume};
 use crate::recover::StoreSpec;
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
@@ -96,6 +96,13 @@ pub(super) struct RecoverySimulation {
     pub etcds: Option<EtcdSimulator>,
     /// The request that created each blank volume, by client token.
     pub blank_volume_requests: BTreeMap<String, NewVolume<Blank>>,
+    /// The volume that each client token has created.
+    token_volumes: BTreeMap<String, ReturnedVolume>,
+    /// Whether EC2 rejects a deleted volume's client token (aws-ebs-csi-driver#1951), instead of
+    /// returning that volume.
+    pub rejects_spent_tokens: bool,
+    /// Whether EC2 deletes each new volume at once, because it cannot use the KMS key.
+    pub has_unusable_key: bool,
     /// When each node that is shutting down will be terminated.
     termination_times: BTreeMap<InstanceId, Timestamp>,
     /// When the lifecycle hook expires for each node that is leaving its group.
@@ -153,6 +160,9 @@ impl RecoverySimulation {
             members: members.to_vec(),
             etcds: None,
             blank_volume_requests: BTreeMap::new(),
+            token_volumes: BTreeMap::new(),
+            rejects_spent_tokens: false,
+            has_unusable_key: false,
             termination_times: BTreeMap::new(),
             hook_deadlines: BTreeMap::new(),
             running: BTreeSet::new(),
@@ -449,21 +459,30 @@ impl RecoverySimulation {
     // Snapshot reads requested by a recovery.
 
     pub(super) fn read(&mut self, snapshots: &[SnapshotId]) {
+        let corrupt = CorruptVolumes::find(&self.aws.snapshots);
         for id in snapshots {
+            let is_deep = self
+                .aws
+                .snapshot(id)
+                .is_some_and(|snapshot| corrupt.needs_deep_read(snapshot));
             self.aws
                 .findings
-                .insert(id.clone(), visible_findings(&self.snapshot_contents[id]));
+                .insert(id.clone(), read_disk(&self.snapshot_contents[id], is_deep));
         }
+    }
+
+    pub(super) fn read_deeply(&mut self, id: &SnapshotId) {
+        self.aws
+            .findings
+            .insert(id.clone(), read_disk(&self.snapshot_contents[id], true));
+        self.aws.last_writes.insert(id.clone(), self.last_write);
     }
 
     pub(super) fn read_for_proposal(&mut self, reads: Vec<RequiredRead>) {
         for read in reads {
             match read {
                 RequiredRead::Snapshot(snapshot) => self.read(&[snapshot]),
-                RequiredRead::Survivor(snapshot) => {
-                    self.read(std::slice::from_ref(&snapshot));
-                    self.aws.last_writes.insert(snapshot, self.last_write);
-                }
+                RequiredRead::Survivor(snapshot) => self.read_deeply(&snapshot),
                 RequiredRead::Ancestry(comparison) => {
                     let known = self.ancestries.get(comparison.earlier.as_str());
                     let ancestry = match &self.etcds {

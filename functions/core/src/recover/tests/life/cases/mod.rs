@@ -14,6 +14,7 @@ mod points;
 mod readiness;
 mod replacement;
 mod same_second;
+mod second_failure;
 mod shared_nodes;
 mod summaries;
 

@@ -8,18 +8,17 @@ use etcd_backup_contract::summary::single_suggested_recovery;
 
 use super::shared_nodes::stops_and_saves;
 use super::*;
-use crate::model::ec2::ids::Member;
 use crate::model::fixtures::etcd_cluster;
 use crate::model::raft::etcdctl;
 use crate::model::restore_tags::retirement::retire_for_blank;
 use crate::model::store::contents::{StoreAddress, StoreControlState};
 use crate::recover::AwsCall;
-use crate::recover::replacement::ReplacementRequest;
+use crate::recover::tests::life::remediation::replacement_request;
 use crate::recover::tests::operator::rollback_request;
 use crate::recover::tests::simulation::CLUSTER;
 use crate::status::add_store_risks;
 
-fn offered_member(advice: &Text) -> Option<&str> {
+pub(super) fn offered_member(advice: &Text) -> Option<&str> {
     single_suggested_recovery([advice])?
         .replace_member
         .as_deref()
@@ -41,7 +40,7 @@ fn runs_kops(advice: &Text) -> bool {
 }
 
 impl ClusterLifecycle {
-    fn main_disk(&mut self, member: &str) -> &mut Findings {
+    pub(super) fn main_disk(&mut self, member: &str) -> &mut Findings {
         let volume = self.member_volume("main", member).unwrap();
         self.sim.disks.get_mut(&volume).unwrap()
     }
@@ -139,7 +138,7 @@ fn new_member_is_replaced_only_if_files_stay_empty() {
         let advice = lifecycle.status_advice();
         assert_eq!(runs_kops(&advice), is_replaced);
         assert_eq!(offered_member(&advice).is_some(), is_replaced);
-        lifecycle.settle();
+        lifecycle.sim.advance_minutes(30);
     }
 }
 
@@ -215,11 +214,7 @@ fn lost_member_does_not_hide_unsafe_store() {
 fn manual_restore_is_allowed_after_any_replacement_step() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
-    let request = ReplacementRequest {
-        member: Member::parse("b").unwrap(),
-        etcd_clusters: [].into(),
-        dry_run: false,
-    };
+    let request = replacement_request("b");
     let mut replacement = lifecycle.sim.plan_replacement(&request).unwrap();
     loop {
         let rollback = crate::restore::Event {
