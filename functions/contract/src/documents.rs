@@ -24,7 +24,7 @@ fn input_schema<T: JsonSchema>() -> Schema {
         .for_deserialize()
         .into_generator()
         .into_root_schema_for::<T>();
-    let properties = schema.get_mut("properties").expect("an event has fields");
+    let properties = schema.get_mut("properties").expect("the event schema should have properties");
     if let Some(mut snapshot) = properties.get("snapshot").cloned() {
         snapshot["description"] = "Another name for `snapshot`.".into();
         for alias in SNAPSHOT_ALIASES {
@@ -50,7 +50,7 @@ fn response_schema<T: JsonSchema>() -> Schema {
         .ensure_object()
         .entry("properties")
         .or_insert(Value::Null);
-    for (name, property) in summary["properties"].as_object().expect("fields") {
+    for (name, property) in summary["properties"].as_object().expect("the summary schema should have properties") {
         // Do not overwrite existing fields: `recover` defines its own `then`.
         if properties.get(name).is_none() {
             properties[name] = property.clone();
@@ -68,7 +68,7 @@ fn assert_up_to_date(name: &str, generate: impl FnOnce(&str) -> String) {
     let current = std::fs::read_to_string(&path).unwrap_or_default();
     let text = generate(&current);
     if std::env::var_os("WRITE").is_some() {
-        std::fs::write(&path, &text).expect("a writable folder");
+        std::fs::write(&path, &text).expect("docs/reference should be writable");
     } else {
         assert!(
             current == text,
@@ -135,7 +135,7 @@ fn replace_table_rows<const N: usize>(
 ) -> String {
     let (before, table) = page
         .split_once(header)
-        .unwrap_or_else(|| panic!("no table begins with {header}"));
+        .unwrap_or_else(|| panic!("expected a table that begins with {header}"));
     let after: String = table
         .split_inclusive('\n')
         .skip_while(|line| line.starts_with('|'))

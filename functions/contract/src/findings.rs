@@ -13,7 +13,7 @@ use crate::point::Verdict;
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a finding of its own"
+    reason = "each bool is an independent finding"
 )]
 pub struct Findings {
     /// The verdict.

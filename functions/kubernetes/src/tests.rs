@@ -22,7 +22,7 @@ use super::*;
 use crate::testing::{CBOR_VALUE, db, put};
 
 fn build_index(file: &[u8], wanted: &ObjectFilter) -> ObjectIndex {
-    ObjectIndex::from_database(Box::new(InMemoryFile(file.to_vec())), wanted).expect("sound")
+    ObjectIndex::from_database(Box::new(InMemoryFile(file.to_vec())), wanted).expect("the database should be valid")
 }
 
 /// Returns the selected objects and the warning messages.
@@ -35,7 +35,7 @@ fn get_objects(file: &[u8], wanted: &ObjectFilter, form: GetOptions) -> (Vec<Val
     (
         items,
         warnings
-            .expect("sound")
+            .expect("the database should be valid")
             .into_iter()
             .map(|warning| warning.message.to_string())
             .collect(),
@@ -54,14 +54,14 @@ fn get_from_values(values: &[&[u8]]) -> (Vec<Value>, String) {
 }
 
 fn diff_databases(old: &[u8], new: &[u8], wanted: &ObjectFilter) -> Differences {
-    let contents = |file| build_index(file, wanted).into_digests().expect("sound");
+    let contents = |file| build_index(file, wanted).into_digests().expect("the database should be valid");
     diff(
         contents(old),
         contents(new),
         crate::DiffDetail::Names,
         Vec::new(),
     )
-    .expect("sound")
+    .expect("the database should be valid")
 }
 
 fn describe_objects(objects: &[Named]) -> Vec<String> {
@@ -125,7 +125,7 @@ fn undecodable_values_are_reported() {
         "ConfigMap",
         &[bytes(1, &bytes(1, b"x")), number(99, 1)].concat(),
     );
-    let StoredObject { object, unknown } = StoredObject::decode(&newer).expect("it can be read");
+    let StoredObject { object, unknown } = StoredObject::decode(&newer).expect("an object with an unknown field should decode");
     assert_eq!(
         (
             object["metadata"]["name"].as_str(),

@@ -35,7 +35,7 @@ pub enum OperationErrorKind {
 /// The work that an operation completed before it failed.
 #[derive(Debug, Clone, Serialize)]
 #[serde(untagged)]
-#[expect(clippy::large_enum_variant, reason = "an error has it in a box")]
+#[expect(clippy::large_enum_variant, reason = "OperationError boxes this enum")]
 pub enum PartialResult {
     /// The partial result of a backup.
     Backup(backup::BackupResult),

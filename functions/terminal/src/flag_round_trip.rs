@@ -35,14 +35,14 @@ pub(super) fn dropped_flags(
 ) -> Vec<String> {
     let mut definition = CliArgs::command();
     for name in command.split(' ') {
-        definition = definition.find_subcommand(name).expect("a command").clone();
+        definition = definition.find_subcommand(name).expect("the subcommand should exist").clone();
     }
     let mut dropped = Vec::new();
     // Skip the flags under a help heading. They control where and how a command runs, and
     // `Suggester` adds them.
     let is_command_flag = |flag: &&Arg| flag.get_help_heading().is_none();
     for flag in definition.get_arguments().filter(is_command_flag) {
-        let name = flag.get_long().expect("a long name");
+        let name = flag.get_long().expect("the flag should have a long name");
         let CliArgs {
             command: parsed,
             options,

@@ -203,12 +203,12 @@ mod tests {
             little,
             big,
         ] {
-            let decoded = decode_text(&bytes).expect("a text");
+            let decoded = decode_text(&bytes).expect("the bytes should decode as text");
             assert_eq!(decoded.trim_start_matches('\u{feff}'), saved);
         }
         assert!(
             decode_text(b"{\"cluster\": \"b\xfccher\"}").is_err(),
-            "Latin-1 could be anything"
+            "Latin-1 should be rejected because the encoding is ambiguous"
         );
     }
 
@@ -241,7 +241,7 @@ mod tests {
     #[test]
     fn extracts_event_from_each_response_form() {
         let extract = |text: &str| {
-            let saved = serde_json::from_str(text).expect("an object");
+            let saved = serde_json::from_str(text).expect("the input should be a JSON object");
             extract_event(saved, &["apply", "then"], Mode::Apply)
                 .map(|event| Value::from(event).to_string())
         };

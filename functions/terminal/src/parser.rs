@@ -90,7 +90,7 @@ mod tests {
                         let flag = flag_name(field.name.as_str());
                         assert!(
                             CliArgs::DEFINITION.command_has_flag(command, &flag),
-                            "{command} lacks {flag}"
+                            "{command} should have the flag {flag}"
                         );
                     }
                 }

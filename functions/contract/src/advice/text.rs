@@ -591,7 +591,7 @@ pub(crate) mod as_error {
         advice: Vec<Piece>,
     }
 
-    #[expect(clippy::ref_option, reason = "serde calls it so")]
+    #[expect(clippy::ref_option, reason = "serde passes the field by reference")]
     pub(crate) fn serialize<S: Serializer>(
         text: &Option<Text>,
         serializer: S,

@@ -90,7 +90,7 @@ fn skipped_objects_are_not_read_again() {
         ObjectIndex::from_database(Box::new(file), &ObjectFilter::default()).ok()
     });
     let warnings = index
-        .expect("sound")
+        .expect("the database should be valid")
         .get(GetOptions::default(), |_| Ok::<_, DataError>(()));
-    assert_eq!(warnings.expect("nothing is read").len(), 2);
+    assert_eq!(warnings.expect("get should succeed without reading any values").len(), 2);
 }

@@ -192,7 +192,7 @@ mod tests {
                 assert_eq!(error.error_type, "BackupIncomplete");
                 assert!(
                     error.error_message.len() <= MAX_ERROR_BYTES,
-                    "{} bytes",
+                    "the output should fit the size limit, got {} bytes",
                     error.error_message.len()
                 );
                 let (text, json) = error.error_message.split_once('\n').unwrap();

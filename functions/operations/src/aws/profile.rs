@@ -83,7 +83,7 @@ impl Profile {
 
     #[allow(
         clippy::default_trait_access,
-        reason = "these are the real files and variables, and the SDK hides their types"
+        reason = "the defaults use the real file system and environment; the SDK hides their types"
     )]
     async fn load(&self) -> Option<ProfileSet> {
         let files = Default::default();

@@ -136,7 +136,7 @@ mod tests {
             );
             assert!(
                 json_len(&detail) <= max_bytes,
-                "{} bytes",
+                "the output should fit the size limit, got {} bytes",
                 json_len(&detail)
             );
             detail["failure"].clone()

@@ -103,7 +103,7 @@ pub(crate) async fn write_verdicts(
     assert_eq!(
         inspections.len(),
         outcomes.len(),
-        "every examination has an outcome"
+        "every inspection should have an outcome"
     );
     let writes = inspections
         .iter_mut()

@@ -26,7 +26,7 @@ backs that cluster up, verifies the snapshot, restores it, and deletes it all.
 Examples:
   etcd-backup try
   etcd-backup try --clean-up")]
-#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are CLI flags")]
 pub(crate) struct TryCommand {
     /// Does not ask for confirmation
     #[arg(long)]

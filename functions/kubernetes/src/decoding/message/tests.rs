@@ -21,7 +21,7 @@ impl MessageGenerator {
 
     fn message(&mut self, name: &str, depth: usize) -> (Vec<u8>, Map<String, Value>) {
         let (mut wire, mut json) = (Vec::new(), Map::new());
-        for field in names::message_schema(name).expect("a message") {
+        for field in names::message_schema(name).expect("the message should have a schema") {
             if self.random_below(3) == 0 && (depth < 4 || !matches!(field.kind, Type::Message(_))) {
                 self.field(field, depth, &mut wire, &mut json);
             }
@@ -44,7 +44,7 @@ impl MessageGenerator {
         };
         match field.cardinality {
             Cardinality::Single if field.name == "^" => {
-                json.extend(expected.as_object().expect("a message").clone());
+                json.extend(expected.as_object().expect("an inlined message should be an object").clone());
             }
             Cardinality::Single
                 if field.omits_zero && [json!(0), json!(""), json!(false)].contains(&expected) => {}
@@ -129,7 +129,7 @@ proptest! {
         let name = index.get(&kinds);
         let (wire, json) = MessageGenerator(seed | 1).message(name, 0);
         let mut decoder = MessageDecoder::default();
-        let decoded = decoder.decode_message(&wire, name, names::message_schema(name).expect("a message"));
+        let decoded = decoder.decode_message(&wire, name, names::message_schema(name).expect("the message should have a schema"));
         prop_assert_eq!(decoded, Ok(json));
         prop_assert!(decoder.unknown.is_empty());
     }

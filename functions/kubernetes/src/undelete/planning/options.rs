@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 /// The user's flags and the current time, as needed for planning.
 #[derive(Debug, Clone, Copy)]
-#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are CLI flags")]
 pub struct PlannerOptions {
     /// Whether objects that have changed are replaced.
     pub overwrite: bool,

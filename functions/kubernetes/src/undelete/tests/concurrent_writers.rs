@@ -197,31 +197,31 @@ fn assert_command_reverts_entry(
             .iter()
             .any(|failed| failed.object.name == name);
         if value != before[&field] {
-            assert!(!has_failed, "{field:?} of a failed object is written");
+            assert!(!has_failed, "{field:?} should be unchanged because its object failed");
             assert!(
                 !since_incident.is_empty(),
-                "the log has not listed {field:?}"
+                "{field:?} was written, so the log should list a change to it"
             );
             assert!(
                 shown[name].iter().any(|shown| shown == path),
-                "the plan has not shown {field:?}"
+                "{field:?} was written, so the plan should show it"
             );
             let is_from_incident = since_incident.last().is_some_and(is_listed);
             assert!(
                 is_from_incident || before[&field].is_null(),
-                "a later value of {field:?} is lost"
+                "a value of {field:?} set after the incident should be kept"
             );
         }
         if !since_incident.iter().all(is_listed) {
             contested.insert(name);
         } else if let Some(first) = since_incident.first() {
-            assert!(has_failed || value == first.before, "{field:?} is not back");
+            assert!(has_failed || value == first.before, "{field:?} should be reverted");
         }
     }
     for failed in &report.failed {
         assert!(
             contested.contains(failed.object.name.as_str()),
-            "{failed:?} for no reason"
+            "only objects with conflicting changes should fail: {failed:?}"
         );
     }
 
@@ -233,7 +233,7 @@ fn assert_command_reverts_entry(
     {
         scenario.sim.cluster.writes.clear();
         scenario.sim.revert_range(range, &wanted);
-        assert_eq!(scenario.sim.cluster.writes, [""; 0], "the second run");
+        assert_eq!(scenario.sim.cluster.writes, [""; 0], "a second run should write nothing");
     }
 }
 

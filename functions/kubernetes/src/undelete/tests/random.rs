@@ -250,7 +250,7 @@ impl ActivityScenario {
         assert_eq!(
             self.values(),
             expected,
-            "{range:?} of {:#?}: {report:#?}",
+            "reverting {range:?} should restore the values; writes: {:#?}, report: {report:#?}",
             self.write_log
         );
         let writes = &mut self.sim.cluster.writes;
@@ -261,7 +261,7 @@ impl ActivityScenario {
 
         writes.clear();
         self.revert(range);
-        assert_eq!(self.sim.cluster.writes, [""; 0], "the second run");
+        assert_eq!(self.sim.cluster.writes, [""; 0], "a second run should write nothing");
     }
 }
 

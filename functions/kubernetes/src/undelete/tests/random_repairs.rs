@@ -184,7 +184,7 @@ fn assert_baseline_invariant(
         let is_reverted = baseline.get(&field) == Some(&value);
         assert!(
             is_reverted || current.get(&field) == Some(&value),
-            "{field:?} is {value}"
+            "{field:?} should have its baseline or current value, got {value}"
         );
         if !is_reverted && !has_end && changed_by.is_none() {
             let has_failed = report
@@ -197,7 +197,7 @@ fn assert_baseline_invariant(
                 .any(|warning| warning.contains(name) && warning.contains(path));
             assert!(
                 has_failed || is_reported,
-                "{field:?} differs silently: {report:?}"
+                "the report should mention that {field:?} was not reverted: {report:?}"
             );
         }
     }

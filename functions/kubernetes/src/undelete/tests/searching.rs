@@ -129,7 +129,7 @@ fn overwrite_reports_later_changes_to_other_objects() {
     sim.edit("scaled", "replicas", "7", "kube-controller-manager");
 
     let UndeleteTarget::Incident(found) = sim.search(&select_test_namespace()) else {
-        panic!("no accident");
+        panic!("expected the search to find an incident");
     };
     let names: Vec<&str> = found
         .changed_later

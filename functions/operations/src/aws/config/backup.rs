@@ -221,7 +221,7 @@ mod tests {
             assert_eq!(
                 format!("; {error}").matches(&format!("; {name}: ")).count(),
                 1,
-                "{name} in {error}"
+                "{name} should appear exactly once in: {error}"
             );
         }
     }

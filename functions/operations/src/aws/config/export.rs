@@ -106,7 +106,7 @@ mod tests {
 
     #[test]
     fn only_store_is_required() {
-        let config = read_config("STORE", STORE).expect("a configuration");
+        let config = read_config("STORE", STORE).expect("STORE alone should be sufficient");
         assert_eq!(
             (config.settings.exports, config.region, config.kms_key),
             (ExportPolicy::Off, None, None)
@@ -122,7 +122,7 @@ mod tests {
         assert_eq!(
             read_config("STORE_REGION", "").map(|config| config.region),
             Ok(None),
-            "a parameter that is not given"
+            "an empty STORE_REGION should count as unset"
         );
     }
 

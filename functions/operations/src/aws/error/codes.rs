@@ -646,7 +646,7 @@ mod tests {
             .flatten()
         {
             let (kind, remedy) = classify(call, Some(code), *status);
-            assert_eq!(kind, *expected, "{code} of {call}");
+            assert_eq!(kind, *expected, "{call} error {code}");
             let must_act = matches!(
                 kind,
                 AwsErrorKind::Denied
@@ -654,8 +654,8 @@ mod tests {
                     | AwsErrorKind::InvalidRequest
                     | AwsErrorKind::TokenRejected
             );
-            assert_eq!(remedy.is_some(), must_act, "{code} of {call}");
-            assert!(!(must_act && kind.is_transient()), "{code} of {call}");
+            assert_eq!(remedy.is_some(), must_act, "{call} error {code}");
+            assert!(!(must_act && kind.is_transient()), "{call} error {code}");
         }
     }
 

@@ -210,7 +210,7 @@ mod tests {
         let lent = [pending.lend_reservation(), pending.lend_reservation()];
         assert!(pending.try_reserve(3));
         drop(lent);
-        assert!(!pending.try_reserve(1), "they are about to try again");
+        assert!(!pending.try_reserve(1), "reservations should be reclaimed for the retries");
     }
 
     #[test]
@@ -218,7 +218,7 @@ mod tests {
         let pending = PendingLimiter::new(
             ["snap-1", "snap-2"]
                 .iter()
-                .map(|id| SnapshotId::parse(id).expect("an id"))
+                .map(|id| SnapshotId::parse(id).expect("the snapshot ID should be valid"))
                 .collect(),
         );
         assert!(pending.try_reserve(3) && pending.is_reservation_valid(3));

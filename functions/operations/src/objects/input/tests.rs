@@ -29,7 +29,7 @@ fn used_pages() -> &'static [u8] {
     let etcd_backup_etcd::file_format::FileFormat::Database(bytes) =
         etcd_backup_etcd::file_format::FileFormat::detect(&DB)
     else {
-        panic!("a database")
+        panic!("expected the fixture to be detected as a database")
     };
     &DB[..usize::try_from(bytes).unwrap()]
 }
@@ -238,7 +238,7 @@ impl Read for RepeatingReader<'_> {
             self.0.set_position(0);
         }
         let read = self.0.read(buf)?;
-        self.1 = self.1.checked_sub(read as u64).expect("too much was read");
+        self.1 = self.1.checked_sub(read as u64).expect("reads should stay within the byte limit");
         Ok(read)
     }
 }

@@ -145,7 +145,7 @@ impl RecoverService {
         let lister = RestoreService::new(self.config.restore.clone(), &self.sdk);
         match lister.respond(event, run).await? {
             restore::Response::List(list) => Ok(list),
-            restore::Response::Restore(_) => unreachable!("the mode is `list`"),
+            restore::Response::Restore(_) => unreachable!("`list` mode should return a list"),
         }
     }
 }

@@ -439,11 +439,11 @@ mod tests {
         for mode in etcd_backup_contract::objects::Mode::ALL {
             let mut dropped = dropped_flags(&format!("objects {mode}"), |command, session| {
                 let Commands::Objects(flags) = command else {
-                    panic!("another command")
+                    panic!("expected the `objects` command")
                 };
                 let args = flags.into_args();
                 let mut event = args.event.clone();
-                super::parse_times(&mut event, &args, session).expect("times");
+                super::parse_times(&mut event, &args, session).expect("the time flags should parse");
                 args.command_line(&event)
             });
             dropped.retain(|flag| !["at", "to-at", "fresh", "exit-code"].contains(&flag.as_str()));

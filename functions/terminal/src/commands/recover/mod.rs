@@ -52,7 +52,7 @@ Examples:
   etcd-backup recover --replace-member b    # One member is lost
   etcd-backup recover --replace --at 19:00  # Roll etcd back
   etcd-backup recover --undo                # The recovery was a mistake")]
-#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are CLI flags")]
 pub(crate) struct RecoverCommand {
     /// The kops cluster [default: `$KOPS_CLUSTER_NAME`, or the only cluster]
     #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
@@ -323,7 +323,7 @@ mod tests {
     fn suggested_command_keeps_all_recovery_flags() {
         let dropped = dropped_flags("recover", |command, _| {
             let Commands::Recover(flags) = command else {
-                panic!("another command")
+                panic!("expected the `recover` command")
             };
             flags.command_line()
         });

@@ -25,7 +25,7 @@ const MAX_CHANGE_BURSTS: usize = 5;
 /// The output section that explains the selected point in time.
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each decides about one paragraph"
+    reason = "each bool independently controls one paragraph"
 )]
 pub(super) struct SelectionExplanation {
     reason: PointInTimeReason,

@@ -34,7 +34,7 @@ Examples:
   etcd-backup undelete -n payments --since 14:00 --overwrite --fresh
   etcd-backup undelete -l app=shop --as-of 14:39:50
   etcd-backup undelete --helm-release shop --db snapshot.db")]
-#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are CLI flags")]
 pub(crate) struct UndeleteCommand {
     #[command(flatten)]
     pub(super) filter: ObjectFilterFlags,
@@ -211,10 +211,10 @@ mod tests {
     fn suggested_command_keeps_all_selection_flags() {
         let dropped = dropped_flags("undelete", |command, session| {
             let Commands::Undelete(flags) = command else {
-                panic!("another command")
+                panic!("expected the `undelete` command")
             };
-            let period = flags.period.bounds(session).expect("a period");
-            flags.command_line(&flags.event(session).expect("an event"), period)
+            let period = flags.period.bounds(session).expect("the time range should be valid");
+            flags.command_line(&flags.event(session).expect("the flags should form a valid event"), period)
         });
         assert_eq!(dropped, ["at", "fresh", "dry-run", "yes"]);
     }
