@@ -8,3 +8,4 @@ mod redact;
 mod status;
 mod steps;
 pub(super) mod write_queue;
+mod write_step;

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::managers::{ResolvedOwner, merge_owner_references};
 use super::redact::redact_secrets;
-use super::steps::WriteStep;
+use super::write_step::WriteStep;
 use super::{body, status};
 use crate::decoding::metadata::{OVERWRITE_MANAGER, ObjectMetadata, UnfinishedWrite};
 use crate::json::{items, set};

@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::helm::{ReleaseState, ReleaseTracker, rollback_command};
 use super::lookup::{ClusterLookup, PlanningError};
+use super::object_pair::{ObjectPair, OverwriteDecision};
 use super::options::PlannerOptions;
-use super::overwrite::{ObjectPair, OverwriteDecision};
 use super::warnings::creation_warning;
 use super::{skip, storage, time_range};
 use crate::decoding::metadata::{HelmRelease, UnfinishedWrite};

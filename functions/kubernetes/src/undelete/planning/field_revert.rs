@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::autoscaling::has_lost_autoscaler;
 use super::baseline;
 use super::lookup::{ClusterLookup, PlanningError};
-use super::overwrite::{ObjectPair, OverwriteDecision, PlannedOverwrite, UnrevertedFields};
+use super::object_pair::{ObjectPair, OverwriteDecision, PlannedOverwrite, UnrevertedFields};
 use crate::decoding::stored::ObjectDecodeError;
 use crate::index::ChangeLocations;
 use crate::json::{copy_fields, differences};

@@ -8,6 +8,7 @@ mod decide;
 mod field_revert;
 mod helm;
 mod lookup;
+mod object_pair;
 pub(super) mod options;
 mod overwrite;
 pub(super) mod planner;

@@ -4,55 +4,22 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::printable;
-use serde_json::Value;
 
 use super::lookup::{ClusterLookup, PlanningError};
+use super::object_pair::{ObjectPair, OverwriteDecision, PlannedOverwrite, UnrevertedFields};
 use super::{after_snapshot, field_revert, time_range};
 use crate::json::{MergeInputs, items, merge};
-use crate::kinds::identity::ObjectKind;
 use crate::kinds::references::references;
 use crate::kinds::table::KindRule;
 use crate::manifest::edit::{ChangeEffect, changed_fields, has_non_pause_change, manager_id};
-use crate::undelete::catalog::{ObjectCatalog, ObjectId};
+use crate::undelete::catalog::ObjectCatalog;
 use crate::undelete::outcome::{UndeleteOutcome, WriteBlocker};
 use crate::undelete::replacement::{
-    PlannedReplacement, RevertScope, ServedObject, changed_field_names, has_owner,
+    PlannedReplacement, RevertScope, changed_field_names, has_owner,
 };
 use crate::undelete::write::{DependentScope, PlannedWrite};
 
-/// A snapshot object and the live object with the same name.
-pub(super) struct ObjectPair {
-    pub(super) id: ObjectId,
-    pub(super) served: ObjectKind,
-    pub(super) stored: ServedObject,
-    pub(super) live: ServedObject,
-}
-
-/// A planned update to an existing object.
-pub(super) struct PlannedOverwrite {
-    /// The live object's fields.
-    pub(super) current: Value,
-    /// The object's fields after the write.
-    pub(super) desired: Value,
-    pub(super) scope: RevertScope,
-    /// Whether this also reverts changes that are not recorded in the history.
-    pub(super) has_unrecorded_changes: bool,
-}
-
-/// Either an overwrite to perform, or the outcome of an object that is not written.
-pub(super) enum OverwriteDecision {
-    Write(PlannedOverwrite),
-    NoWrite(UndeleteOutcome),
-}
-
-/// The names of fields that changed in a time range but are not reverted.
-pub(super) type UnrevertedFields = Vec<String>;
-
 impl ObjectPair {
-    pub(super) fn is_recreated(&self) -> bool {
-        self.stored.full["metadata"]["uid"] != self.live.full["metadata"]["uid"]
-    }
-
     pub(super) fn decide(
         &self,
         lookup: &mut ClusterLookup<'_>,
@@ -215,16 +182,5 @@ impl ObjectPair {
             has_unrecorded_changes: false,
         };
         (OverwriteDecision::Write(overwrite), pauses)
-    }
-
-    pub(super) fn conflict_outcome(
-        &self,
-        catalog: &ObjectCatalog,
-        fields: &[String],
-    ) -> UndeleteOutcome {
-        UndeleteOutcome::Failed(WriteBlocker::ChangedAgain {
-            fields: printable::list(fields),
-            point_in_time: catalog.source_moment(self.id),
-        })
     }
 }
