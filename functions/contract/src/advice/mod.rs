@@ -7,6 +7,7 @@ mod docs_url;
 mod join;
 mod part;
 mod precondition;
+mod serde_adapters;
 mod shell;
 mod step;
 #[cfg(test)]
@@ -18,7 +19,7 @@ pub use docs_url::with_docs_url;
 pub use join::join;
 pub use part::{Fields, Part, Remedy, Request, enabled_flag, field_error, field_value, fields};
 pub use precondition::Precondition;
+pub(crate) use serde_adapters::{as_error, as_words, serialize_stored};
 pub use shell::{Shell, Tool, shell_quote};
 pub use step::{Step, Steps};
 pub use text::{Piece, Span, Text};
-pub(crate) use text::{as_error, as_words, serialize_stored};
