@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::invocation::event::{is_scheduled, parse_event};
 use crate::invocation::manual_event::ManualEventParser;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::summary;
 
@@ -44,7 +44,7 @@ impl LambdaHandler for BackupService {
             config_warning,
             ..
         }: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         let scheduled = |field: FieldName, at| {
             let clusters = &self.config.shared.clusters;
             match BackupRunRequest::from_schedule(
@@ -81,7 +81,7 @@ impl LambdaHandler for BackupService {
             Response::Deletion(deletion) => response_json(deletion),
             Response::Data(data) => response_json(data),
         };
-        Ok(with_summary(json, summary::backup::summarize(&result)))
+        Ok(HandlerResponse::Json(with_summary(json, summary::backup::summarize(&result))))
     }
 }
 

@@ -25,7 +25,7 @@ use serde_json::Value;
 use tokio::time::timeout_at;
 
 use crate::invocation::event::{is_scheduled, parse_manual_event};
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::summary;
 
@@ -118,14 +118,14 @@ impl LambdaHandler for ConsoleService {
         &self,
         mut event: Value,
         invocation: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         if is_scheduled(&event) {
             // The next run is in two minutes, so the error is only logged. If it persists, the
             // missing metric raises an alarm.
             if let Err(error) = self.count_lost_quorums(invocation.run).await {
                 self.log_error(&error);
             }
-            return Ok(Value::Null);
+            return Ok(HandlerResponse::Json(Value::Null));
         }
         let mut viewer = invocation
             .take_viewer(&mut event)
@@ -138,17 +138,16 @@ impl LambdaHandler for ConsoleService {
             Ok(event) if event.status == Some(true) => {
                 let mut status = self.respond(event, invocation.run).await?;
                 status.warnings.extend(invocation.config_warning.cloned());
-                return Ok(with_summary(
+                return Ok(HandlerResponse::Json(with_summary(
                     response_json(&status),
                     summary::status::summarize(&status),
-                ));
+                )));
             }
             Ok(event) => render_view(self, &event, &viewer, invocation).await,
             Err(invalid) => Err(invalid),
         };
-        Ok(view
-            .unwrap_or_else(|error| render_error(&viewer, &self.log_error(&error)))
-            .into())
+        let view = view.unwrap_or_else(|error| render_error(&viewer, &self.log_error(&error)));
+        Ok(HandlerResponse::View(view))
     }
 }
 

@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::invocation::event::is_scheduled;
 use crate::invocation::manual_event::ManualEventParser;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::summary;
 
@@ -44,7 +44,7 @@ impl LambdaHandler for ExportService {
         &self,
         event: Value,
         InvocationContext { run, .. }: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         let request = if is_scheduled(&event) {
             scheduled_request(&event)
         } else if event["source"] == SOURCE
@@ -67,10 +67,10 @@ impl LambdaHandler for ExportService {
         for warning in warnings {
             tracing::warn!("{warning}");
         }
-        Ok(with_summary(
+        Ok(HandlerResponse::Json(with_summary(
             response_json(&output),
             summary::export::summarize(&output),
-        ))
+        )))
     }
 }
 

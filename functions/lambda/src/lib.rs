@@ -36,7 +36,7 @@ mod verify;
 
 use std::env;
 
-use etcd_backup_operations::aws::config::{EnvConfig as _, InvalidConfiguration, from_env};
+use etcd_backup_operations::aws::config::{EnvConfig as _, InvalidConfiguration};
 use etcd_backup_operations::backup::BackupService;
 use etcd_backup_operations::export::ExportService;
 use etcd_backup_operations::objects::ObjectsService;
@@ -66,12 +66,10 @@ async fn serve_named_function() -> Result<(), Error> {
     let variable = |name| env::var(name).unwrap_or_default();
     let name = &resolve_function_name(&variable("_HANDLER"), &variable("AWS_LAMBDA_FUNCTION_NAME"))
         .to_owned();
-    let settings: fn(&str) -> Option<String> = if name == "plan" {
-        plan::read_only_env
-    } else {
-        from_env
-    };
-    let result = with_function!(name.as_str(), F => run::serve::<F>(settings).await);
+    if name == "plan" {
+        return run::serve::<RestoreService>(plan::read_config).await;
+    }
+    let result = with_function!(name.as_str(), F => run::serve::<F>(run::read_config).await);
     result.unwrap_or_else(|| Err(format!("`{name}` is not a function of etcd-backup").into()))
 }
 

@@ -8,7 +8,7 @@ use etcd_backup_operations::{Operation, OperationError};
 use serde_json::Value;
 
 use crate::invocation::manual_event::ManualEventParser;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::summary;
 
@@ -24,12 +24,13 @@ impl LambdaHandler for ObjectsService {
         &self,
         event: Value,
         invocation: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         let response = self
             .respond(EVENT_PARSER.parse(event)?, invocation.run)
             .await?;
         let json = DocsBaseUrl::from_env().json(&response);
         check_response_size(with_summary(json, summary::objects::summarize(&response)))
+            .map(HandlerResponse::Json)
     }
 }
 

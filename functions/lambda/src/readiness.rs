@@ -15,7 +15,7 @@ use etcd_backup_operations::readiness::{Preflight, check};
 use serde_json::Value;
 
 use crate::invocation::event::parse_manual_event;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::InvocationContext;
 use crate::summary;
 
@@ -34,7 +34,7 @@ pub(crate) async fn handle(
     function: &impl Preflight,
     mut event: Value,
     invocation: InvocationContext<'_>,
-) -> Result<Value, OperationError> {
+) -> Result<HandlerResponse, OperationError> {
     let viewer = invocation.take_viewer(&mut event);
     let config = function.restore_config();
     let full_scope = Scope {
@@ -78,7 +78,7 @@ pub(crate) fn handle_misconfigured(
     mut event: Value,
     invalid: &OperationError,
     invocation: InvocationContext<'_>,
-) -> Option<Value> {
+) -> Option<HandlerResponse> {
     if !is_requested(&event, invocation) {
         return None;
     }
@@ -128,9 +128,12 @@ fn publish(result: &mut Response, invocation: InvocationContext<'_>) {
     }
 }
 
-fn render(result: &Response, viewer: Option<&ViewContext>) -> Value {
+fn render(result: &Response, viewer: Option<&ViewContext>) -> HandlerResponse {
     match viewer {
-        Some(viewer) => console::render_readiness(viewer, result).into(),
-        None => with_summary(response_json(result), summary::readiness::summarize(result)),
+        Some(viewer) => HandlerResponse::View(console::render_readiness(viewer, result)),
+        None => HandlerResponse::Json(with_summary(
+            response_json(result),
+            summary::readiness::summarize(result),
+        )),
     }
 }

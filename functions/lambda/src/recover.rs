@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use crate::invocation::event::parse_manual_event;
 use crate::invocation::manual_event::ManualEventParser;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::readiness;
 use crate::summary::{self, email};
@@ -34,7 +34,7 @@ impl LambdaHandler for RecoverService {
         event: Value,
         invalid: &OperationError,
         invocation: InvocationContext<'_>,
-    ) -> Option<Value> {
+    ) -> Option<HandlerResponse> {
         readiness::handle_misconfigured(event, invalid, invocation)
     }
 
@@ -42,7 +42,7 @@ impl LambdaHandler for RecoverService {
         &self,
         mut event: Value,
         invocation: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         if readiness::is_requested(&event, invocation) {
             return readiness::handle(self, event, invocation).await;
         }
@@ -53,7 +53,7 @@ impl LambdaHandler for RecoverService {
                 .unwrap_or_else(|error| {
                     console::render_recovery_error(&viewer, &self.log_error(&error))
                 });
-            return Ok(view.into());
+            return Ok(HandlerResponse::View(view));
         }
         let event: Event = EVENT_PARSER.parse(event)?;
         let is_step = event.step.is_some();
@@ -65,7 +65,7 @@ impl LambdaHandler for RecoverService {
         } else {
             response_json(&result)
         };
-        Ok(with_summary(json, summary))
+        Ok(HandlerResponse::Json(with_summary(json, summary)))
     }
 }
 

@@ -9,7 +9,7 @@ use etcd_backup_operations::{Operation, OperationError, PartialResult};
 use serde_json::Value;
 
 use crate::invocation::manual_event::ManualEventParser;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::readiness;
 use crate::summary;
@@ -27,7 +27,7 @@ impl LambdaHandler for RestoreService {
         event: Value,
         invalid: &OperationError,
         invocation: InvocationContext<'_>,
-    ) -> Option<Value> {
+    ) -> Option<HandlerResponse> {
         readiness::handle_misconfigured(event, invalid, invocation)
     }
 
@@ -37,7 +37,7 @@ impl LambdaHandler for RestoreService {
         &self,
         mut event: Value,
         invocation: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         if readiness::is_requested(&event, invocation) {
             return readiness::handle(self, event, invocation).await;
         }
@@ -47,19 +47,24 @@ impl LambdaHandler for RestoreService {
             let event = event?;
             let result = respond(self, event.clone(), invocation).await?;
             let summary = summary::restore::summarize(&result, &event, time::now());
-            return Ok(with_summary(response_json(&result), summary));
+            return Ok(HandlerResponse::Json(with_summary(response_json(&result), summary)));
         };
         let result = async { respond(self, event?, invocation).await }.await;
         match result {
-            Ok(Response::Restore(result)) => Ok(console::render_restore(&viewer, &result).into()),
-            Ok(list) => Ok(response_json(&list)),
+            Ok(Response::Restore(result)) => {
+                let view = console::render_restore(&viewer, &result);
+                Ok(HandlerResponse::View(view))
+            }
+            Ok(list) => Ok(HandlerResponse::Json(response_json(&list))),
             Err(error) => {
                 // Log the error first, so that it is logged whichever of the two views is rendered.
                 let message = self.log_error(&error);
                 if let Some(PartialResult::Restore(result)) = error.partial_result.as_deref() {
-                    return Ok(console::render_interrupted(&viewer, &error.message, result).into());
+                    let view = console::render_interrupted(&viewer, &error.message, result);
+                    return Ok(HandlerResponse::View(view));
                 }
-                Ok(console::render_error(&viewer, &message).into())
+                let view = console::render_error(&viewer, &message);
+                Ok(HandlerResponse::View(view))
             }
         }
     }

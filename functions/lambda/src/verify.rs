@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::invocation::event::{is_scheduled, parse_event};
 use crate::invocation::manual_event::ManualEventParser;
-use crate::invocation::response::with_summary;
+use crate::invocation::response::{HandlerResponse, with_summary};
 use crate::invocation::run::{InvocationContext, LambdaHandler};
 use crate::summary;
 
@@ -31,7 +31,7 @@ impl LambdaHandler for VerifyService {
         &self,
         mut event: Value,
         invocation: InvocationContext<'_>,
-    ) -> Result<Value, OperationError> {
+    ) -> Result<HandlerResponse, OperationError> {
         let viewer = invocation.take_viewer(&mut event);
         let run = invocation.run;
         if event.get("Records").is_some() {
@@ -56,25 +56,28 @@ impl LambdaHandler for VerifyService {
         let result = result.map_err(|error| with_plan_options(error, plan));
         let Some(viewer) = viewer else {
             let result = result?;
-            return Ok(with_summary(
+            return Ok(HandlerResponse::Json(with_summary(
                 response_json(&result),
                 summary::verify::summarize(&result, plan),
-            ));
+            )));
         };
         match result {
             Ok(Response::Point(point)) => {
-                Ok(console::render_verification(&viewer, &point, None).into())
+                let view = console::render_verification(&viewer, &point, None);
+                Ok(HandlerResponse::View(view))
             }
-            Ok(other) => Ok(response_json(&other)),
+            Ok(other) => Ok(HandlerResponse::Json(response_json(&other))),
             Err(error) => {
                 let message = self.log_error(&error);
                 if let Some(PartialResult::Verify(Response::Point(point))) =
                     error.partial_result.as_deref()
                     && !point.members.is_empty()
                 {
-                    return Ok(console::render_verification(&viewer, point, Some(&message)).into());
+                    let view = console::render_verification(&viewer, point, Some(&message));
+                    return Ok(HandlerResponse::View(view));
                 }
-                Ok(console::render_error(&viewer, &message).into())
+                let view = console::render_error(&viewer, &message);
+                Ok(HandlerResponse::View(view))
             }
         }
     }
@@ -85,11 +88,11 @@ async fn handle_queue(
     verify: &VerifyService,
     event: Value,
     run: RunContext<'_>,
-) -> Result<Value, OperationError> {
+) -> Result<HandlerResponse, OperationError> {
     let delivery: Delivery = parse_event(event)?;
     let batch = MessageBatch(delivery.records.into_iter().map(parse_record).collect());
     let retry_ids = verify.handle_notifications(&batch, run).await?;
-    Ok(batch_failure_response(&retry_ids))
+    Ok(HandlerResponse::Json(batch_failure_response(&retry_ids)))
 }
 
 /// Handles a directly delivered notification as a batch of one.
@@ -97,7 +100,7 @@ async fn handle_notification(
     verify: &VerifyService,
     event: &Value,
     run: RunContext<'_>,
-) -> Result<Value, OperationError> {
+) -> Result<HandlerResponse, OperationError> {
     let record = Record {
         message_id: String::new(),
         body: event.to_string(),
@@ -111,7 +114,7 @@ async fn handle_notification(
             "the notification could not be handled",
         ));
     }
-    Ok(batch_failure_response(&retry_ids))
+    Ok(HandlerResponse::Json(batch_failure_response(&retry_ids)))
 }
 
 /// Builds the partial batch response that lists the messages to redeliver. All others are deleted

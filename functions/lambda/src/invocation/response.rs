@@ -1,6 +1,8 @@
-//! Orders response fields for the Lambda console, which displays them as they are serialized.
+//! Handler responses, and their field order for the Lambda console, which displays fields as they
+//! are serialized.
 
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_operations::aws::links::DocsBaseUrl;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 
@@ -43,6 +45,32 @@ const LEADING_ENTRY_FIELDS: &[&str] = &[
 ];
 /// The field that is serialized last, because it only repeats messages in machine-readable form.
 const TRAILING_FIELD: &str = "advice";
+
+/// A handler's response to an event.
+pub(crate) enum HandlerResponse {
+    /// A JSON result.
+    Json(Value),
+    /// The markup of a dashboard view.
+    View(String),
+}
+
+impl HandlerResponse {
+    /// Resolves a view's documentation links. Links in JSON are resolved when it is built.
+    pub(super) fn resolve_view_links(self, docs: &DocsBaseUrl) -> Self {
+        match self {
+            Self::Json(_) => self,
+            Self::View(view) => Self::View(docs.resolve_view_links(&view)),
+        }
+    }
+
+    /// Returns the payload for Lambda. A dashboard expects a view as a JSON string.
+    pub(super) fn into_payload(self) -> Value {
+        match self {
+            Self::Json(json) => json,
+            Self::View(view) => Value::String(view),
+        }
+    }
+}
 
 /// Adds the summary to a response.
 pub(crate) fn with_summary(mut response: Value, mut summary: Summary) -> Value {

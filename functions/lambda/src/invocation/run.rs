@@ -6,7 +6,9 @@ use etcd_backup_contract::advice::{Part, Text};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::console::ViewContext;
-use etcd_backup_operations::aws::config::{InvalidConfiguration, LenientConfig, is_non_essential};
+use etcd_backup_operations::aws::config::{
+    EnvConfig, InvalidConfiguration, LenientConfig, from_env, is_non_essential,
+};
 use etcd_backup_operations::aws::links::DocsBaseUrl;
 use etcd_backup_operations::aws::{clients, time};
 use etcd_backup_operations::{Deadline, Operation, OperationError, OperationErrorKind, RunContext};
@@ -17,7 +19,7 @@ use tokio::time::Instant;
 use super::error::{ADVICE_CONTEXT_KEY, ErrorFormat, encode_error};
 use super::event::EventPayload;
 use super::log::{init_logging, log_outcome};
-use super::response::OrderedResponse;
+use super::response::{HandlerResponse, OrderedResponse};
 use super::sink::LambdaSink;
 
 /// The maximum length of the message about an invalid event, which may quote a value of any size.
@@ -35,7 +37,7 @@ pub(crate) trait LambdaHandler: Operation {
         &self,
         event: Value,
         invocation: InvocationContext<'_>,
-    ) -> Result<Value, OperationError>;
+    ) -> Result<HandlerResponse, OperationError>;
 
     /// Handles an event when the function's settings are invalid. Returning `None` fails the
     /// invocation.
@@ -43,7 +45,7 @@ pub(crate) trait LambdaHandler: Operation {
         _event: Value,
         _invalid: &OperationError,
         _call: InvocationContext<'_>,
-    ) -> Option<Value> {
+    ) -> Option<HandlerResponse> {
         None
     }
 
@@ -119,16 +121,24 @@ fn end_time(deadline_ms: u64, now: SystemTime) -> SystemTime {
     }
 }
 
+/// A function's configuration, or the invalid settings that prevent it from working.
+pub(crate) type ConfigResult<C> = Result<LenientConfig<C>, InvalidConfiguration>;
+
+/// Reads a configuration from the environment, ignoring invalid non-essential settings.
+pub(crate) fn read_config<C: EnvConfig>() -> ConfigResult<C> {
+    LenientConfig::read(from_env, is_non_essential)
+}
+
 /// Handles invocations until Lambda stops the process.
 ///
 /// The function starts even if a required setting is invalid. It then responds to every invocation
 /// with the configuration errors and makes no AWS calls. Failing at startup would be less
 /// informative, and Lambda would retry it forever.
 pub(crate) async fn serve<F: LambdaHandler>(
-    variable: impl Fn(&str) -> Option<String>,
+    load_config: fn() -> ConfigResult<F::Config>,
 ) -> Result<(), Error> {
     init_logging();
-    let function = &match LenientConfig::read(variable, is_non_essential) {
+    let function = &match load_config() {
         Ok(LenientConfig { config, ignored }) => {
             let function = F::new(config, &clients::load().await);
             Ok((function, ignored.as_ref().map(ignored_settings_warning)))
@@ -162,6 +172,7 @@ pub(crate) async fn serve<F: LambdaHandler>(
                 })
             }
         };
+        let response = response.map(HandlerResponse::into_payload);
         log_outcome(&response, started.elapsed());
         response.map(OrderedResponse)
     }))
@@ -176,13 +187,13 @@ fn ignored_settings_warning(ignored: &InvalidConfiguration) -> Warning {
     Warning::new(WarningType::SettingIgnored, message)
 }
 
-/// Passes one event to the function, and converts the response or error to Lambda's format.
+/// Passes one event to the function, then resolves a view's links or encodes the error for Lambda.
 async fn respond(
     function: &impl LambdaHandler,
     config_warning: Option<&Warning>,
     event: LambdaEvent<EventPayload>,
     docs: &DocsBaseUrl,
-) -> Result<Value, Diagnostic> {
+) -> Result<HandlerResponse, Diagnostic> {
     let context = &event.context;
     let invocation = InvocationContext::new(context, config_warning);
     let result = match event.payload.0 {
@@ -190,9 +201,7 @@ async fn respond(
         Err(unreadable) => Err(unreadable),
     };
     match result {
-        // A response that is a bare string is always a dashboard view.
-        Ok(Value::String(view)) => Ok(docs.resolve_view_links(&view).into()),
-        Ok(response) => Ok(response),
+        Ok(response) => Ok(response.resolve_view_links(docs)),
         Err(error) => {
             let message = function.error_message(&error);
             Err(encode_error(

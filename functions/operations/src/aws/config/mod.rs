@@ -19,7 +19,7 @@ pub use export::ExportConfig;
 pub use lenient::{LenientConfig, is_non_essential};
 pub use reader::{EnvConfig, InvalidConfiguration, SharedConfig, from_env};
 pub use recover::RecoverConfig;
-pub use restore::{AllowedModes, RestoreConfig};
+pub use restore::{AllowedModes, ReadOnlyRestoreConfig, RestoreConfig};
 pub use store::StoreConfig;
 pub use verify::VerifyConfig;
 
@@ -52,6 +52,7 @@ mod tests {
         assert_reads_declared_variables::<SharedConfig>();
         assert_reads_declared_variables::<BackupConfig>();
         assert_reads_declared_variables::<RestoreConfig>();
+        assert_reads_declared_variables::<ReadOnlyRestoreConfig>();
         assert_reads_declared_variables::<VerifyConfig>();
         assert_reads_declared_variables::<ExportConfig>();
     }

@@ -65,6 +65,14 @@ impl RestoreConfig {
         let modes =
             [AllowedModes::All, AllowedModes::ReadOnly].map(|modes| (modes.as_str(), modes));
         let modes = reader.keyword(variable::MODES, &modes);
+        Self::with_modes(reader, modes)
+    }
+
+    /// Reads every variable except `MODES`. `modes` is `None` if that variable was invalid.
+    fn with_modes(
+        reader: &mut ConfigReader<impl Fn(&str) -> Option<String>>,
+        modes: Option<AllowedModes>,
+    ) -> Option<Self> {
         let foreign = [
             ForeignSnapshots::Off,
             ForeignSnapshots::Account,
@@ -99,6 +107,34 @@ impl RestoreConfig {
     }
 }
 
+/// The configuration of `plan`. It never reads `MODES`, so no value of that variable can allow
+/// writes or make the configuration invalid.
+#[derive(Debug)]
+pub struct ReadOnlyRestoreConfig(RestoreConfig);
+
+impl EnvConfig for ReadOnlyRestoreConfig {
+    const VARIABLES: &[EnvVariable] = &[
+        variable::FOREIGN_SNAPSHOTS,
+        variable::SLOT,
+        variable::MAX_SKEW,
+        variable::VOLUME_TAGS,
+        variable::COPY_LABELS,
+    ];
+
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+        let mut reader = ConfigReader::new(lookup);
+        RestoreConfig::with_modes(&mut reader, Some(AllowedModes::ReadOnly))
+            .map(Self)
+            .ok_or_else(|| reader.into_error())
+    }
+}
+
+impl From<ReadOnlyRestoreConfig> for RestoreConfig {
+    fn from(config: ReadOnlyRestoreConfig) -> Self {
+        config.0
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -120,6 +156,15 @@ mod tests {
         assert_eq!(modes(None), Ok(AllowedModes::All));
         assert_eq!(modes(Some("all")), Ok(AllowedModes::All));
         assert_eq!(modes(Some("look")), Ok(AllowedModes::ReadOnly));
+    }
+
+    #[test]
+    fn read_only_config_ignores_modes() {
+        for value in ["all", "look", "", "invalid"] {
+            let lookup = |name: &str| (name == "MODES").then(|| value.to_owned());
+            let config = RestoreConfig::from(ReadOnlyRestoreConfig::read(lookup).unwrap());
+            assert_eq!(config.modes, AllowedModes::ReadOnly, "MODES={value}");
+        }
     }
 
     #[test]
