@@ -23,11 +23,11 @@ pub async fn run(script: &str, arguments: &[&str]) -> Result<(), String> {
         .arg(scripts_dir().join(script))
         .args(arguments);
     let status = wait::with_timeout(
-        &format!("{script} ends"),
+        &format!("{script} exits"),
         command.kill_on_drop(true).status(),
     )
     .await
-    .map_err(|error| format!("no node: {error}"))?;
+    .map_err(|error| format!("cannot run node: {error}"))?;
     if status.success() {
         Ok(())
     } else {

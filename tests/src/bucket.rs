@@ -50,7 +50,7 @@ impl TestBucket {
             .bucket(&self.name)
             .send()
             .await
-            .expect("a list");
+            .expect("ListObjectsV2 should succeed");
         listed
             .contents()
             .iter()
@@ -73,7 +73,7 @@ impl TestBucket {
                 .body
                 .collect()
                 .await
-                .expect("a whole object")
+                .expect("the object should be readable")
                 .to_vec(),
         )
     }
@@ -88,7 +88,7 @@ impl TestBucket {
             .body(body)
             .send()
             .await
-            .expect("it is written");
+            .expect("PutObject should succeed");
     }
 
     /// Deletes an object.
@@ -99,7 +99,7 @@ impl TestBucket {
             .key(key)
             .send()
             .await
-            .expect("it is deleted");
+            .expect("DeleteObject should succeed");
     }
 
     /// The number of open multipart uploads.
@@ -110,7 +110,7 @@ impl TestBucket {
             .bucket(&self.name)
             .send()
             .await
-            .expect("a list");
+            .expect("ListMultipartUploads should succeed");
         listed.uploads().len()
     }
 }

@@ -42,7 +42,7 @@ impl CommandOutput {
         let last = screen.lines().last().unwrap_or_default().trim();
         assert!(
             last.starts_with("etcd-backup "),
-            "the screen does not end with a command: {self:?}"
+            "the output should end with a command: {self:?}"
         );
         last
     }
@@ -75,9 +75,9 @@ impl From<Output> for CommandOutput {
             stderr,
         }: Output,
     ) -> Self {
-        let text = |bytes| String::from_utf8(bytes).expect("the program writes UTF-8");
+        let text = |bytes| String::from_utf8(bytes).expect("the output should be UTF-8");
         Self {
-            code: status.code().expect("no signal ends it"),
+            code: status.code().expect("the program should not be killed by a signal"),
             stdout: text(stdout),
             stderr: text(stderr),
         }
@@ -90,8 +90,8 @@ impl TestShell {
     pub fn new(account: &LocalAccount) -> Self {
         let directory =
             std::env::temp_dir().join(format!("terminal-{}-{}", std::process::id(), account.id()));
-        std::fs::create_dir_all(&directory).expect("a folder can be made");
-        let home = directory.to_str().expect("a path is text").to_owned();
+        std::fs::create_dir_all(&directory).expect("the directory should be created");
+        let home = directory.to_str().expect("the path should be UTF-8").to_owned();
         let env = [
             ("HOME", home.as_str()),
             (CERT_FILE_VAR, ROOT_CERT_PATH),
@@ -166,7 +166,7 @@ impl TestShell {
         let program = self.program();
         let directory = program
             .parent()
-            .expect("a program is in a folder")
+            .expect("the executable should be in a directory")
             .display();
         let path = self
             .env
@@ -177,7 +177,7 @@ impl TestShell {
         let mut shell = self.base_command(Path::new("/bin/sh"));
         shell.env("PATH", path).args(["-c", line]);
         let output = wait::with_timeout(&format!("`{line}` ends"), shell.output()).await;
-        output.expect("a shell starts").into()
+        output.expect("the shell should start").into()
     }
 
     /// Runs the CLI and kills it when `until` resolves, unless it has already exited.
@@ -187,10 +187,10 @@ impl TestShell {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
-            .expect("the program starts");
+            .expect("the program should start");
         let label = format!("`{arguments}` ends");
         tokio::select! {
-            _ = until => process.kill().await.expect("it can be killed"),
+            _ = until => process.kill().await.expect("the kill should succeed"),
             _ = wait::with_timeout(&label, process.wait()) => {}
         }
     }
@@ -208,21 +208,21 @@ impl TestShell {
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("the program starts");
-        let ctrl_c = format!("kill -INT {}", process.id().expect("it runs"));
+            .expect("the program should start");
+        let ctrl_c = format!("kill -INT {}", process.id().expect("the program should be running"));
         let interrupt = async {
             until.await;
             Command::new("sh")
                 .args(["-c", &ctrl_c])
                 .status()
                 .await
-                .expect("a shell starts");
+                .expect("the shell should start");
             std::future::pending().await
         };
         let label = format!("`{arguments}` ends");
         let exit = wait::with_timeout(&label, process.wait_with_output());
         let output = tokio::select! {
-            output = exit => output.expect("its output can be read"),
+            output = exit => output.expect("the output should be readable"),
             never = interrupt => never,
         };
         output.into()
@@ -283,9 +283,9 @@ impl LambdaApiStub {
         let next = async move || {
             let response = responses
                 .lock()
-                .expect("nobody panics")
+                .expect("the lock should not be poisoned")
                 .next()
-                .expect("an answer is left");
+                .expect("a response should remain");
             (
                 response
                     .get("errorType")
@@ -302,12 +302,12 @@ impl LambdaApiStub {
     }
 
     async fn listen(router: Router) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let url = format!("http://{}", listener.local_addr().expect("a bound address"));
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
+        let url = format!("http://{}", listener.local_addr().expect("the socket should be bound"));
         tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving never fails");
+                .expect("the server should keep running");
         });
         Self { url }
     }
@@ -323,10 +323,10 @@ async fn invoke(
 ) -> Response {
     let client = headers.get("X-Amz-Client-Context").map(|context| {
         let decoded =
-            aws_smithy_types::base64::decode(context.to_str().expect("ASCII")).expect("base64");
-        String::from_utf8(decoded).expect("JSON")
+            aws_smithy_types::base64::decode(context.to_str().expect("the context should be ASCII")).expect("the context should be base64");
+        String::from_utf8(decoded).expect("the context should be UTF-8")
     });
-    let event = serde_json::from_str(&event).expect("an event is JSON");
+    let event = serde_json::from_str(&event).expect("the event should be JSON");
     let Some(function) = functions.0.get(&name) else {
         return not_found();
     };
@@ -389,5 +389,5 @@ async fn statistics(State(functions): State<LambdaApiState>, request: Bytes) -> 
 
 /// Writes `text` to a file with the given encoder, to simulate different editors and shells.
 pub fn save(path: &Path, text: &str, encode: fn(&str) -> Vec<u8>) {
-    std::fs::write(path, encode(text)).expect("a file can be written");
+    std::fs::write(path, encode(text)).expect("the file should be writable");
 }

@@ -51,7 +51,7 @@ pub(crate) fn simulate(local_aws: u32) -> PathBuf {
     );
     let directory = clock.directory().to_owned();
     let is_first = SIMULATED.with(|cell| cell.set(clock).is_ok());
-    assert!(is_first, "a thread has only one clock");
+    assert!(is_first, "a thread should have only one clock");
     directory
 }
 
@@ -63,7 +63,7 @@ pub fn start_time() -> Timestamp {
         let up = TimestampRound::new()
             .smallest(Unit::Hour)
             .mode(RoundMode::Ceil);
-        Timestamp::now().round(up).expect("a time") + SignedDuration::from_mins(10)
+        Timestamp::now().round(up).expect("the time should be in range") + SignedDuration::from_mins(10)
     });
     *START
 }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 pub fn parse_response<T: DeserializeOwned>(response: Value) -> Result<T, String> {
     let text = response.to_string();
     serde_json::from_value(response)
-        .map_err(|error| format!("an unexpected answer ({error}): {text}"))
+        .map_err(|error| format!("unexpected response ({error}): {text}"))
 }
 
 /// Returns whether a response has a warning of type `kind` whose message contains all of `words`.
@@ -48,7 +48,7 @@ pub fn validate_response(function: &str, response: &Value) {
                 // Skip a release whose behavior is being recorded, because the `contract` types
                 // describe only the current version.
                 _ if function.ends_with(".recorded") => {}
-                _ => panic!("{function}: its answer is no JSON: {response}"),
+                _ => panic!("{function}: the response should be JSON: {response}"),
             }
         };
     }
@@ -85,6 +85,6 @@ fn assert_round_trips<T: DeserializeOwned + Serialize>(value: &Value) {
     assert_eq!(
         json!(parsed),
         *value,
-        "the type in functions/contract/src has other fields"
+        "the fields should match the type in functions/contract/src"
     );
 }

@@ -56,20 +56,20 @@ impl ControlClient {
             .uri(url)
             .header("Content-Type", "application/json");
         let request = request.body(body.map_or_else(Body::empty, |body| body.to_string().into()));
-        let response = self.http.request(request.expect("a request"));
-        let response = wait::with_timeout(&format!("{label} is answered"), response).await;
+        let response = self.http.request(request.expect("the request should be valid"));
+        let response = wait::with_timeout(&format!("{label} returns"), response).await;
         let response = response.unwrap_or_else(|error| panic!("{label}: {error:?}"));
         let status = response.status();
         let text = to_bytes(Body::new(response.into_body()), usize::MAX).await;
         let text = text.unwrap_or_else(|error| panic!("{label}: {error:?}"));
         assert!(
             status.is_success(),
-            "{label} with {body:?} was answered {status}: {text:?}"
+            "{label} with {body:?} returned {status}: {text:?}"
         );
         if text.trim_ascii().is_empty() {
             return Value::Null;
         }
         serde_json::from_slice(&text)
-            .unwrap_or_else(|error| panic!("{label} was answered {text:?}: {error}"))
+            .unwrap_or_else(|error| panic!("{label} returned {text:?}: {error}"))
     }
 }

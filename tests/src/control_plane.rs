@@ -115,7 +115,7 @@ impl<'a> KopsCluster<'a> {
             account: self.account,
             kops: self,
         };
-        let first = plane.kops.volumes().next().expect("a volume").etcd.clone();
+        let first = plane.kops.volumes().next().expect("the cluster should have a volume").etcd.clone();
         let members: Vec<&KopsVolume> = plane
             .kops
             .volumes()
@@ -216,7 +216,7 @@ impl ControlPlane<'_> {
 
     /// Returns the state and history of the Auto Scaling groups.
     pub async fn groups(&self) -> GroupHistory {
-        serde_json::from_value(self.account.control.get("groups").await).expect("groups")
+        serde_json::from_value(self.account.control.get("groups").await).expect("the groups should parse")
     }
 
     /// Dumps the volumes, snapshots, groups and nodes, so that a test can reload an earlier
@@ -243,7 +243,7 @@ impl ControlPlane<'_> {
                     &json!(
                         self.live_volume(etcd, member)
                             .await
-                            .expect("it has a volume")
+                            .expect("the member should have a volume")
                     ),
                 )
                 .await;
@@ -392,7 +392,7 @@ impl ControlPlane<'_> {
     /// Stops the background writer and returns the number of acknowledged writes.
     pub async fn stop_writing(&self) -> u64 {
         let acknowledged = self.account.control.get("etcd/acknowledged").await;
-        acknowledged.as_u64().expect("a number")
+        acknowledged.as_u64().expect("the response should be a number")
     }
 
     /// Removes a member from etcd. Simulated members list its ID until its replacement joins.
@@ -432,7 +432,7 @@ impl ControlPlane<'_> {
     /// Returns the name of a real etcd cluster's leader.
     pub async fn leader(&self, etcd: &str) -> String {
         let leader = self.account.control.post("etcd/leader", &json!(etcd)).await;
-        leader.as_str().expect("a name").to_owned()
+        leader.as_str().expect("the leader should be a string").to_owned()
     }
 
     /// Writes through each real member and returns the cluster's state. `hashes` has each member's
@@ -492,7 +492,7 @@ impl LocalAccount {
                 .get("killed")
                 .await
                 .as_array()
-                .expect("a list")
+                .expect("the response should be a list")
                 .contains(&json!(process))
         };
         // The process cannot change anything after the crash, so detecting it late is harmless.
@@ -507,8 +507,8 @@ impl LocalAccount {
         };
         let arrived = self.control.get("calls/counts").await["arrived"]
             .as_u64()
-            .expect("a number");
-        self.wait_for_calls_finished(usize::try_from(arrived).expect("it fits"))
+            .expect("the call count should be a number");
+        self.wait_for_calls_finished(usize::try_from(arrived).expect("the count should fit"))
             .await;
         if has_crashed().await { None } else { result }
     }

@@ -29,17 +29,17 @@ pub fn write(path: &Path, values: impl IntoIterator<Item = (String, Vec<u8>)>) {
         .map(|((key, value), revision)| {
             KeyValueSpec::new(key.as_bytes(), &value).at_revision(revision)
         });
-    let file = database::write(path, revisions, REVISIONS_PER_LEAF, &[]).expect("there is room");
-    let length = file.metadata().expect("a file").len();
+    let file = database::write(path, revisions, REVISIONS_PER_LEAF, &[]).expect("the db should be written");
+    let length = file.metadata().expect("the file should have metadata").len();
     file.write_all_at(file_sha256(path).as_ref(), length)
-        .expect("there is room");
+        .expect("the file should be writable");
 }
 
 fn file_sha256(path: &Path) -> Digest {
-    let mut file = BufReader::new(File::open(path).expect("a file"));
+    let mut file = BufReader::new(File::open(path).expect("the file should open"));
     let mut sum = Context::new(&SHA256);
     loop {
-        let chunk = file.fill_buf().expect("it can be read");
+        let chunk = file.fill_buf().expect("the file should be readable");
         if chunk.is_empty() {
             return sum.finish();
         }

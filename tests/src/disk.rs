@@ -31,7 +31,7 @@ pub fn read_sparse_blocks(mut image: impl Read) -> SparseBlocks {
             .by_ref()
             .take(BLOCK_SIZE as u64)
             .read_to_end(&mut block)
-            .expect("a readable image");
+            .expect("the image should be readable");
         if block.is_empty() {
             break;
         }
@@ -105,7 +105,7 @@ pub fn protokube_volume(member: &str) -> SparseBlocks {
 /// Returns the `ConfigMap` writes recorded for a history fixture, each as its revision, name and
 /// value (`None` for a deletion).
 pub fn history_writes(name: &str) -> Vec<(i64, String, Option<String>)> {
-    serde_json::from_value(load_ground_truth(&format!("history/{name}"))).expect("a watch")
+    serde_json::from_value(load_ground_truth(&format!("history/{name}"))).expect("the watch should parse")
 }
 
 /// A fixture that contains only the non-empty blocks of a volume.
@@ -125,7 +125,7 @@ impl LargeDisk {
         let mut blocks = Vec::new();
         decompress(&read_fixture(name, "blocks.zst"))
             .read_to_end(&mut blocks)
-            .expect("a whole zstd frame");
+            .expect("the fixture should decompress");
         Self::new(load_ground_truth(name), &Bytes::from(blocks))
     }
 
@@ -137,7 +137,7 @@ impl LargeDisk {
                 .unwrap_or_else(|error| panic!("{path}.{kind}: {error}"))
         };
         Self::new(
-            serde_json::from_slice(&read("json")).expect("JSON"),
+            serde_json::from_slice(&read("json")).expect("the JSON should parse"),
             &Bytes::from(read("blocks")),
         )
     }
@@ -145,9 +145,9 @@ impl LargeDisk {
     fn new(ground_truth: Value, bytes: &Bytes) -> Self {
         let indexes = ground_truth["blocks"]
             .as_array()
-            .expect("a list")
+            .expect("the fixture should list blocks")
             .iter()
-            .map(|index| index.as_u64().expect("an index"));
+            .map(|index| index.as_u64().expect("the index should be a number"));
         let blocks: BTreeMap<u64, Bytes> = indexes
             .enumerate()
             .map(|(position, index)| {
@@ -160,11 +160,11 @@ impl LargeDisk {
         assert_eq!(
             bytes.len(),
             blocks.len() * BLOCK_SIZE,
-            "as many blocks as are listed"
+            "the block count should match the fixture's list"
         );
         Self {
             blocks,
-            volume_gib: ground_truth["volume_gib"].as_u64().expect("a size"),
+            volume_gib: ground_truth["volume_gib"].as_u64().expect("the fixture should have a size"),
             ground_truth,
         }
     }
@@ -176,7 +176,7 @@ fn read_fixture(name: &str, extension: &str) -> Vec<u8> {
 }
 
 fn decompress(compressed: &[u8]) -> impl Read {
-    ruzstd::decoding::StreamingDecoder::new(compressed).expect("a zstd frame")
+    ruzstd::decoding::StreamingDecoder::new(compressed).expect("the fixture should decompress")
 }
 
 /// Loads a fixture image. Images are cached, because decompressing a gigabyte of zeros takes a
@@ -191,5 +191,5 @@ fn load_image(name: &str) -> SparseBlocks {
 }
 
 fn load_ground_truth(name: &str) -> Value {
-    serde_json::from_slice(&read_fixture(name, "json")).expect("JSON")
+    serde_json::from_slice(&read_fixture(name, "json")).expect("the JSON should parse")
 }

@@ -112,7 +112,7 @@ impl RunningFunction {
             }
             status = self.process.wait_for_exit() => Err(InvocationError::exited(id, &status)),
             () = clock::sleep(timeout + GRACE_PERIOD) => panic!(
-                "{} did not answer within {timeout:?} and {GRACE_PERIOD:?} more; it was sent {event} and wrote:\n{}",
+                "{} did not respond within {timeout:?} plus {GRACE_PERIOD:?}; event: {event}; output:\n{}",
                 self.name, self.process.output(),
             ),
         }

@@ -28,24 +28,24 @@ pub struct HungEndpoint {
 impl HungEndpoint {
     /// Starts an endpoint with the given hang mode.
     pub async fn start(mode: HangMode) -> Self {
-        let socket = TcpSocket::new_v4().expect("a socket");
+        let socket = TcpSocket::new_v4().expect("the socket should be created");
         socket
-            .bind("127.0.0.1:0".parse().expect("an address"))
-            .expect("a free port");
+            .bind("127.0.0.1:0".parse().expect("the address should parse"))
+            .expect("a port should be free");
         let listener = socket
             .listen(if mode == HangMode::Unreachable {
                 0
             } else {
                 1024
             })
-            .expect("it can listen");
-        let address = listener.local_addr().expect("a bound address");
+            .expect("the socket should listen");
+        let address = listener.local_addr().expect("the socket should be bound");
         let server = match mode {
             HangMode::Unreachable => {
                 // Fill the listener's backlog, which holds one connection.
                 let waiting = TcpStream::connect(address)
                     .await
-                    .expect("the first connection waits");
+                    .expect("the first connection should be queued");
                 tokio::spawn(async move {
                     let _kept = (listener, waiting);
                     std::future::pending::<()>().await;

@@ -20,11 +20,11 @@ impl LocalAccount {
             .max_count(1)
             .send()
             .await
-            .expect("RunInstances")
+            .expect("RunInstances should succeed")
             .instances
             .and_then(|mut instances| instances.pop())
             .and_then(|instance| instance.instance_id)
-            .expect("RunInstances answers with the instance")
+            .expect("RunInstances should return an instance")
     }
 
     /// Attaches a volume as this device, e.g. `/dev/xvdu`.
@@ -35,7 +35,7 @@ impl LocalAccount {
             .volume_id(volume)
             .instance_id(instance)
             .device(device);
-        call.send().await.expect("AttachVolume");
+        call.send().await.expect("AttachVolume should succeed");
     }
 
     /// Attaches each volume to a new instance, backdating the attachment by `seconds`.
@@ -43,7 +43,7 @@ impl LocalAccount {
         self.freeze_clock(&(clock::now() - SignedDuration::from_secs(seconds)).to_string())
             .await;
         for volume in volumes {
-            let zone = self.volume(volume).await.expect("a volume").zone;
+            let zone = self.volume(volume).await.expect("the volume should exist").zone;
             self.attach(volume, &self.run_instance(&zone).await, "/dev/xvdu")
                 .await;
         }
@@ -56,13 +56,13 @@ impl LocalAccount {
             .volume(volume)
             .await
             .and_then(|volume| volume.instance)
-            .expect("an attached volume");
+            .expect("the volume should be attached");
         let call = self
             .ec2()
             .detach_volume()
             .volume_id(volume)
             .instance_id(instance);
-        call.send().await.expect("DetachVolume");
+        call.send().await.expect("DetachVolume should succeed");
     }
 
     /// Locks a snapshot for a day.
@@ -73,7 +73,7 @@ impl LocalAccount {
             .snapshot_id(snapshot)
             .lock_mode(LockMode::Governance)
             .lock_duration(1);
-        call.send().await.expect("LockSnapshot");
+        call.send().await.expect("LockSnapshot should succeed");
     }
 
     /// Writes tags on a resource.
@@ -84,7 +84,7 @@ impl LocalAccount {
             .set_tags(Some(sdk_tags(tags)))
             .send()
             .await
-            .expect("CreateTags");
+            .expect("CreateTags should succeed");
     }
 
     /// Removes the tags with these keys from a resource.
@@ -99,7 +99,7 @@ impl LocalAccount {
             .set_tags(Some(tags))
             .send()
             .await
-            .expect("DeleteTags");
+            .expect("DeleteTags should succeed");
     }
 
     /// Deletes a volume, as an operator would by mistake.
@@ -109,6 +109,6 @@ impl LocalAccount {
             .volume_id(volume)
             .send()
             .await
-            .expect("DeleteVolume");
+            .expect("DeleteVolume should succeed");
     }
 }

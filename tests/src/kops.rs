@@ -136,7 +136,7 @@ impl KopsCluster<'_> {
     /// Returns a member's volume.
     pub fn get(&self, etcd: &str, member: &str) -> &KopsVolume {
         let volume = self.volumes.get(&(etcd.to_owned(), member.to_owned()));
-        volume.unwrap_or_else(|| panic!("{} has no volume of {etcd} {member}", self.name))
+        volume.unwrap_or_else(|| panic!("{} has no volume for {etcd} {member}", self.name))
     }
 
     /// Iterates over all volumes, sorted by etcd cluster and member.

@@ -81,11 +81,11 @@ impl LocalKubernetes {
     pub async fn start(options: KubernetesOptions) -> Self {
         let [client, peer, secure, proxy_port] = [(); 4].map(|()| free_port());
         let directory = env::temp_dir().join(format!("kubernetes-{}-{secure}", std::process::id()));
-        fs::create_dir_all(&directory).expect("a folder can be made");
+        fs::create_dir_all(&directory).expect("the directory should be created");
         let names = iter::repeat_n("OLD_KUBERNETES", usize::from(options.old_version))
             .chain(["KUBERNETES", "PATH"]);
         let path: Vec<String> = names
-            .map(|name| env::var(name).expect("`make test-kubernetes` names the folders"))
+            .map(|name| env::var(name).expect("`make test-kubernetes` should set this"))
             .collect();
         let local_url = |scheme, port| format!("{scheme}://127.0.0.1:{port}");
         let etcd = local_url("http", client);
@@ -105,7 +105,7 @@ impl LocalKubernetes {
              subjectAltName=IP:127.0.0.1 -keyout key -out cert",
         );
         let write = |name, text: String| {
-            fs::write(cluster.directory.join(name), text).expect("a file can be written");
+            fs::write(cluster.directory.join(name), text).expect("write should succeed");
         };
         write(
             "tokens",
@@ -220,7 +220,7 @@ impl LocalKubernetes {
             self.shell(&line)
                 .stdin(Stdio::piped())
                 .spawn()
-                .expect("a shell starts"),
+                .expect("the shell should start"),
         );
     }
 
@@ -228,7 +228,7 @@ impl LocalKubernetes {
     /// for this control plane.
     pub fn run(&self, line: &str) {
         let output = wait::blocking(&format!("`{line}` ends"), || self.shell(line).output())
-            .expect("a shell starts");
+            .expect("the shell should start");
         assert!(
             output.status.success(),
             "{line}: {}",
@@ -240,7 +240,7 @@ impl LocalKubernetes {
     pub async fn forward(&self, mut request: Request<Bytes>) -> Option<Response<Bytes>> {
         *request.uri_mut() = format!("{}{}", self.proxy_url, request.uri())
             .parse()
-            .expect("an address");
+            .expect("the URL should parse");
         send_request(request).await
     }
 
@@ -266,9 +266,9 @@ impl LocalKubernetes {
             .header("Content-Type", content_type)
             .body(bytes);
         let response = self
-            .forward(request.expect("a request"))
+            .forward(request.expect("the request should be valid"))
             .await
-            .expect("the API server answers");
+            .expect("the API server should respond");
         if is_read && response.status() == 404 {
             return Value::Null;
         }
@@ -277,15 +277,15 @@ impl LocalKubernetes {
             "{path}: {:?}",
             response.body()
         );
-        serde_json::from_slice(response.body()).expect("JSON")
+        serde_json::from_slice(response.body()).expect("the response should be JSON")
     }
 
     /// Forces etcd to commit its pending batch by requesting a hash (`store.Hash`).
     async fn force_commit(&self) {
         let request = Request::post(format!("{}/v3/maintenance/hash", self.etcd)).body("{}".into());
-        let response = send_request(request.expect("a request"))
+        let response = send_request(request.expect("the request should be valid"))
             .await
-            .expect("etcd answers");
+            .expect("etcd should respond");
         assert!(response.status().is_success(), "{response:?}");
     }
 
@@ -304,8 +304,8 @@ impl LocalKubernetes {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         let copies = self.directory.join("copies");
-        fs::create_dir_all(&copies).expect("a folder can be made");
-        let number = fs::read_dir(&copies).expect("a folder").count();
+        fs::create_dir_all(&copies).expect("the directory should be created");
+        let number = fs::read_dir(&copies).expect("the directory should exist").count();
         let copy = copies.join(number.to_string());
         self.run(&format!(
             "kill -STOP $(cat etcd.pid); cp -r data '{}'; kill -CONT $(cat etcd.pid)",
@@ -329,7 +329,7 @@ impl LocalKubernetes {
              volume image 400M",
             copy.display()
         ));
-        let blocks = read_sparse_blocks(File::open(copy.join("image")).expect("an image"));
+        let blocks = read_sparse_blocks(File::open(copy.join("image")).expect("the image should open"));
         // Keep the empty directory, because copies are numbered by counting the directories.
         self.run(&format!("cd '{}' && rm -r volume image", copy.display()));
         blocks
@@ -344,8 +344,8 @@ impl LocalKubernetes {
     pub async fn wait_for_compaction(&self, revision: i64) {
         let read = format!("etcdctl get any-key --rev={revision}");
         poll_until("the revision is compacted", async || {
-            let output = wait::blocking("etcdctl ends", || self.shell(&read).output())
-                .expect("a shell starts");
+            let output = wait::blocking("etcdctl exits", || self.shell(&read).output())
+                .expect("the shell should start");
             // `ErrGRPCCompacted` in etcd's `api/v3rpc/rpctypes/error.go`.
             String::from_utf8_lossy(&output.stderr).contains("has been compacted")
         })
@@ -358,7 +358,7 @@ async fn send_request(request: Request<Bytes>) -> Option<Response<Bytes>> {
     let http = Client::builder(TokioExecutor::new())
         .pool_max_idle_per_host(0)
         .build_http();
-    let label = format!("{} answers", request.uri());
+    let label = format!("{} responds", request.uri());
     wait::with_timeout(&label, async {
         let (head, body) = http
             .request(request.map(Body::from))
@@ -385,7 +385,7 @@ fn free_port() -> u16 {
     (0..PORT_COUNT)
         .filter_map(|attempt| u16::try_from(next(attempt)).ok())
         .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
-        .expect("a free port")
+        .expect("a port should be free")
 }
 
 /// Like [`wait::until`], but it polls less often, because a check often starts `kubectl`.

@@ -22,7 +22,7 @@
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
     clippy::return_self_not_must_use,
-    reason = "only tests use a harness, and they fail by panicking"
+    reason = "only tests use this crate, and they fail by panicking"
 )]
 
 pub mod account;

@@ -50,22 +50,22 @@ impl ThrottledLink {
             stalls: AtomicUsize::new(0),
             is_down: AtomicBool::new(false),
         });
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
         let (upstream, shared) = (
             url.trim_start_matches("http://").to_owned(),
             Arc::clone(&state),
         );
-        let url = format!("http://{}", listener.local_addr().expect("a bound address"));
+        let url = format!("http://{}", listener.local_addr().expect("the socket should be bound"));
         let server = tokio::spawn(async move {
             let mut tasks = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {
                 let upstream = TcpStream::connect(&upstream)
                     .await
-                    .expect("the server listens");
+                    .expect("the server should be listening");
                 client
                     .set_nodelay(true)
                     .and(upstream.set_nodelay(true))
-                    .expect("two connections");
+                    .expect("TCP_NODELAY should be set");
                 let ((requests, to_program), (responses, to_server)) =
                     (client.into_split(), upstream.into_split());
                 tasks.spawn(Arc::clone(&shared).forward(requests, to_server));
@@ -119,7 +119,7 @@ impl LinkState {
             let delivered_at = {
                 let mut busy_until = self.busy_until.lock().await;
                 *busy_until = (*busy_until).max(clock::instant() - TIMER_SLACK)
-                    + self.time_per_byte * u32::try_from(length).expect("a piece");
+                    + self.time_per_byte * u32::try_from(length).expect("the size should fit");
                 *busy_until
             };
             if clock::is_simulated() {

@@ -55,7 +55,7 @@ impl LocalAws {
     pub fn account() -> LocalAccount {
         LEASE.with(|lease| {
             let ServerLease(server) = lease.get_or_init(ServerLease::acquire);
-            server.as_ref().expect("it is leased").new_account()
+            server.as_ref().expect("the server should be leased").new_account()
         })
     }
 
@@ -82,11 +82,11 @@ impl LocalAws {
         let mut reply = String::new();
         writeln!(self.stdin, "{}", clock.display())
             .and_then(|()| {
-                wait::blocking("the local AWS is reset", || {
+                wait::blocking("the AWS simulator is reset", || {
                     self.stdout.read_line(&mut reply)
                 })
             })
-            .expect("the local AWS still runs");
+            .expect("the AWS simulator should still be running");
         assert_eq!(reply, "ready\n");
     }
 
@@ -104,21 +104,21 @@ impl LocalAws {
             .spawn()
             .unwrap_or_else(|error| {
                 panic!(
-                    "no local AWS: {} does not start ({error}). {SETUP_HINT}",
+                    "cannot start the AWS simulator with {} ({error}). {SETUP_HINT}",
                     python.display()
                 )
             });
 
-        let stdin = process.stdin.take().expect("standard input is piped");
-        let mut stdout = BufReader::new(process.stdout.take().expect("standard output is piped"));
+        let stdin = process.stdin.take().expect("stdin should be piped");
+        let mut stdout = BufReader::new(process.stdout.take().expect("stdout should be piped"));
         let mut reply = String::new();
-        let _ = wait::blocking("the local AWS has started", || stdout.read_line(&mut reply));
+        let _ = wait::blocking("the AWS simulator has started", || stdout.read_line(&mut reply));
         let Some(url) = reply
             .trim()
             .strip_prefix("listening on ")
             .map(str::to_owned)
         else {
-            panic!("the local AWS did not start, it said {reply:?}. {SETUP_HINT}");
+            panic!("the AWS simulator failed to start and printed {reply:?}. {SETUP_HINT}");
         };
         Self {
             url,
@@ -135,7 +135,7 @@ const SETUP_HINT: &str = "To install it, run: make local-aws";
 pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .parent()
-        .expect("the package is in the repository")
+        .expect("the package should be in the repository")
 }
 
 /// Returns the Python interpreter that has the dependencies of simulated AWS.

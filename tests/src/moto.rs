@@ -37,7 +37,7 @@ impl MotoServer {
             .kill_on_drop(true)
             .spawn()
             .expect("Python should start");
-        let mut log = BufReader::new(process.stderr.take().expect("stderr is piped"));
+        let mut log = BufReader::new(process.stderr.take().expect("stderr should be piped"));
         let url = wait::with_timeout("moto has started", async {
             let mut output = String::new();
             loop {

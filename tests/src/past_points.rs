@@ -16,7 +16,7 @@ use crate::resources::SimulatedVolume;
 use crate::tags::{self, TagMap};
 
 /// Builder for a past recovery point, which is created when awaited.
-#[must_use = "a point is planted by awaiting it"]
+#[must_use = "the recovery point is created only when awaited"]
 pub struct PastPointBuilder<'a> {
     cluster: &'a KopsCluster<'a>,
     etcd: String,
@@ -38,7 +38,7 @@ impl<'a> KopsCluster<'a> {
         PastPointBuilder {
             cluster: self,
             etcd: etcd.to_owned(),
-            slot: slot.parse().expect("a slot is a time in RFC 3339"),
+            slot: slot.parse().expect("the slot should be an RFC 3339 time"),
             omitted_members: Vec::new(),
             states: BTreeMap::new(),
             start_delays: BTreeMap::new(),
@@ -60,7 +60,7 @@ impl<'a> KopsCluster<'a> {
     /// Seeds `count` complete hourly recovery points of an etcd cluster, the latest in the slot
     /// `newest`.
     pub async fn seed_hourly_points(&self, etcd: &str, newest: &str, count: u32) {
-        let newest: Timestamp = newest.parse().expect("a slot is a time in RFC 3339");
+        let newest: Timestamp = newest.parse().expect("the slot should be an RFC 3339 time");
         for hours in 0..count {
             let slot = newest - SignedDuration::from_hours(hours.into());
             self.past_point(etcd, &slot.to_string()).await;
@@ -184,12 +184,12 @@ impl<'a> IntoFuture for PastPointBuilder<'a> {
                     let volume = volumes
                         .iter()
                         .find(|volume| volume.id == member.id)
-                        .expect("the volume is there");
+                        .expect("the volume should exist");
                     (member.member.clone(), self.snapshot(member, volume))
                 })
                 .unzip();
             let ids = account.seed_snapshots(&snapshots).await;
-            assert_eq!(ids.len(), members.len(), "every member has its snapshot");
+            assert_eq!(ids.len(), members.len(), "every member should have a snapshot");
             members.into_iter().zip(ids).collect()
         })
     }

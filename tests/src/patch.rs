@@ -166,6 +166,6 @@ pub(crate) fn parse_ids(list: &Value) -> Vec<String> {
         panic!("not a list of ids: {list}")
     };
     ids.iter()
-        .map(|id| id.as_str().expect("an id").to_owned())
+        .map(|id| id.as_str().expect("the ID should be a string").to_owned())
         .collect()
 }

@@ -68,7 +68,7 @@ impl RawVolume {
             encrypted,
             tags,
         } = self.0;
-        let number = |number: u32| i32::try_from(number).expect("EC2 takes no more");
+        let number = |number: u32| i32::try_from(number).expect("the number should fit in i32");
         let call = account
             .ec2()
             .create_volume()
@@ -88,9 +88,9 @@ impl RawVolume {
         };
         call.send()
             .await
-            .expect("CreateVolume")
+            .expect("CreateVolume should succeed")
             .volume_id
-            .expect("a volume has an id")
+            .expect("the volume should have an ID")
     }
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn sdk_tags(tags: &TagMap) -> Vec<Tag> {
 /// A snapshot to insert directly into simulated AWS. It can have properties that the EC2 API cannot
 /// set.
 #[derive(Clone, Debug, Serialize)]
-#[must_use = "a snapshot is planted by `Account::plant_snapshots`"]
+#[must_use = "a snapshot is created by `Account::plant_snapshots`"]
 pub struct RawSnapshot {
     volume_id: String,
     state: String,
@@ -180,7 +180,7 @@ impl RawSnapshot {
 impl LocalAccount {
     /// Inserts `snapshots` into the account and returns their IDs in the same order.
     pub async fn seed_snapshots(&self, snapshots: &[RawSnapshot]) -> Vec<String> {
-        let body = serde_json::to_value(snapshots).expect("plain fields");
+        let body = serde_json::to_value(snapshots).expect("the snapshots should serialize");
         parse_ids(&self.control.post("raw_snapshots", &body).await)
     }
 }

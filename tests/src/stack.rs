@@ -58,7 +58,7 @@ impl TemplateStack {
         &'a self,
         kind: &str,
     ) -> impl Iterator<Item = (&'a str, &'a Value)> {
-        let resources = self.0["resources"].as_object().expect("resources").iter();
+        let resources = self.0["resources"].as_object().expect("the stack should have resources").iter();
         let matching = resources.filter(move |(_, resource)| resource["type"] == *kind);
         matching.map(|(name, resource)| (name.as_str(), &resource["properties"]))
     }
@@ -84,13 +84,13 @@ impl TemplateStack {
             .as_array()
             .into_iter()
             .flatten()
-            .map(|arn| arn.as_str().expect("an ARN"))
+            .map(|arn| arn.as_str().expect("the ARN should be a string"))
         {
             let attached = self
                 .resources_of_type("AWS::IAM::ManagedPolicy")
                 .find(|(name, _)| arn.contains(name));
             let (_, policy) =
-                attached.unwrap_or_else(|| panic!("{arn} is no policy of the stack's"));
+                attached.unwrap_or_else(|| panic!("{arn} should be a policy in the stack"));
             policies.push(policy["PolicyDocument"].clone());
         }
         let path = role["Path"].as_str().unwrap_or("/");
@@ -116,8 +116,8 @@ struct HelperProcess {
 impl HelperProcess {
     fn start(arguments: &[&str]) -> Self {
         let mut process = spawn_helper(arguments);
-        let stdin = process.stdin.take().expect("standard input is piped");
-        let stdout = process.stdout.take().expect("standard output is piped");
+        let stdin = process.stdin.take().expect("stdin should be piped");
+        let stdout = process.stdout.take().expect("stdout should be piped");
         Self {
             _process: process,
             stdin,
@@ -127,12 +127,12 @@ impl HelperProcess {
 
     fn query(&mut self, request: &Value) -> Value {
         let mut line = String::new();
-        let result = wait::blocking("a tool that checks the stack answers", || {
+        let result = wait::blocking("the stack checker responds", || {
             writeln!(self.stdin, "{request}").and_then(|()| self.stdout.read_line(&mut line))
         });
-        result.unwrap_or_else(|error| panic!("no answer to {request}: {error}"));
+        result.unwrap_or_else(|error| panic!("no response to {request}: {error}"));
         serde_json::from_str(&line)
-            .unwrap_or_else(|error| panic!("no answer to {request}: {error}. {SETUP_HINT}"))
+            .unwrap_or_else(|error| panic!("no response to {request}: {error}. {SETUP_HINT}"))
     }
 }
 
@@ -178,7 +178,7 @@ impl IamRole {
         let statements = self
             .policies
             .iter()
-            .flat_map(|policy| policy["Statement"].as_array().expect("statements"));
+            .flat_map(|policy| policy["Statement"].as_array().expect("the policy should have statements"));
         let actions = statements
             .filter(|statement| statement["Effect"] == "Allow")
             .flat_map(|statement| string_list(&statement["Action"]));
@@ -204,7 +204,7 @@ impl IamRole {
         let decisions = decisions
             .as_array()
             .unwrap_or_else(|| panic!("{decisions}"));
-        assert_eq!(decisions.len(), requests.len(), "every request is judged");
+        assert_eq!(decisions.len(), requests.len(), "every request should have a decision");
         decisions
             .iter()
             .zip(requests)
@@ -214,7 +214,7 @@ impl IamRole {
                     json!([]),
                     "IAM does not know these keys for {request:?}"
                 );
-                verdict["allowed"].as_bool().expect("a verdict")
+                verdict["allowed"].as_bool().expect("`allowed` should be a boolean")
             })
             .collect()
     }
@@ -244,14 +244,14 @@ pub struct IamRequest {
 pub fn matches(pairs: &[(&Value, &Value)]) -> Vec<bool> {
     static MATCHER: SharedHelper =
         SharedHelper::new(|| Mutex::new(HelperProcess::start(&["tools/stack/matches.py"])));
-    serde_json::from_value(query_helper(&MATCHER, &json!(pairs))).expect("a list of verdicts")
+    serde_json::from_value(query_helper(&MATCHER, &json!(pairs))).expect("the matcher should return a list")
 }
 
 fn string_list(value: &Value) -> Vec<String> {
     match value {
         Value::String(text) => vec![text.clone()],
         other => serde_json::from_value(other.clone())
-            .unwrap_or_else(|_| panic!("neither a text nor a list: {other}")),
+            .unwrap_or_else(|_| panic!("expected a string or a list: {other}")),
     }
 }
 

@@ -36,17 +36,17 @@ impl VolumeTagState {
             let resource = call.param("ResourceId.1").unwrap_or_default().to_owned();
             match call.action.as_str() {
                 "CreateVolume" => {
-                    let created = call.created_volume.clone().expect("a volume was made");
+                    let created = call.created_volume.clone().expect("the call should create a volume");
                     self.tags.entry(created).or_insert_with(|| call.tags());
                 }
                 "CreateTags" => self
                     .tags
                     .get_mut(&resource)
-                    .expect("a known volume")
+                    .expect("the volume should exist")
                     .extend(call.tags()),
                 "DeleteTags" => {
                     let removed = call.tags();
-                    let tags = self.tags.get_mut(&resource).expect("a known volume");
+                    let tags = self.tags.get_mut(&resource).expect("the volume should exist");
                     tags.retain(|key, value| removed.get(key) != Some(value));
                 }
                 _ => continue,

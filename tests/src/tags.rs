@@ -34,7 +34,7 @@ pub fn snapshot(volume_tags: &TagMap, slot: &str, volume: &str) -> TagMap {
     let etcd = volume_tags
         .iter()
         .find_map(|(key, value)| Some((key.strip_prefix("k8s.io/etcd/")?, value)));
-    let (etcd, member) = etcd.expect("an etcd volume");
+    let (etcd, member) = etcd.expect("the volume should have an etcd tag");
     let mut tags = volume_tags.clone();
     tags.retain(|key, _| !is_kops(key));
     tags.extend(from_pairs([
@@ -74,7 +74,7 @@ pub fn encode_volume_tags(volume_tags: &TagMap) -> TagMap {
     let chunks = encoded
         .as_bytes()
         .chunks(256)
-        .map(|part| str::from_utf8(part).expect("ASCII"));
+        .map(|part| str::from_utf8(part).expect("the value should be ASCII"));
     (1..)
         .zip(chunks)
         .map(|(n, part)| (format!("etcd-backup/tags/{n}"), part.to_owned()))

@@ -19,9 +19,9 @@ pub fn plan(
     let directory = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../target/terraform")
         .join(account.id());
-    std::fs::create_dir_all(&directory).expect("a folder");
+    std::fs::create_dir_all(&directory).expect("the directory should be created");
     let configuration = configuration(account, wanted, imported).to_string();
-    std::fs::write(directory.join("main.tf.json"), configuration).expect("a file");
+    std::fs::write(directory.join("main.tf.json"), configuration).expect("the file should be writable");
     run(&directory, &["init", "-no-color"]);
     let stdout = run(&directory, &["plan", "-no-color"]);
     let summary = stdout
@@ -34,7 +34,7 @@ fn run(directory: &Path, arguments: &[&str]) -> String {
     let mut terraform = Command::new("terraform");
     terraform.args(arguments).current_dir(directory);
     let output =
-        wait::blocking("Terraform ends", || terraform.output()).expect("terraform is on the PATH");
+        wait::blocking("Terraform exits", || terraform.output()).expect("terraform should be on the PATH");
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
         output.status.success(),

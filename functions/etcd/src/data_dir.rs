@@ -110,7 +110,7 @@ mod tests {
         find(&InMemoryFs::new(
             paths.iter().map(|path| (*path, Vec::new())),
         ))
-        .expect("sound")
+        .expect("the search should succeed")
     }
 
     #[test]

@@ -74,7 +74,7 @@ mod tests {
             None
         );
         let describe =
-            |free| describe_shortage(free, WAL_SEGMENT_SIZE + GROWTH_HEADROOM).expect("too little");
+            |free| describe_shortage(free, WAL_SEGMENT_SIZE + GROWTH_HEADROOM).expect("a shortage should be reported");
         let bytes = describe(FreeSpace {
             bytes: 63_300_000,
             ..enough
@@ -99,9 +99,9 @@ mod tests {
             let mut tree =
                 InMemoryFs::new([(&*format!("data/t/member/wal/{next}"), vec![0; 64_000_000])]);
             tree.1.bytes = 40_000_000;
-            find_problem(&tree, "data/t").expect("it can be read")
+            find_problem(&tree, "data/t").expect("the check should run")
         };
         assert_eq!(check("0.tmp"), None);
-        assert!(check("1.tmp").is_some(), "a new run begins with 0.tmp");
+        assert!(check("1.tmp").is_some(), "only 0.tmp should count as reusable space");
     }
 }

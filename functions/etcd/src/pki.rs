@@ -73,7 +73,7 @@ mod tests {
             ("pki/abc/clients/server.key", Vec::new()),
             ("pki/whole/peers/me.key", b"-----BEGIN".to_vec()),
         ]);
-        let problem = |data_dir| find_problem(&tree, data_dir).expect("it can be read");
+        let problem = |data_dir| find_problem(&tree, data_dir).expect("the check should run");
         assert!(problem("data/abc").is_some_and(|reason| {
             reason.contains("are empty: clients/server.key, peers/me.key. ")
                 && reason.ends_with(UNSTARTABLE_ADVICE)

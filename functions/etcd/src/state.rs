@@ -127,7 +127,7 @@ mod tests {
     fn problem_message(state: &[u8], data_dir: &str) -> String {
         let tree = InMemoryFs::new([("state", state.to_vec())]);
         find_problem(&tree, data_dir)
-            .expect("it can be read")
+            .expect("the check should run")
             .unwrap_or_default()
     }
 
@@ -158,12 +158,12 @@ mod tests {
         assert_eq!(
             problem_message(b"", "var/etcd/data"),
             "",
-            "protokube has no such file"
+            "protokube should need no state file"
         );
         assert_eq!(
             find_problem(&InMemoryFs::new([("x", Vec::new())]), "data/abc"),
             Ok(None),
-            "made without etcd-manager"
+            "a volume created without etcd-manager should need no state file"
         );
     }
 }

@@ -15,7 +15,7 @@ impl BlockSource for InMemoryVolume {
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), BlockSourceError> {
-        let from = usize::try_from(offset).expect("small");
+        let from = usize::try_from(offset).expect("the offset should fit");
         buf.copy_from_slice(&self.0[from..from + buf.len()]);
         Ok(())
     }

@@ -21,9 +21,9 @@ use serde::de::DeserializeOwned;
 /// Panics if a value changes, if a file is empty, or if no version has the file.
 #[track_caller]
 pub fn assert_round_trip<T: Serialize + DeserializeOwned>(name: &str) {
-    let entries = fs::read_dir(env!("CARGO_MANIFEST_DIR")).expect("the crate's folder");
+    let entries = fs::read_dir(env!("CARGO_MANIFEST_DIR")).expect("the directory should exist");
     let paths: Vec<String> = entries
-        .map(|entry| entry.expect("a folder entry").path())
+        .map(|entry| entry.expect("the entry should be readable").path())
         .map(|folder| format!("{}/{name}.jsonl", folder.display()))
         .filter(|path| Path::new(path).exists())
         .collect();

@@ -8,7 +8,7 @@
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
     clippy::return_self_not_must_use,
-    reason = "only tests use it, and these fail by panicking"
+    reason = "only tests use this crate, and they fail by panicking"
 )]
 
 pub mod terraform;
@@ -75,7 +75,7 @@ impl KopsConfiguration {
     pub fn with_name_and_region(mut self, name: &str, region: &str) -> Self {
         let old = self.cluster().to_owned();
         for volume in &mut self.volumes {
-            let letter = volume.zone.chars().last().expect("a zone has a letter");
+            let letter = volume.zone.chars().last().expect("the zone should not be empty");
             volume.zone = format!("{region}{letter}");
             let tags = std::mem::take(&mut volume.tags).into_iter();
             volume.tags = tags
@@ -125,13 +125,13 @@ impl KopsVolumeSpec {
         let tag = tags.find_map(|(key, value)| {
             Some((key.strip_prefix("k8s.io/etcd/")?, value.split('/').next()?))
         });
-        tag.expect("kops gives every etcd volume such a tag")
+        tag.expect("the volume should have an etcd tag")
     }
 }
 
 /// Returns all 139 example configurations.
 pub fn configurations() -> Vec<KopsConfiguration> {
-    serde_json::from_str(include_str!("../volumes.json")).expect("volumes.json has this form")
+    serde_json::from_str(include_str!("../volumes.json")).expect("volumes.json should parse")
 }
 
 /// Returns the configurations, omitting duplicates that differ only in cluster, zone and member

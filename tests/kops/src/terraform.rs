@@ -170,10 +170,10 @@ mod tests {
         assert_eq!(commands.len(), 2);
         assert!(
             state.run(commands[1], &desired).is_err(),
-            "the old one is still there"
+            "the import should fail while the old volume is in the state"
         );
         for command in commands {
-            state.run(command, &desired).expect("it goes through");
+            state.run(command, &desired).expect("the command should succeed");
         }
         assert_eq!(state.plan(&desired, &[new]), Vec::<String>::new());
     }

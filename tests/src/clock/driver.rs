@@ -31,7 +31,7 @@ pub(super) fn spawn(
     listener: UnixListener,
     mut participants: ClockParticipants,
 ) {
-    listener.set_nonblocking(true).expect("an open socket");
+    listener.set_nonblocking(true).expect("the socket should be open");
     let clock = Arc::downgrade(clock);
     let mut timers = TimerQueue {
         listener,
@@ -67,7 +67,7 @@ impl TimerQueue {
     fn update(&mut self) {
         self.waiting.retain_mut(Timer::receive);
         while let Ok((client, _)) = self.listener.accept() {
-            client.set_nonblocking(true).expect("an open socket");
+            client.set_nonblocking(true).expect("the socket should be open");
             let mut timer = Timer {
                 client,
                 received: Vec::new(),

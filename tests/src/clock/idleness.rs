@@ -27,7 +27,7 @@ impl ClockParticipants {
         assert_eq!(
             runtime.runtime_flavor(),
             RuntimeFlavor::CurrentThread,
-            "a simulated clock belongs to one thread"
+            "a simulated clock needs a single-threaded runtime"
         );
         let directory = fs::canonicalize("/proc/thread-self").expect("the scenarios need Linux");
         let directory = directory.display().to_string();
@@ -38,7 +38,7 @@ impl ClockParticipants {
         // Two files stay open for each thread, and the usual soft limit is only 1,024.
         let mut open_files = getrlimit(Resource::Nofile);
         open_files.current = open_files.maximum;
-        setrlimit(Resource::Nofile, open_files).expect("a soft limit can be raised");
+        setrlimit(Resource::Nofile, open_files).expect("the open file limit should be raised");
         Self {
             runtime: runtime.metrics(),
             directory,
@@ -136,7 +136,7 @@ impl WatchedThread {
         };
         // The line starts with `id (name) state`. `S` means sleeping, and `Z` exited.
         let name_end = stat.iter().rposition(|byte| *byte == b')');
-        !matches!(stat[name_end.expect("a name") + 2], b'S' | b'Z')
+        !matches!(stat[name_end.expect("stat should include a name") + 2], b'S' | b'Z')
     }
 
     /// Returns whether the thread has run or exited since the last scan.

@@ -8,7 +8,7 @@ use crate::function::profile_dir;
 use crate::local_aws::repository;
 
 pub(super) fn environment(program: &Path, clock: &Path) -> Vec<(String, String)> {
-    let program = program.canonicalize().expect("the program exists");
+    let program = program.canonicalize().expect("the program should exist");
     let variables = [
         ("LD_PRELOAD", library().as_path()),
         ("CLOCK_PROGRAM", &program),
@@ -31,7 +31,7 @@ fn library() -> &'static PathBuf {
             .arg(&library)
             .arg(&source)
             .arg("-ldl");
-        let output = compiler.output().expect("`cc` starts: Rust needs it too");
+        let output = compiler.output().expect("`cc` should be installed");
         assert!(
             output.status.success(),
             "{}: {}",
@@ -41,7 +41,7 @@ fn library() -> &'static PathBuf {
         // All processes share one file. We replace it atomically, because other tests may be
         // starting functions with it.
         let shared = library.with_file_name("clock.so");
-        std::fs::rename(&library, &shared).expect("the library can be renamed");
+        std::fs::rename(&library, &shared).expect("the library should be renamed");
         shared
     })
 }

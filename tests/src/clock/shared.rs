@@ -42,9 +42,9 @@ pub(super) struct SharedClock {
 impl SharedClock {
     /// Creates a clock and the socket that receives its timers.
     pub(super) fn starting_at(start: Timestamp) -> (Self, UnixListener) {
-        let directory = TempDir::with_prefix("clock-").expect("a temporary folder");
-        let timers = UnixListener::bind(directory.path().join(TIMER_SOCKET)).expect("a new socket");
-        let state = File::create_new(directory.path().join(STATE_FILE)).expect("a new file");
+        let directory = TempDir::with_prefix("clock-").expect("the directory should be created");
+        let timers = UnixListener::bind(directory.path().join(TIMER_SOCKET)).expect("the socket should be created");
+        let state = File::create_new(directory.path().join(STATE_FILE)).expect("the file should be created");
         let clock = Self { directory, state };
         clock.write(ClockField::Base, nanoseconds(start));
         clock.write(ClockField::Latency, 0);
@@ -72,7 +72,7 @@ impl SharedClock {
             timer.write_all(&nanoseconds(time).to_ne_bytes()).await?;
             timer.read_u8().await
         };
-        fired.await.expect("the driver runs as long as its clock");
+        fired.await.expect("the driver should run as long as its clock");
     }
 
     pub(super) fn watch(&self) -> WatchGuard<'_> {
@@ -88,14 +88,14 @@ impl SharedClock {
         let mut bytes = [0; 8];
         self.state
             .read_exact_at(&mut bytes, field as u64)
-            .expect("an open file can be read");
+            .expect("the clock state should be readable");
         i64::from_ne_bytes(bytes)
     }
 
     fn write(&self, field: ClockField, value: i64) {
         self.state
             .write_all_at(&value.to_ne_bytes(), field as u64)
-            .expect("an open file can be written");
+            .expect("the clock state should be writable");
     }
 }
 
@@ -116,9 +116,9 @@ impl Drop for WatchGuard<'_> {
 }
 
 fn nanoseconds(time: Timestamp) -> i64 {
-    i64::try_from(time.as_nanosecond()).expect("a time before the year 2262")
+    i64::try_from(time.as_nanosecond()).expect("the time should be before the year 2262")
 }
 
 pub(super) fn timestamp(nanoseconds: i64) -> Timestamp {
-    Timestamp::from_nanosecond(nanoseconds.into()).expect("any 64-bit value is in range")
+    Timestamp::from_nanosecond(nanoseconds.into()).expect("any i64 should be a valid time")
 }

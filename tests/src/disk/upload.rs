@@ -21,7 +21,7 @@ impl LocalAccount {
         for (index, block) in disk {
             self.put_block(
                 snapshot,
-                i32::try_from(*index).expect("a volume has fewer"),
+                i32::try_from(*index).expect("the index should fit"),
                 block,
             )
             .await;
@@ -37,8 +37,8 @@ impl LocalAccount {
             .volume_id(volume)
             .send()
             .await
-            .expect("CreateSnapshot");
-        let staging = staging.snapshot_id.expect("an id");
+            .expect("CreateSnapshot should succeed");
+        let staging = staging.snapshot_id.expect("the snapshot should have an ID");
         self.put_disk(&staging, disk).await;
         self.control
             .put(
@@ -51,7 +51,7 @@ impl LocalAccount {
             .snapshot_id(staging)
             .send()
             .await
-            .expect("DeleteSnapshot");
+            .expect("DeleteSnapshot should succeed");
     }
 
     /// Sets a volume's contents from an image file. Use this for large disks.
@@ -84,7 +84,7 @@ impl LocalAccount {
             .put_snapshot_block()
             .snapshot_id(snapshot)
             .block_index(index);
-        put.data_length(i32::try_from(BLOCK_SIZE).expect("it fits"))
+        put.data_length(i32::try_from(BLOCK_SIZE).expect("the size should fit"))
             .checksum_algorithm(ChecksumAlgorithm::ChecksumAlgorithmSha256)
             .checksum(checksum)
             .block_data(ByteStream::from(block))

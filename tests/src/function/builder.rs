@@ -42,13 +42,13 @@ impl TestFunction {
     /// with fewer permissions.
     pub fn names() -> Vec<String> {
         let directories =
-            std::fs::read_dir(repository().join("events")).expect("the events are here");
+            std::fs::read_dir(repository().join("events")).expect("the directory should exist");
         let names = directories.map(|entry| {
             entry
-                .expect("a folder can be read")
+                .expect("the entry should be readable")
                 .file_name()
                 .into_string()
-                .expect("text")
+                .expect("the name should be UTF-8")
         });
         names.filter(|name| name != "plan").collect()
     }
@@ -151,8 +151,8 @@ impl TestFunction {
         let name = this.name;
         let started = tokio::select! {
             started = api.wait_for_init() => started,
-            status = process.wait_for_exit() => Err(format!("it ended at once: {status}")),
-            () = tokio::time::sleep(wait::HANG_TIMEOUT) => Err("it never polled".to_owned()),
+            status = process.wait_for_exit() => Err(format!("the process exited immediately: {status}")),
+            () = tokio::time::sleep(wait::HANG_TIMEOUT) => Err("the process never polled for an event".to_owned()),
         };
         let polled = started.unwrap_or_else(|reason| {
             panic!("{name} did not start: {reason}\n{}", process.output())

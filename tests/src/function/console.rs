@@ -16,10 +16,10 @@ pub(super) fn pretty_print(json: &[u8]) -> String {
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
-        .expect("the local AWS needs Python too");
-    let input = python.stdin.as_mut().expect("it is piped");
-    input.write_all(json).expect("Python reads all");
-    let output = python.wait_with_output().expect("Python ends");
-    assert!(output.status.success(), "the response is no JSON");
-    String::from_utf8(output.stdout).expect("UTF-8")
+        .expect("Python should start");
+    let input = python.stdin.as_mut().expect("stdin should be piped");
+    input.write_all(json).expect("Python should read its input");
+    let output = python.wait_with_output().expect("Python should exit");
+    assert!(output.status.success(), "the response should be JSON");
+    String::from_utf8(output.stdout).expect("the output should be UTF-8")
 }

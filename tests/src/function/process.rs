@@ -29,11 +29,11 @@ impl FunctionProcess {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .envs(env)
             .stdin(Stdio::null())
-            .stdout(output.try_clone().expect("a file can be shared"))
-            .stderr(output.try_clone().expect("a file can be shared"))
+            .stdout(output.try_clone().expect("the file handle should be cloned"))
+            .stderr(output.try_clone().expect("the file handle should be cloned"))
             .kill_on_drop(true)
             .spawn()
-            .unwrap_or_else(|error| panic!("{} does not start: {error}", binary.display()));
+            .unwrap_or_else(|error| panic!("{} failed to start: {error}", binary.display()));
         Self {
             started,
             output,
@@ -58,7 +58,7 @@ impl FunctionProcess {
     pub(super) async fn wait_for_exit(&self) -> String {
         // The lock is held only during each poll, so that the process can be killed meanwhile.
         let status = poll_fn(|context| pin!(self.child().wait()).poll(context)).await;
-        status.expect("this is our process").to_string()
+        status.expect("the exit status should be available").to_string()
     }
 
     /// Returns the output so far. Once a response has arrived, this includes everything written
@@ -67,17 +67,17 @@ impl FunctionProcess {
         let length = self
             .output
             .metadata()
-            .expect("an open file has a length")
+            .expect("the file should have metadata")
             .len();
-        let mut bytes = vec![0; usize::try_from(length).expect("a log fits into memory")];
+        let mut bytes = vec![0; usize::try_from(length).expect("the log should fit in memory")];
         self.output
             .read_exact_at(&mut bytes, 0)
-            .expect("an open file can be read");
+            .expect("the output should be readable");
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
     pub(super) fn temporary_bytes(&self) -> u64 {
-        let output = self.output.metadata().expect("an open file").ino();
+        let output = self.output.metadata().expect("the file should have metadata").ino();
         let Some(id) = self.child().id() else {
             return 0;
         };
@@ -115,7 +115,7 @@ fn unlinked_temp_file() -> File {
         .append(true)
         .create_new(true)
         .open(&path)
-        .expect("a temporary file");
-    fs::remove_file(path).expect("a file just made can be removed");
+        .expect("the file should be created");
+    fs::remove_file(path).expect("the file should be removed");
     file
 }

@@ -68,12 +68,12 @@ impl RuntimeApi {
             .fallback(handle_request)
             .layer(limit)
             .with_state(Arc::clone(&state));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let address = listener.local_addr().expect("a bound address").to_string();
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
+        let address = listener.local_addr().expect("the socket should be bound").to_string();
         let server = tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving never fails");
+                .expect("the server should keep running");
         });
         Self {
             address,
@@ -93,9 +93,9 @@ impl RuntimeApi {
         started
             .wait_for(Option::is_some)
             .await
-            .expect("the sender lives in self")
+            .expect("the sender should live as long as self")
             .clone()
-            .expect("waited for")
+            .expect("the startup result should be set")
     }
 
     /// Delivers an event at the next poll and waits for the outcome.
@@ -116,10 +116,10 @@ impl RuntimeApi {
         };
         self.sender
             .send(invocation)
-            .expect("the receiver lives in self");
+            .expect("the receiver should live as long as self");
         outcome
             .await
-            .expect("an invocation is answered or outlives its scenario")
+            .expect("the invocation should get a response")
     }
 }
 

@@ -122,7 +122,7 @@ pub enum PageFlag {
 
 /// Encodes the header of a page with `count` elements and a total of `length` bytes.
 pub fn header(id: u64, kind: PageFlag, count: usize, length: usize) -> Vec<u8> {
-    let count = u16::try_from(count).expect("few enough for one page");
+    let count = u16::try_from(count).expect("the count should fit in u16");
     let overflow = length.div_ceil(PAGE_SIZE) - 1;
     [
         &id.to_le_bytes()[..],
@@ -208,5 +208,5 @@ fn append_padded(file: &mut Vec<u8>, page: &[u8]) {
 }
 
 fn encode_u32(number: usize) -> [u8; 4] {
-    u32::try_from(number).expect("a small number").to_le_bytes()
+    u32::try_from(number).expect("the number should fit in u32").to_le_bytes()
 }

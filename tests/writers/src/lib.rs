@@ -7,7 +7,7 @@
     clippy::expect_used,
     clippy::missing_panics_doc,
     clippy::must_use_candidate,
-    reason = "only tests use it, and these fail by panicking"
+    reason = "only tests use this crate, and they fail by panicking"
 )]
 
 pub mod bbolt;

@@ -74,7 +74,7 @@ impl StubFleet {
     /// Adds a completed snapshot of every volume for each of the `hours` hours before `slot` (RFC
     /// 3339).
     pub fn with_hourly_snapshots(mut self, slot: &str, hours: u32) -> Self {
-        let slot: Timestamp = slot.parse().expect("a slot is a time in RFC 3339");
+        let slot: Timestamp = slot.parse().expect("the slot should be an RFC 3339 time");
         for hour in 1..=hours {
             let slot = slot - SignedDuration::from_hours(hour.into());
             for volume in self.volumes.clone() {
@@ -130,6 +130,6 @@ impl StubFleet {
             description,
             tags,
         });
-        self.snapshots.last_mut().expect("just pushed")
+        self.snapshots.last_mut().expect("a snapshot should exist")
     }
 }

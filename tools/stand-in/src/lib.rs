@@ -154,16 +154,16 @@ impl AwsStub {
             .fallback(handle_request)
             .layer(DefaultBodyLimit::disable())
             .with_state(Arc::clone(&state));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let url = format!("http://{}", listener.local_addr().expect("a bound address"));
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
+        let url = format!("http://{}", listener.local_addr().expect("the socket should be bound"));
         // Disable Nagle's algorithm, which could delay the end of a large response by 40 ms while
         // it waits for an ACK.
         let listener =
-            listener.tap_io(|connection| connection.set_nodelay(true).expect("a connection"));
+            listener.tap_io(|connection| connection.set_nodelay(true).expect("TCP_NODELAY should be set"));
         let server = tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving never fails");
+                .expect("the server should keep running");
         });
         Self { url, state, server }
     }

@@ -245,7 +245,7 @@ mod tests {
     fn read_members(file: &[u8]) -> Result<Vec<BucketEntry>, DataError> {
         let in_memory = InMemoryFile(file.to_vec());
         let db = BoltDb::open(&in_memory)?;
-        let bucket = db.bucket("members")?.expect("a bucket");
+        let bucket = db.bucket("members")?.expect("the bucket should exist");
         db.entries(&bucket)
     }
 
@@ -254,7 +254,7 @@ mod tests {
         let mut file = DbFixture::etcd_3_4().to_bytes();
         file[PAGE_SIZE + 40] ^= 1;
         let in_memory = InMemoryFile(file.clone());
-        let db = BoltDb::open(&in_memory).expect("the other is used");
+        let db = BoltDb::open(&in_memory).expect("the other meta page should be used");
         assert_eq!(
             db.meta_defect.as_deref(),
             Some("meta page 1: its checksum is wrong")
@@ -275,7 +275,7 @@ mod tests {
         let in_memory = InMemoryFile(file.clone());
         assert!(
             BoltDb::open(&in_memory).is_ok_and(|db| db.meta_defect.is_some()),
-            "with a wrong checksum it is a broken one"
+            "a meta page with a wrong checksum should count as damaged"
         );
         let checksum = meta::fnv1a(&file[PAGE_SIZE + 16..PAGE_SIZE + 72]);
         file[PAGE_SIZE + 72..PAGE_SIZE + 80].copy_from_slice(&checksum.to_le_bytes());
@@ -294,7 +294,7 @@ mod tests {
             assert_eq!(
                 read_members(&file.to_bytes()).is_err(),
                 is_selected,
-                "its root is wrong"
+                "the invalid root should matter only if its meta page is the latest"
             );
         }
     }
@@ -307,7 +307,7 @@ mod tests {
         ] {
             let mut file = DbFixture::etcd_3_4().to_bytes();
             file[2 * PAGE_SIZE + offset] ^= 0x40;
-            let error = read_members(&file).expect_err("broken").to_string();
+            let error = read_members(&file).expect_err("the header should be rejected").to_string();
             assert!(error.contains(expected), "{error}");
         }
     }
@@ -327,7 +327,7 @@ mod tests {
     #[test]
     fn oversized_bucket_is_unsupported() {
         let read = |pages| read_members(&DbFixture::with_member_pages(pages, 9).to_bytes());
-        assert_eq!(read(100).expect("small").len(), 100);
+        assert_eq!(read(100).expect("a small bucket should load").len(), 100);
         assert!(matches!(read(200), Err(DataError::Unsupported(_))));
     }
 
@@ -335,8 +335,8 @@ mod tests {
     fn cyclic_branch_hits_depth_limit() {
         let file = DbFixture::new(&[PageSpec::Branch(vec![(b"a".to_vec(), 2)])], 2).to_bytes();
         let in_memory = InMemoryFile(file);
-        let db = BoltDb::open(&in_memory).expect("metas are sound");
-        let error = db.bucket("key").expect_err("endless").to_string();
+        let db = BoltDb::open(&in_memory).expect("the meta pages should be valid");
+        let error = db.bucket("key").expect_err("a cycle should be rejected").to_string();
         assert!(error.contains("deeper than"), "{error}");
     }
 }

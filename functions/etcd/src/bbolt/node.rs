@@ -243,7 +243,7 @@ mod tests {
     #[test]
     fn overlapping_elements_are_corrupt() {
         let mut page = leaf(vec![value(b"a", &[7; 100]), value(b"b", &[7; 100])]);
-        assert_eq!(parse_error(page.clone()), None, "full to the last byte");
+        assert_eq!(parse_error(page.clone()), None, "a full page should parse");
         // The first value now overlaps the second element.
         page[PAGE_HEADER_LEN + 12] += 1;
         assert_eq!(
@@ -254,7 +254,7 @@ mod tests {
         assert_eq!(
             parse_error(page),
             None,
-            "as far as the page is not full, nobody can tell"
+            "an overlap should go undetected in a page that is not full"
         );
         let branch = PageSpec::Branch(vec![(b"ab".to_vec(), 4), (b"b".to_vec(), 5)]).encode(3);
         assert_eq!(parse_error(branch.clone()), None);
@@ -285,7 +285,7 @@ mod tests {
                     &vec![7; length - PAGE_HEADER_LEN - ELEMENT_HEADER_LEN - 1],
                 )],
             )]);
-            TreeNode::parse(page).expect("sound").content(0).map(|_| ())
+            TreeNode::parse(page).expect("the page should parse").content(0).map(|_| ())
         };
         assert_eq!(bucket(MAX_INLINE_BUCKET_LEN), Ok(()));
         assert!(matches!(

@@ -88,7 +88,7 @@ impl DbFixture {
     pub(crate) fn with_bucket(&self, name: &str, elements: Vec<LeafItem>) -> Self {
         let mut other = self.clone();
         let PageSpec::Leaf(root) = &mut other.pages[0] else {
-            panic!("the root is a leaf")
+            panic!("the root should be a leaf")
         };
         root.retain(|bucket| bucket.key != name.as_bytes());
         root.push(inline_bucket(name, elements));
@@ -101,7 +101,7 @@ impl DbFixture {
         let pages: Vec<_> = numbered.map(|(page, id)| page.encode(id)).collect();
         assert!(
             pages.iter().all(|page| page.len() <= PAGE_SIZE),
-            "a longer page would take the id of the next one"
+            "each page should fit in PAGE_SIZE"
         );
         bbolt::file(self.metas, &pages)
     }

@@ -169,13 +169,13 @@ mod tests {
 
     fn test_location() -> StoreLocation {
         StoreTemplate::parse("s3://bucket/{cluster}/{etcd_cluster}")
-            .expect("a template")
+            .expect("the template should parse")
             .resolve("k8s.example.com", "main")
     }
 
     #[test]
     fn keys_match_etcd_manager_layout() {
-        let name = BackupName::parse("2026-11-23T02:00:00Z-000001").expect("a name");
+        let name = BackupName::parse("2026-11-23T02:00:00Z-000001").expect("the name should parse");
         assert_eq!(
             test_location().data_key(&name),
             "k8s.example.com/main/2026-11-23T02:00:00Z-000001/etcd.backup.gz"
@@ -192,7 +192,7 @@ mod tests {
             test_location().created_marker_key(),
             "k8s.example.com/main/control/etcd-cluster-created"
         );
-        let now = "2026-11-23T03:00:00.9Z".parse().expect("a time");
+        let now = "2026-11-23T03:00:00.9Z".parse().expect("the time should parse");
         assert_eq!(
             test_location().command_key(now),
             "k8s.example.com/main/control/2026-11-23T03:00:00Z-000000/_command.json"
@@ -248,7 +248,7 @@ mod tests {
             ("no-data", 0, false),
         ];
         assert_eq!(found, [&[("a", 10, true)][..], &incomplete].concat());
-        assert!(!listing.has_created_marker, "it is empty");
+        assert!(!listing.has_created_marker, "an empty marker should be ignored");
         assert!(
             StoreListing::from_objects(
                 &test_location(),

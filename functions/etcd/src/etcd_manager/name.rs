@@ -146,7 +146,7 @@ mod tests {
 
     #[test]
     fn export_name_is_deterministic_per_snapshot() {
-        let started = "2026-11-23T02:00:01.041Z".parse().expect("a time");
+        let started = "2026-11-23T02:00:01.041Z".parse().expect("the time should parse");
         let name = BackupName::for_snapshot("snap-0123456789abcdef0", started);
         assert_eq!(
             name.as_str(),
@@ -235,11 +235,11 @@ mod tests {
     proptest! {
         #[test]
         fn export_name_round_trips(id in "snap-[0-9a-f]{17}", second in -62_167_219_200..253_402_300_800_i64) {
-            let name = BackupName::for_snapshot(&id, Timestamp::from_second(second).expect("a time"));
+            let name = BackupName::for_snapshot(&id, Timestamp::from_second(second).expect("the time should be valid"));
             prop_assert_eq!(BackupName::parse(name.as_str()), Ok(name.clone()));
             prop_assert_eq!(name.time().map(Timestamp::as_second), Some(second));
             prop_assert_eq!(name.creator(), Maker::EtcdVolumeBackup);
-            prop_assert_eq!(parse_time(name.as_str()), None, "etcd-manager's cleanup would delete it");
+            prop_assert_eq!(parse_time(name.as_str()), None, "etcd-manager's cleanup should ignore the name");
         }
 
         #[test]

@@ -127,13 +127,13 @@ mod tests {
         change(&mut volume);
         read_superblock(&InMemoryVolume(volume))
             .map(|_| ())
-            .expect_err("no ext4")
+            .expect_err("the volume should be rejected")
     }
 
     #[test]
     fn other_file_systems_are_unsupported_not_corrupt() {
         for (offset, signature, name) in OTHER_FORMATS {
-            let start = usize::try_from(offset).expect("small");
+            let start = usize::try_from(offset).expect("the offset should fit");
             let error = superblock_error(|volume| {
                 volume[start..start + signature.len()].copy_from_slice(signature);
             });
@@ -144,21 +144,21 @@ mod tests {
         }
         assert!(
             matches!(superblock_error(|_| ()), DataError::Corrupt(_)),
-            "blank"
+            "a blank volume should be corrupt"
         );
         assert!(
             matches!(
                 superblock_error(|volume| volume.truncate(1500)),
                 DataError::Corrupt(_)
             ),
-            "cut"
+            "a truncated volume should be corrupt"
         );
         assert!(
             matches!(
                 superblock_error(|volume| volume.truncate(4096)),
                 DataError::Corrupt(_)
             ),
-            "blank and small"
+            "a small blank volume should be corrupt"
         );
     }
 

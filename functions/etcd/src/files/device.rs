@@ -183,10 +183,10 @@ mod tests {
                 "throttled"
             )))
         );
-        assert_eq!(read(0), Ok(()), "the failure belongs to one step");
+        assert_eq!(read(0), Ok(()), "the failure should not affect the next read");
         assert!(
             matches!(read(1 << 20), Err(DataError::Corrupt(_))),
-            "beyond the volume"
+            "a read past the end should report corruption"
         );
     }
 

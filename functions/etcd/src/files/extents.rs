@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     fn node(depth: u16, entries: &[[u8; 12]]) -> Vec<u8> {
-        let count = u16::try_from(entries.len()).expect("few");
+        let count = u16::try_from(entries.len()).expect("the count should fit");
         let mut node = Vec::new();
         for field in [0xf30a, count, count, depth, 0, 0] {
             node.extend_from_slice(&u16::to_le_bytes(field));
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn unwritten_extent_is_flagged() {
-        let runs = walk(&[leaf(0, 2, 10), leaf(5, 0x8003, 20)]).expect("sound");
+        let runs = walk(&[leaf(0, 2, 10), leaf(5, 0x8003, 20)]).expect("the extents should be valid");
         let expected = [
             BlockRun {
                 logical: 0..2,
@@ -232,7 +232,7 @@ mod tests {
         };
         assert!(
             deeper.visit(&node(1, &[leaf(0, 1, 1)]), 0).is_err(),
-            "a node as its own child"
+            "a node at the wrong depth should be rejected"
         );
         assert!(deeper.visit(&node(0, &[])[..8], 0).is_err());
     }
@@ -250,7 +250,7 @@ mod tests {
             pending: Vec::new(),
         };
         walk.visit(&node(1, &[child(7), child(8)]), 1)
-            .expect("sound");
+            .expect("the extents should be valid");
         assert_eq!(
             walk.pending,
             [8, 7].map(|block| PendingNode { block, depth: 0 })

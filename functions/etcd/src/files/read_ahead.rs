@@ -70,7 +70,7 @@ mod tests {
         }
 
         fn prefetch(&self, ranges: &[Range<u64>]) {
-            self.0.lock().expect("hints").extend_from_slice(ranges);
+            self.0.lock().expect("the lock should not be poisoned").extend_from_slice(ranges);
         }
     }
 
@@ -80,7 +80,7 @@ mod tests {
         let ahead =
             JournalReadAhead::new([100 * WINDOW_SIZE..105 * WINDOW_SIZE, 0..WINDOW_SIZE / 2]);
         ahead.on_read(7 * WINDOW_SIZE, &hints);
-        assert!(hints.0.lock().expect("hints").is_empty(), "not the journal");
+        assert!(hints.0.lock().expect("the lock should not be poisoned").is_empty(), "a read outside the journal should prefetch nothing");
         for offset in [
             100 * WINDOW_SIZE,
             100 * WINDOW_SIZE + 4096,
@@ -93,7 +93,7 @@ mod tests {
         let starts: Vec<u64> = hints
             .0
             .lock()
-            .expect("hints")
+            .expect("the lock should not be poisoned")
             .iter()
             .map(|range| range.start / WINDOW_SIZE)
             .collect();

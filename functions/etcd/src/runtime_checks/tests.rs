@@ -15,7 +15,7 @@ const OWN_ID: u64 = 10;
 
 fn check_db(file: &DbFixture) -> (Verdict, String) {
     let in_memory = InMemoryFile(file.to_bytes());
-    let store = store::read(&BoltDb::open(&in_memory).expect("sound")).expect("sound");
+    let store = store::read(&BoltDb::open(&in_memory).expect("the db should open")).expect("the db should be readable");
     let mut problems = VolumeProblems::default();
     check(&store, OWN_ID, &mut problems);
     let (verdict, reason) = problems.into_verdict();
@@ -82,7 +82,7 @@ fn empty_member_list_is_corrupt_since_3_6() {
     assert_eq!(
         check_db(&new_cluster).0,
         Intact,
-        "a cluster without a version yet"
+        "a cluster without a version should be intact"
     );
 }
 
@@ -114,7 +114,7 @@ fn member_list_inconsistent_with_raft_is_degraded() {
     assert_eq!(
         membership_verdict(&[10, 11], raft).0,
         Intact,
-        "etcd's own list alone counts"
+        "only etcd's own member list should count"
     );
     let (verdict, reason) = membership_verdict(&[10, 11, 12], raft);
     assert_eq!(verdict, Degraded);
@@ -144,6 +144,6 @@ fn member_list_inconsistent_with_raft_is_degraded() {
     assert_eq!(
         membership_verdict(&[10, 11, 12], stale_conf_state).0,
         Intact,
-        "what `etcdutl snapshot restore` leaves of raft's"
+        "the stale confState that `etcdutl snapshot restore` leaves should be accepted"
     );
 }

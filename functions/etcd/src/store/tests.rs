@@ -24,7 +24,7 @@ fn reads_version_position_and_members() {
     let expected = DbMetadata {
         revision: 7,
         consistent_index: 12,
-        version: Some(EtcdVersion::parse_supported("3.4").expect("known")),
+        version: Some(EtcdVersion::parse_supported("3.4").expect("3.4 should be supported")),
         etcd_version: Some("3.4".to_owned()),
         members: vec![member],
         ..DbMetadata::default()
@@ -64,7 +64,7 @@ fn term_and_conf_state_are_read_since_3_5() {
     assert_eq!(
         raft_state(&downgraded),
         Ok((None, None)),
-        "3.4 left them as they were"
+        "stale raft state should be ignored after a downgrade to 3.4"
     );
 }
 
@@ -79,11 +79,11 @@ fn invalid_term_is_fatal_but_conf_state_is_not() {
         raft_state(&DbFixture::etcd_3_5(12, "{}", &longer)),
         Ok((Some(3), Some(Ok((Vec::new(), Vec::new())))))
     );
-    let (term, raft) = raft_state(&DbFixture::etcd_3_5(12, "{", &TERM)).expect("readable");
+    let (term, raft) = raft_state(&DbFixture::etcd_3_5(12, "{", &TERM)).expect("the db should be readable");
     assert_eq!(term, Some(3));
     assert!(
-        raft.expect("there")
-            .expect_err("none")
+        raft.expect("confState should exist")
+            .expect_err("confState should be invalid")
             .contains("cannot be read")
     );
 }
@@ -100,7 +100,7 @@ fn revision_accounts_for_compaction() {
             .into();
         assert_eq!(
             read_metadata(&DbFixture::at_revision(7, 12).with_bucket("meta", meta))
-                .expect("sound")
+                .expect("the db should be readable")
                 .revision,
             expected
         );
@@ -161,7 +161,7 @@ fn unknown_version_stops_reading() {
         let mut meta = vec![value(b"consistent_index", &8_u64.to_be_bytes())];
         meta.extend(storage_version.map(|version| value(b"storageVersion", version.as_bytes())));
         let store = read_metadata(&DbFixture::for_version(version, 7, 8).with_bucket("meta", meta))
-            .expect("readable");
+            .expect("the db should be readable");
         (store.unknown_version, store.consistent_index)
     };
     assert_eq!(unknown("3.6.0", Some("3.6.0")), (None, 8));
@@ -171,8 +171,8 @@ fn unknown_version_stops_reading() {
         ("3.8.0", Some("3.9.0"), "the db has the version `3.9.0`"),
     ] {
         let (message, index) = unknown(version, storage_version);
-        assert!(message.expect("told").starts_with(expected));
-        assert_eq!(index, 0, "nothing else is read");
+        assert!(message.expect("the version should be reported").starts_with(expected));
+        assert_eq!(index, 0, "nothing else should be read");
     }
 }
 
@@ -197,7 +197,7 @@ fn undecodable_key_value_is_corrupt() {
                 .with_bucket("key", vec![value(key, contents)])
                 .to_bytes(),
         );
-        check_all_pages(&BoltDb::open(&file).expect("sound"))
+        check_all_pages(&BoltDb::open(&file).expect("the db should open"))
     };
     let key = revision_key(7, 0);
     assert_eq!(check_entry(&key, &key_value), Ok(()));
@@ -206,7 +206,7 @@ fn undecodable_key_value_is_corrupt() {
     assert_eq!(
         check_entry(&[&key[..], b"t"].concat(), b"kv"),
         Ok(()),
-        "of a deletion it is not read"
+        "the value of a deletion should not be parsed"
     );
     for bad in [
         &key_value[..key_value.len() - 1],

@@ -316,7 +316,7 @@ mod tests {
         let mut log = WalWriter::new();
         log.entries(1, 1..=9);
         let mut bytes = log.bytes();
-        let records = read(bytes.clone(), false).expect("sound").0;
+        let records = read(bytes.clone(), false).expect("the segment should decode").0;
         assert_eq!(records, 9 + 3);
         bytes.resize(1 << 16, 0);
         assert_eq!(read(bytes, true), Ok((records, false)));
@@ -346,19 +346,19 @@ mod tests {
             ("512 zeros over two sectors", false, |log, start| {
                 second_sector(log, start)[100..612].fill(0);
             }),
-            ("the end of the file in the record", true, |log, _| {
+            ("truncated in the record", true, |log, _| {
                 log.truncate(log.len() - 1);
             }),
-            ("the end of the file in its length", true, |log, start| {
+            ("truncated in the length field", true, |log, start| {
                 log.truncate(start + 3);
             }),
-            ("longer than is read", true, |log, start| {
+            ("length above the read limit", true, |log, start| {
                 set_length(log, start, MAX_RECORD_SIZE + 8);
             }),
-            ("longer than any", false, |log, start| {
+            ("impossibly large length", false, |log, start| {
                 set_length(log, start, SEGMENT_SIZE + 8);
             }),
-            ("without bytes", false, |log, start| {
+            ("empty record", false, |log, start| {
                 set_length(log, start, 1 << 63);
             }),
         ];
@@ -376,7 +376,7 @@ mod tests {
             }
             assert!(
                 read(bytes, false).is_err(),
-                "{case}: another segment follows"
+                "{case}: the read should fail if another segment follows"
             );
         }
     }

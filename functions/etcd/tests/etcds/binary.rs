@@ -20,7 +20,7 @@ impl EtcdBinary {
             4 => "ETCD".to_owned(),
             _ => format!("ETCD_3_{minor}"),
         };
-        let path = std::env::var_os(variable).expect("`make test-etcd` names the program");
+        let path = std::env::var_os(variable).expect("`make test-etcd` should set etcd's path");
         Self {
             path: path.into(),
             minor,
@@ -80,5 +80,5 @@ pub(crate) fn url(port: u16) -> String {
 pub(crate) fn signal(process: &Child, signal: &str) {
     let command = format!("kill -{signal} {}", process.id());
     let status = Command::new("sh").args(["-c", &command]).status();
-    assert!(status.expect("a shell").success());
+    assert!(status.expect("the shell should start").success());
 }

@@ -34,7 +34,7 @@ fn versions(history: &History) -> Vec<(i64, String)> {
         versions.push((version.revision, key));
         Ok(())
     });
-    result.expect("sound files");
+    result.expect("the versions should be readable");
     versions
 }
 
@@ -43,7 +43,7 @@ fn versions(history: &History) -> Vec<(i64, String)> {
 fn bumped_revision_is_read_and_replayed() {
     let program = EtcdBinary::for_minor_version(5);
     let start = |volume: &DirectoryVolume| {
-        SingleMemberEtcd::start(&program, volume, &[]).expect("a sound volume")
+        SingleMemberEtcd::start(&program, volume, &[]).expect("etcd should start")
     };
     let write = |etcd: &SingleMemberEtcd, i| {
         assert!(etcd.put(&key(i)));
@@ -61,7 +61,7 @@ fn bumped_revision_is_read_and_replayed() {
     assert!(bumped_revision > REVISION_BUMP);
     etcd.stop();
     let earlier = MemberCopy::from_data_dir(&restored.data_dir());
-    let history = History::from_database(earlier.db()).expect("a sound database");
+    let history = History::from_database(earlier.db()).expect("the db should open");
     assert_eq!(history.coverage().last, bumped_revision);
     assert_eq!(versions(&history), written);
 
@@ -74,7 +74,7 @@ fn bumped_revision_is_read_and_replayed() {
     etcd.stop();
     let later = MemberCopy::from_data_dir(&restored.data_dir());
     let replayed = History::replay_between(earlier.db(), later.db(), &later.log_after(&earlier));
-    assert_eq!(versions(&replayed.expect("a proven replay")), written);
+    assert_eq!(versions(&replayed.expect("the replay should succeed")), written);
     for findings in restored.inspect() {
         assert_eq!(findings.verdict, Verdict::Ok, "{findings:?}");
         assert_eq!(findings.revision, Some(last_revision));

@@ -60,7 +60,7 @@ impl LocalEtcdCluster {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
-        self.members[member].process = Some(process.expect("etcd starts"));
+        self.members[member].process = Some(process.expect("etcd should start"));
     }
 
     fn data_dir(&self, member: usize) -> PathBuf {
@@ -74,7 +74,7 @@ impl LocalEtcdCluster {
     /// Waits until a member has a leader and has applied all committed entries.
     pub(crate) fn wait_until_ready(&self, member: usize) {
         let read = json!({"key": encode_base64("any")});
-        wait_until("a member answers", || {
+        wait_until("a member responds", || {
             self.gateway(member)
                 .call_with_timeout(Duration::from_secs(1), "kv/range", &read)
                 .is_some()
@@ -84,7 +84,7 @@ impl LocalEtcdCluster {
     /// Sends a request that etcd must accept.
     pub(crate) fn call_ok(&self, path: &str, request: &Value) -> Value {
         let response = self.gateway(0).call(path, request);
-        response.unwrap_or_else(|| panic!("etcd has refused {path}: {request}"))
+        response.unwrap_or_else(|| panic!("etcd rejected {path}: {request}"))
     }
 
     pub(crate) fn leader(&self) -> usize {
@@ -92,13 +92,13 @@ impl LocalEtcdCluster {
             let status = self.gateway(*member).call("maintenance/status", &json!({}));
             status.is_some_and(|status| status["leader"] == status["header"]["member_id"])
         };
-        (0..MEMBER_COUNT).find(is_leader).expect("a leader")
+        (0..MEMBER_COUNT).find(is_leader).expect("the cluster should have a leader")
     }
 
     pub(crate) fn kill(&mut self, member: usize) {
         if let Some(mut process) = self.members[member].process.take() {
-            process.kill().expect("it is our process");
-            process.wait().expect("it ends");
+            process.kill().expect("killing etcd should succeed");
+            process.wait().expect("etcd should exit");
         }
     }
 
@@ -111,7 +111,7 @@ impl LocalEtcdCluster {
     }
 
     fn signal(&self, member: usize, name: &str) {
-        let process = self.members[member].process.as_ref().expect("it runs");
+        let process = self.members[member].process.as_ref().expect("etcd should be running");
         signal(process, name);
     }
 
@@ -148,5 +148,5 @@ pub(crate) fn wait_until(description: &str, mut is_done: impl FnMut() -> bool) {
         }
         std::thread::sleep(Duration::from_millis(100));
     }
-    panic!("waited in vain until {description}");
+    panic!("timed out waiting until {description}");
 }

@@ -21,16 +21,16 @@ pub(crate) struct MemberCopy {
 
 impl MemberCopy {
     pub(crate) fn from_data_dir(data_dir: &Path) -> Self {
-        let db = std::fs::read(data_dir.join("member/snap/db")).expect("a database");
+        let db = std::fs::read(data_dir.join("member/snap/db")).expect("the db should be readable");
         let file =
-            std::fs::File::open(data_dir.join("member/wal").join(SEGMENT_NAME)).expect("a log");
+            std::fs::File::open(data_dir.join("member/wal").join(SEGMENT_NAME)).expect("the WAL should open");
         let mut segment = Vec::new();
         file.take(SEGMENT_COPY_LEN)
             .read_to_end(&mut segment)
-            .expect("a file");
+            .expect("the WAL should be readable");
         assert!(
             segment.ends_with(&[0; 4096]),
-            "the log is longer than the copy"
+            "the WAL should fit in the copy"
         );
         Self {
             db: Arc::new(InMemoryFile(db)),
@@ -43,7 +43,7 @@ impl MemberCopy {
     }
 
     pub(crate) fn index(&self) -> u64 {
-        consistent_index(self.db.as_ref()).expect("a sound database")
+        consistent_index(self.db.as_ref()).expect("the db should be readable")
     }
 
     /// Returns the entries of this WAL that the database of `base` has not applied.
@@ -53,7 +53,7 @@ impl MemberCopy {
 
     fn log_after_index(&self, index: u64) -> LogEntries {
         let spool = Box::new(InMemoryFile(Vec::new()));
-        LogEntries::read(self, "", index, spool).expect("a log without holes")
+        LogEntries::read(self, "", index, spool).expect("the WAL should have no gaps")
     }
 
     /// Returns whether the cluster version is supported. A new cluster reports 3.0 until its leader

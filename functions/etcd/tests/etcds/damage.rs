@@ -90,15 +90,15 @@ pub(crate) const PURGED_WAL_CASES: [DamageCase; 2] =
 
 /// Replaces the volume's database with an earlier one.
 pub(crate) fn roll_back_db(volume: &DirectoryVolume, earlier: &DirectoryVolume) {
-    fs::copy(earlier.db(), volume.db()).expect("a copy");
+    fs::copy(earlier.db(), volume.db()).expect("the db should be copied");
 }
 
 /// Renames the database as if it had been received from the leader with the latest snapshot.
 pub(crate) fn rename_db_as_received(volume: &DirectoryVolume) {
     let snap = volume.latest_file("snap").display().to_string();
-    let (_, index_and_ending) = snap.rsplit_once('-').expect("term and index");
+    let (_, index_and_ending) = snap.rsplit_once('-').expect("the name should have a term and an index");
     let sent = volume.db().with_file_name(format!("{index_and_ending}.db"));
-    fs::rename(volume.db(), sent).expect("a new name");
+    fs::rename(volume.db(), sent).expect("the db should be renamed");
 }
 
 fn remove_snaps(volume: &DirectoryVolume) {
@@ -110,7 +110,7 @@ fn remove_snaps(volume: &DirectoryVolume) {
 /// Appends the first bytes of a long record to the WAL, and returns the offset after them.
 fn append_partial_record(volume: &DirectoryVolume) -> usize {
     let log = read_wal_prefix(volume);
-    let last = log.iter().rposition(|byte| *byte != 0).expect("records");
+    let last = log.iter().rposition(|byte| *byte != 0).expect("the WAL should have records");
     let end = (last + 1).next_multiple_of(8);
     let beginning = [2000_u64.to_le_bytes(), [0xff; 8]].concat();
     write(&volume.latest_file("wal"), end, &beginning);
@@ -124,7 +124,7 @@ fn entry_offset(volume: &DirectoryVolume, i: i64) -> usize {
     read_wal_prefix(volume)
         .windows(key.len())
         .position(is_key)
-        .expect("the entry")
+        .expect("the WAL should contain the key")
 }
 
 /// Reads the first MiB of the WAL, which omits most of the trailing zeros.
@@ -132,7 +132,7 @@ fn read_wal_prefix(volume: &DirectoryVolume) -> Vec<u8> {
     let mut log = vec![0; 1 << 20];
     open(&volume.latest_file("wal"))
         .read_exact(&mut log)
-        .expect("a segment");
+        .expect("the WAL should be readable");
     log
 }
 
@@ -141,17 +141,17 @@ fn open(path: &Path) -> File {
         .read(true)
         .write(true)
         .open(path)
-        .expect("a file")
+        .expect("the file should open")
 }
 
 fn write(path: &Path, offset: usize, bytes: &[u8]) {
-    open(path).write_all_at(bytes, offset as u64).expect("room");
+    open(path).write_all_at(bytes, offset as u64).expect("the file should be writable");
 }
 
 fn truncate(path: &Path, length: usize) {
-    open(path).set_len(length as u64).expect("a file");
+    open(path).set_len(length as u64).expect("the file should be resized");
 }
 
 fn remove(path: &Path) {
-    fs::remove_file(path).expect("a file");
+    fs::remove_file(path).expect("the file should be removed");
 }

@@ -42,7 +42,7 @@ impl GatewayClient {
     /// Opens a streaming request and returns its responses.
     pub(crate) fn stream(self, path: &str, request: &Value) -> impl Iterator<Item = Value> + use<> {
         self.post(RESPONSE_TIMEOUT, path, request)
-            .expect("etcd opens the stream")
+            .expect("etcd should open the stream")
     }
 
     /// Returns whether the leader has set the cluster version. A new leader usually sets it
@@ -53,7 +53,7 @@ impl GatewayClient {
         let Some(versions) = responses.and_then(|mut responses| responses.next()) else {
             return false;
         };
-        let version = versions["etcdcluster"].as_str().expect("a text");
+        let version = versions["etcdcluster"].as_str().expect("the version should be a string");
         version != "not_decided"
     }
 
@@ -103,10 +103,10 @@ pub(crate) fn encode_base64(text: &str) -> String {
 pub(crate) fn decode_base64(field: &Value) -> Vec<u8> {
     BASE64_STANDARD
         .decode(field.as_str().unwrap_or_default())
-        .expect("base64")
+        .expect("the field should be base64")
 }
 
 /// Parses a 64-bit integer, which the gateway encodes as a string.
 pub(crate) fn parse_i64(field: &Value) -> i64 {
-    field.as_str().expect("a text").parse().expect("a number")
+    field.as_str().expect("the field should be a string").parse().expect("the field should be a number")
 }

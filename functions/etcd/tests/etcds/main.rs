@@ -134,7 +134,7 @@ impl ReplayHarness {
         self.cluster.wait_until_ready(leader);
         self.run_round();
         self.copy_member(leader);
-        let copy = self.copies.last().expect("just made");
+        let copy = self.copies.last().expect("a copy should exist");
         copy.wal_contains(NEVER_COMMITTED)
     }
 }
@@ -142,7 +142,7 @@ impl ReplayHarness {
 fn assert_replays_match_watch(program: EtcdBinary) {
     let minor = program.minor;
     let seed = std::env::var_os("ETCD_SEED")
-        .map_or(1, |seed| seed.to_string_lossy().parse().expect("a number"));
+        .map_or(1, |seed| seed.to_string_lossy().parse().expect("the seed should be a number"));
     let mut harness = ReplayHarness {
         cluster: LocalEtcdCluster::start(program),
         requests: RequestGenerator::new(seed, minor),
@@ -172,7 +172,7 @@ fn assert_replays_match_watch(program: EtcdBinary) {
     let mut tails = 0;
     let mut replays = 0;
     for (i, later) in harness.copies.iter().enumerate() {
-        let own = History::with_tail(later.db(), &later.log_after(later)).expect("its own log");
+        let own = History::with_tail(later.db(), &later.log_after(later)).expect("the WAL should be readable");
         harness.recording.assert_equals(&own);
         tails += own.coverage().last - own.coverage().last_verified;
         for earlier in &harness.copies[..i] {
@@ -193,7 +193,7 @@ fn assert_replays_match_watch(program: EtcdBinary) {
     }
     assert!(
         replays > 40 && tails > 0,
-        "{replays} replays, {tails} revisions in tails"
+        "too little coverage: {replays} replays, {tails} revisions in tails"
     );
 }
 

@@ -36,7 +36,7 @@ impl WatchRecording {
             .gateway(0)
             .stream("watch", &json!({"create_request": all_keys}));
         while self.revision() < current {
-            let response = watch.next().expect("the watch goes on");
+            let response = watch.next().expect("the watch should stay open");
             for event in response["result"]["events"]
                 .as_array()
                 .into_iter()
@@ -74,7 +74,7 @@ impl WatchRecording {
             });
             Ok(())
         });
-        result.expect("sound files");
+        result.expect("the versions should be readable");
         let (replayed_before, replayed_after) = split(&versions, coverage.first);
         let (recorded, _) = split(&self.events, coverage.last);
         let (recorded_before, recorded_after) = split(recorded, coverage.first);

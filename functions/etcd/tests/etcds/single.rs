@@ -39,15 +39,15 @@ impl SingleMemberEtcd {
             .args(["--heartbeat-interval", "10", "--election-timeout", "50"])
             .args(["--snapshot-count", "100"])
             .args(flags)
-            .stderr(File::create(&output).expect("a file"))
+            .stderr(File::create(&output).expect("the file should be created"))
             .spawn();
         let mut etcd = Self {
-            process: process.expect("the program"),
+            process: process.expect("etcd should start"),
             gateway: program.gateway(ports),
             output,
         };
         let read = json!({"key": encode_base64("any")});
-        wait_until("etcd serves or ends", || {
+        wait_until("etcd serves requests or exits", || {
             let timeout = Duration::from_secs(1);
             etcd.has_exited()
                 || etcd
@@ -59,7 +59,7 @@ impl SingleMemberEtcd {
     }
 
     fn has_exited(&mut self) -> bool {
-        self.process.try_wait().expect("our process").is_some()
+        self.process.try_wait().expect("etcd's status should be readable").is_some()
     }
 
     /// Stops etcd gracefully, so that its database has the cluster version and every WAL entry.
@@ -68,7 +68,7 @@ impl SingleMemberEtcd {
             self.gateway.has_cluster_version()
         });
         signal(&self.process, "TERM");
-        wait_until("etcd ends", || self.has_exited());
+        wait_until("etcd exits", || self.has_exited());
     }
 
     /// Copies the volume while etcd is paused.
@@ -103,7 +103,7 @@ impl SingleMemberEtcd {
         let read = self
             .gateway
             .call("kv/range", &json!({"key": encode_base64("any")}));
-        parse_i64(&read.expect("etcd serves")["header"]["revision"])
+        parse_i64(&read.expect("etcd should respond")["header"]["revision"])
     }
 
     /// Compacts the database to the current revision.
@@ -115,7 +115,7 @@ impl SingleMemberEtcd {
     /// Parses a value from Raft's startup log line: `newRaft 8e9e [peers: [], term: 2, commit: 7,
     /// …`.
     pub(crate) fn raft_startup_value(&self, name: &str) -> Option<u64> {
-        let output = fs::read_to_string(&self.output).expect("a file");
+        let output = fs::read_to_string(&self.output).expect("the output should be readable");
         let (_, line) = output.split_once("newRaft")?;
         let (_, value) = line.split_once(&format!(" {name}: "))?;
         value.split([',', ']']).next()?.parse().ok()

@@ -24,7 +24,7 @@ struct StartupHarness {
 
 impl StartupHarness {
     fn start(&self, flags: &[&str]) -> SingleMemberEtcd {
-        SingleMemberEtcd::start(&self.program, &self.volume, flags).expect("a sound volume")
+        SingleMemberEtcd::start(&self.program, &self.volume, flags).expect("etcd should start")
     }
 
     fn key_count(&self) -> i64 {

@@ -23,7 +23,7 @@ impl DirectoryVolume {
         let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
         let name = format!("volume-{}-{id}", std::process::id());
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
-        fs::create_dir_all(&dir).expect("a folder");
+        fs::create_dir_all(&dir).expect("the directory should be created");
         Self { dir }
     }
 
@@ -45,30 +45,30 @@ impl DirectoryVolume {
 
     /// Lists the `snap` or `wal` files, oldest first.
     pub(crate) fn list_files(&self, kind: &str) -> Vec<PathBuf> {
-        let entries = fs::read_dir(self.data_dir().join("member").join(kind)).expect("a folder");
-        let mut paths: Vec<_> = entries.map(|entry| entry.expect("a name").path()).collect();
+        let entries = fs::read_dir(self.data_dir().join("member").join(kind)).expect("the directory should exist");
+        let mut paths: Vec<_> = entries.map(|entry| entry.expect("the entry should be readable").path()).collect();
         paths.retain(|path| path.extension().is_some_and(|end| end == kind));
         paths.sort();
         paths
     }
 
     pub(crate) fn latest_file(&self, kind: &str) -> PathBuf {
-        self.list_files(kind).pop().expect("such a file")
+        self.list_files(kind).pop().expect("the file should exist")
     }
 
     /// Builds an ext4 image from the files, and returns the findings of a shallow and a deep
     /// inspection.
     pub(crate) fn inspect(&self) -> [Findings; 2] {
         let path = self.dir.join("image");
-        let file = File::create(&path).expect("a file");
-        file.set_len(IMAGE_BYTES).expect("a sparse file");
+        let file = File::create(&path).expect("the file should be created");
+        file.set_len(IMAGE_BYTES).expect("the file should be resized");
         run(Command::new("mke2fs")
             .env("PATH", concat!(env!("PATH"), ":/usr/sbin:/sbin"))
             .args(["-q", "-F", "-t", "ext4", "-b", "4096", "-d"])
             .args([&self.dir.join("root"), &path]));
-        let image = Arc::new(Ext4ImageFile(File::open(path).expect("the image")));
+        let image = Arc::new(Ext4ImageFile(File::open(path).expect("the image should open")));
         [InspectionDepth::Shallow, InspectionDepth::Deep]
-            .map(|depth| inspect(image.clone(), depth).expect("readable"))
+            .map(|depth| inspect(image.clone(), depth).expect("the inspection should run"))
     }
 }
 
@@ -79,7 +79,7 @@ impl Drop for DirectoryVolume {
 }
 
 pub(crate) fn run(command: &mut Command) {
-    let output = command.output().expect("the program");
+    let output = command.output().expect("the program should start");
     assert!(output.status.success(), "{command:?}: {output:?}");
 }
 
@@ -91,7 +91,7 @@ impl BlockSource for Ext4ImageFile {
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), BlockSourceError> {
-        self.0.read_exact_at(buf, offset).expect("the image");
+        self.0.read_exact_at(buf, offset).expect("the image should be readable");
         Ok(())
     }
 }

@@ -81,7 +81,7 @@ pub(crate) fn overlapping_values(consistent_index: u64) -> Vec<u8> {
             length - key - 4,
         ));
     }
-    page.extend((0..count).flat_map(|i| u32::try_from(i).expect("small").to_be_bytes()));
+    page.extend((0..count).flat_map(|i| u32::try_from(i).expect("the index should fit").to_be_bytes()));
     page.resize(length, b'x');
     let last = FIRST_DATA_PAGE + (length / PAGE_SIZE) as u64;
     build_db(
@@ -159,7 +159,7 @@ pub(crate) fn long_keys(consistent_index: u64) -> Vec<u8> {
         key.resize(MAX_KEY_LEN, 0);
         key
     };
-    let numbers = || 0..u16::try_from(count).expect("few");
+    let numbers = || 0..u16::try_from(count).expect("the count should fit");
     // These pages do not exist. A deep inspection hits the memory limit before it reaches them.
     let beyond = last + 2;
     let root = numbers().map(|i| {

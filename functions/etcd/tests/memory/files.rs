@@ -30,7 +30,7 @@ fn numbers(numbers: &[u32]) -> Vec<u8> {
 /// Turns a range of blocks into the journal, and marks it as needing replay. The first block is the
 /// journal superblock.
 fn install_journal(volume: &mut EditableVolume, start: u64, length: u64) {
-    let blocks = u32::try_from(length).expect("small");
+    let blocks = u32::try_from(length).expect("the count should fit");
     volume.write(
         start * BLOCK_SIZE,
         &numbers(&[JBD2_MAGIC, SUPERBLOCK, 0, 4096, blocks, 1, 9, 1]),
@@ -56,12 +56,12 @@ pub(crate) fn write_large_journal(volume: &mut EditableVolume, db: u64) {
         let mut descriptor = numbers(&[JBD2_MAGIC, DESCRIPTOR_BLOCK, 9]);
         for (tag, target) in targets
             .by_ref()
-            .take(usize::try_from(tags).expect("few"))
+            .take(usize::try_from(tags).expect("the count should fit"))
             .enumerate()
         {
             // Flag 2 means the same UUID as the previous tag, and flag 8 marks the last tag.
             let flags = if tag as u64 + 1 == tags { 2 | 8 } else { 2 };
-            descriptor.extend(numbers(&[u32::try_from(target).expect("small"), flags]));
+            descriptor.extend(numbers(&[u32::try_from(target).expect("the block number should fit"), flags]));
         }
         volume.write(block * BLOCK_SIZE, &descriptor);
         block += 1 + tags;

@@ -54,7 +54,7 @@ fn write_database(path: &Path, versions: u64) {
     };
     let revisions = (0..versions * KEY_COUNT).map(element);
     let buckets = metadata_buckets((versions - 1) * KEY_COUNT);
-    database::write(path, revisions, KEYS_PER_PAGE, &buckets).expect("there is room");
+    database::write(path, revisions, KEYS_PER_PAGE, &buckets).expect("the db should be written");
 }
 
 fn build_wal() -> Vec<u8> {
@@ -69,17 +69,17 @@ fn build_wal() -> Vec<u8> {
 #[test]
 fn replay_uses_bounded_memory_and_single_pass() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("large-history");
-    fs::create_dir_all(&dir).expect("a folder");
+    fs::create_dir_all(&dir).expect("the directory should be created");
     write_database(&dir.join("earlier"), 1);
     write_database(&dir.join("later"), 2);
-    fs::write(dir.join(SEGMENT_NAME), build_wal()).expect("there is room");
-    fs::write(dir.join("spool"), []).expect("there is room");
+    fs::write(dir.join(SEGMENT_NAME), build_wal()).expect("the file should be writable");
+    fs::write(dir.join("spool"), []).expect("the file should be writable");
     let measured = crate::test_subprocess()
         .args(["--exact", "history::measured", "--ignored", "--nocapture"])
         .env(FIXTURE_DIR_VAR, &dir)
         .status();
-    fs::remove_dir_all(dir).expect("no longer needed");
-    assert!(measured.expect("it runs").success());
+    fs::remove_dir_all(dir).expect("the directory should be removed");
+    assert!(measured.expect("the child test should start").success());
 }
 
 #[test]
@@ -87,14 +87,14 @@ fn replay_uses_bounded_memory_and_single_pass() {
 fn measured() {
     let dir = HistoryFixtureDir(
         std::env::var_os(FIXTURE_DIR_VAR)
-            .expect("said by the test above")
+            .expect("the parent test should set the variable")
             .into(),
     );
     let earlier = Arc::new(dir.file("earlier"));
     let later = Arc::new(dir.file("later"));
     let before = peak_memory();
-    let log = LogEntries::read(&dir, "", 0, Box::new(dir.file("spool"))).expect("sound");
-    let history = History::replay_between(earlier.clone(), later.clone(), &log).expect("proven");
+    let log = LogEntries::read(&dir, "", 0, Box::new(dir.file("spool"))).expect("the WAL should be readable");
+    let history = History::replay_between(earlier.clone(), later.clone(), &log).expect("the replay should succeed");
     for db in [earlier, later] {
         assert!(db.bytes_read.load(Relaxed) < db.size() + db.size() / 10);
     }
@@ -103,7 +103,7 @@ fn measured() {
         versions += 1;
         Ok(())
     });
-    result.expect("sound");
+    result.expect("the versions should be readable");
     assert_eq!(versions, 2 * KEY_COUNT);
     let used = peak_memory() - before;
     println!("a replay: {} MiB", used >> 20);
@@ -124,7 +124,7 @@ impl HistoryFixtureDir {
             .write(true)
             .open(self.0.join(name));
         CountingDiskFile {
-            file: file.expect("written before"),
+            file: file.expect("the file should open"),
             bytes_read: AtomicU64::new(0),
         }
     }
@@ -158,14 +158,14 @@ struct CountingDiskFile {
 
 impl ReadOnlyFile for CountingDiskFile {
     fn size(&self) -> u64 {
-        self.file.metadata().expect("a file").len()
+        self.file.metadata().expect("the file should have metadata").len()
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), DataError> {
         self.bytes_read.fetch_add(buf.len() as u64, Relaxed);
         self.file
             .read_exact_at(buf, offset)
-            .expect("within the file");
+            .expect("the file should be readable");
         Ok(())
     }
 
@@ -176,7 +176,7 @@ impl Spool for CountingDiskFile {
     fn append(&mut self, bytes: &[u8]) -> Result<(), DataError> {
         self.file
             .write_all_at(bytes, self.size())
-            .expect("there is room");
+            .expect("the file should be writable");
         Ok(())
     }
 }

@@ -8,7 +8,7 @@ mod db;
 mod files;
 mod history;
 #[path = "../volumes/image.rs"]
-#[allow(dead_code, reason = "the other tests' own")]
+#[allow(dead_code, reason = "only the volume tests use some of these helpers")]
 mod image;
 mod log;
 mod objects;
@@ -58,11 +58,11 @@ fn assert_within_limits(name: &str, volume: &EditableVolume, expected: [(Verdict
             .env(VERDICT_VAR, format!("{verdict:?}"))
             .env(REASON_VAR, reason);
         assert!(
-            command.status().expect("it runs").success(),
+            command.status().expect("the child test should start").success(),
             "{name}, deep: {is_deep}"
         );
     }
-    std::fs::remove_file(file).expect("no longer needed");
+    std::fs::remove_file(file).expect("the file should be removed");
 }
 
 /// Returns a command that reruns this test binary. It is wrapped in `timeout`, which kills it with
@@ -70,32 +70,32 @@ fn assert_within_limits(name: &str, volume: &EditableVolume, expected: [(Verdict
 fn test_subprocess() -> Command {
     let mut command = Command::new("timeout");
     command.args(["--verbose", "20m"]);
-    command.arg(std::env::current_exe().expect("this test"));
+    command.arg(std::env::current_exe().expect("the executable should have a path"));
     command
 }
 
 /// Returns this process's peak resident memory in bytes.
 fn peak_memory() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
+    let status = std::fs::read_to_string("/proc/self/status").expect("/proc should be readable");
     let line = status
         .lines()
         .find_map(|line| line.strip_prefix("VmHWM:"))
-        .expect("in every status");
+        .expect("the status should include VmHWM");
     line.trim()
         .trim_end_matches(" kB")
         .parse::<u64>()
-        .expect("a number")
+        .expect("VmHWM should be a number")
         << 10
 }
 
 /// Measures one inspection. This runs in a fresh process, because an earlier memory peak would mask
 /// the result.
 #[test]
-#[ignore = "run by the tests of hostile volumes, each time by itself"]
+#[ignore = "run by the hostile volume tests, in a separate process"]
 fn measured() {
     let env_value = |name| {
-        let env_value = std::env::var_os(name).expect("said by the test that runs this one");
-        env_value.into_string().expect("text")
+        let env_value = std::env::var_os(name).expect("the parent test should set the variable");
+        env_value.into_string().expect("the variable should be UTF-8")
     };
     let file = PathBuf::from(env_value(VOLUME_VAR));
     let depth = if env_value(DEEP_VAR) == "true" {
@@ -104,14 +104,14 @@ fn measured() {
         InspectionDepth::Shallow
     };
     let volume = Arc::new(FileBackedVolume::new(
-        File::open(&file).expect("written before"),
+        File::open(&file).expect("the file should open"),
     ));
     let before = peak_memory();
-    let findings = inspect(volume.clone(), depth).expect("it can be read");
+    let findings = inspect(volume.clone(), depth).expect("the inspection should run");
     let used = peak_memory() - before;
     let check_interval = volume.max_check_interval();
     println!(
-        "{}, {depth:?}: {} MiB, {check_interval:?} unasked",
+        "{}, {depth:?}: {} MiB, up to {check_interval:?} between deadline checks",
         file.display(),
         used >> 20
     );
@@ -136,7 +136,7 @@ fn hostile_databases_stay_within_limits() {
     let intact = (Verdict::Ok, "");
     let check = |name: &str, build: fn(u64) -> Vec<u8>, expected| {
         let (mut volume, fixture) = EditableVolume::new();
-        let bytes = build(fixture.number("consistent_index").expect("known"));
+        let bytes = build(fixture.number("consistent_index").expect("the fixture should have the index"));
         volume.set_contents(volume.inode(DB_PATH), &bytes);
         drop(bytes);
         assert_within_limits(name, &volume, expected);
@@ -167,12 +167,12 @@ fn hostile_wals_stay_within_limits() {
         [(Verdict::Corrupt, "the WAL ends at 1"); 2],
     );
     let (mut volume, fixture) = EditableVolume::new();
-    let term = fixture.number("raft_term").expect("known");
+    let term = fixture.number("raft_term").expect("the fixture should have a term");
     let snap = volume.inode(SNAP_PATH);
     log::write_large_snap(
         &mut volume,
         snap,
-        fixture.number("snap_index").expect("known"),
+        fixture.number("snap_index").expect("the fixture should have the index"),
         term,
     );
     assert_within_limits("a large snap", &volume, [(Verdict::Ok, ""); 2]);

@@ -54,8 +54,8 @@ fn write_large_db(path: &Path) {
         &"x".repeat(LARGE_OBJECT_BYTES),
     );
     let versions = (0..PAGES * VERSIONS_PER_PAGE).map(small).chain([large]);
-    let per_leaf = usize::try_from(VERSIONS_PER_PAGE).expect("small");
-    database::write(path, versions, per_leaf, &metadata_buckets(1)).expect("there is room");
+    let per_leaf = usize::try_from(VERSIONS_PER_PAGE).expect("the count should fit");
+    database::write(path, versions, per_leaf, &metadata_buckets(1)).expect("the db should be written");
 }
 
 #[test]
@@ -66,21 +66,21 @@ fn namespace_among_a_million_versions_uses_little_memory() {
     command
         .args(["--exact", "objects::measured", "--ignored", "--nocapture"])
         .env("MANY_OBJECTS", &file);
-    let status = command.status().expect("it runs");
-    std::fs::remove_file(file).expect("no longer needed");
+    let status = command.status().expect("the child test should start");
+    std::fs::remove_file(file).expect("the file should be removed");
     assert!(status.success());
 }
 
 #[test]
 #[ignore = "run by the test above, in a process of its own"]
 fn measured() {
-    let path = std::env::var_os("MANY_OBJECTS").expect("said by the test above");
+    let path = std::env::var_os("MANY_OBJECTS").expect("the parent test should set the variable");
     let index = |wanted: &ObjectFilter| {
         ObjectIndex::from_database(
-            Box::new(DiskFile(File::open(&path).expect("a file"))),
+            Box::new(DiskFile(File::open(&path).expect("the file should open"))),
             wanted,
         )
-        .expect("sound")
+        .expect("the db should be readable")
     };
     let before = peak_memory();
     let mut texts = Vec::new();
@@ -92,7 +92,7 @@ fn measured() {
         texts.push(object["text"].clone());
         Ok::<_, DataError>(())
     });
-    result.expect("sound");
+    result.expect("the objects should be readable");
     let used = peak_memory() - before;
     assert_eq!(
         texts,
@@ -104,10 +104,10 @@ fn measured() {
     println!("one namespace: {} MiB", used >> 20);
     assert!(used <= MAX_MEMORY_BYTES / 4, "{} MiB", used >> 20);
 
-    let db = DiskFile(File::open(&path).expect("a file"));
-    let history = History::from_database(Arc::new(db)).expect("sound");
+    let db = DiskFile(File::open(&path).expect("the file should open"));
+    let history = History::from_database(Arc::new(db)).expect("the db should open");
     let mut timeline = Timeline::new(&ObjectFilter::default());
-    timeline.add_earlier(&history).expect("sound");
+    timeline.add_earlier(&history).expect("the db should be readable");
     let warnings = timeline.warnings().concat();
     assert!(
         warnings.contains("only their deletions are known"),
@@ -115,7 +115,7 @@ fn measured() {
     );
     assert!(timeline.check_has_all_changes().is_err());
     let used = peak_memory() - before;
-    println!("their timeline: {} MiB", used >> 20);
+    println!("timeline: {} MiB", used >> 20);
     assert!(used <= MAX_MEMORY_BYTES / 2, "{} MiB", used >> 20);
 
     let (all, mut count) = (index(&ObjectFilter::default()), 0);
@@ -132,7 +132,7 @@ fn measured() {
         (true, PAGES / 2 * VERSIONS_PER_PAGE + 2)
     );
     let used = peak_memory() - before;
-    println!("all of them: {} MiB", used >> 20);
+    println!("all objects: {} MiB", used >> 20);
     assert!(used <= MAX_MEMORY_BYTES, "{} MiB", used >> 20);
 }
 
@@ -143,7 +143,7 @@ fn corrupted_objects_are_read_in_bounded_memory() {
         command
             .args(["--exact", "objects::changed", "--ignored"])
             .status()
-            .expect("it runs")
+            .expect("the child test should start")
             .success()
     );
 }
@@ -156,7 +156,7 @@ fn changed() {
     let mut intact = Vec::new();
     GzDecoder::new(&include_bytes!("../fixtures/objects/before.db.gz")[..])
         .read_to_end(&mut intact)
-        .expect("gzip");
+        .expect("the fixture should decompress");
     let nonzero_offsets: Vec<usize> = (2 * PAGE_SIZE..intact.len() - 8)
         .filter(|offset| intact[*offset] != 0)
         .collect();
@@ -185,9 +185,9 @@ fn changed() {
         for (offset, bytes) in changes {
             file[offset..offset + bytes.len()].copy_from_slice(&bytes);
         }
-        std::fs::write(&path, file).expect("there is room");
+        std::fs::write(&path, file).expect("the file should be writable");
         let Ok(index) = ObjectIndex::from_database(
-            Box::new(DiskFile(File::open(&path).expect("a file"))),
+            Box::new(DiskFile(File::open(&path).expect("the file should open"))),
             &ObjectFilter::default(),
         ) else {
             return Ok(());
@@ -200,7 +200,7 @@ fn changed() {
                 },
                 |_| Ok::<_, DataError>(()),
             )
-            .expect("it has been read before");
+            .expect("an indexed db should be readable");
         prop_assert!(
             warnings
                 .iter()
@@ -211,18 +211,18 @@ fn changed() {
         prop_assert!(peak_memory() - before <= 16 << 20);
         Ok(())
     });
-    result.expect("each case holds");
+    result.expect("every case should pass");
 }
 
 struct DiskFile(File);
 
 impl files::ReadOnlyFile for DiskFile {
     fn size(&self) -> u64 {
-        self.0.metadata().expect("a file").len()
+        self.0.metadata().expect("the file should have metadata").len()
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
-        self.0.read_exact_at(into, offset).expect("it can be read");
+        self.0.read_exact_at(into, offset).expect("the file should be readable");
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use rustix::time::{ClockId, clock_gettime};
 fn cpu_time() -> Duration {
     clock_gettime(ClockId::ProcessCPUTime)
         .try_into()
-        .expect("it is not negative")
+        .expect("the CPU time should not be negative")
 }
 
 pub(crate) struct FileBackedVolume {
@@ -25,7 +25,7 @@ pub(crate) struct FileBackedVolume {
 
 impl FileBackedVolume {
     pub(crate) fn new(file: File) -> Self {
-        let size = file.metadata().expect("a file").len();
+        let size = file.metadata().expect("the file should have metadata").len();
         Self {
             file,
             size,
@@ -34,7 +34,7 @@ impl FileBackedVolume {
     }
 
     pub(crate) fn max_check_interval(&self) -> Duration {
-        let (last, longest) = *self.deadline_checks.lock().expect("a clock");
+        let (last, longest) = *self.deadline_checks.lock().expect("the lock should not be poisoned");
         longest.max(cpu_time().saturating_sub(last))
     }
 }
@@ -51,7 +51,7 @@ impl BlockSource for FileBackedVolume {
     }
 
     fn check_canceled(&self) -> Result<(), BlockSourceError> {
-        let mut checks = self.deadline_checks.lock().expect("a clock");
+        let mut checks = self.deadline_checks.lock().expect("the lock should not be poisoned");
         let now = cpu_time();
         *checks = (now, checks.1.max(now.saturating_sub(checks.0)));
         Ok(())

@@ -45,12 +45,12 @@ impl EditableVolume {
             .filter(|offset| image.has_data(*offset..offset + BLOCK_SIZE))
         {
             let mut block = vec![0; 4096];
-            image.read_at(offset, &mut block).expect("in memory");
+            image.read_at(offset, &mut block).expect("the image should be readable");
             volume.blocks.insert(offset / BLOCK_SIZE, block.into());
         }
         volume.write(
             1024 + 4,
-            &u32::try_from(BLOCK_COUNT).expect("small").to_le_bytes(),
+            &u32::try_from(BLOCK_COUNT).expect("the count should fit").to_le_bytes(),
         );
         // The new groups share the second group's inode table, because their inodes are never used.
         let descriptor: [u8; 32] = volume.read(BLOCK_SIZE + 32);
@@ -62,7 +62,7 @@ impl EditableVolume {
 
     pub(crate) fn read<const N: usize>(&self, offset: u64) -> [u8; N] {
         let mut bytes = [0; N];
-        self.read_at(offset, &mut bytes).expect("in memory");
+        self.read_at(offset, &mut bytes).expect("the image should be readable");
         bytes
     }
 
@@ -73,7 +73,7 @@ impl EditableVolume {
     /// Overwrites bytes within a single block.
     pub(crate) fn write(&mut self, offset: u64, bytes: &[u8]) {
         let mut block: [u8; 4096] = self.read(offset / BLOCK_SIZE * BLOCK_SIZE);
-        let within = usize::try_from(offset % BLOCK_SIZE).expect("small");
+        let within = usize::try_from(offset % BLOCK_SIZE).expect("the offset should fit");
         block[within..within + bytes.len()].copy_from_slice(bytes);
         self.blocks.insert(offset / BLOCK_SIZE, block.into());
     }
@@ -129,11 +129,11 @@ impl EditableVolume {
             let length = usize::from(u16::from_le_bytes([entry[4], entry[5]]));
             let name = &entry[8..8 + usize::from(entry[6])];
             if name.ends_with(name_suffix.as_bytes()) {
-                return u32::from_le_bytes(entry[..4].try_into().expect("four bytes"));
+                return u32::from_le_bytes(entry[..4].try_into().expect("the slice should have 4 bytes"));
             }
             entry = &entry[length..];
         }
-        panic!("no {name_suffix}");
+        panic!("no directory entry ends with {name_suffix}");
     }
 
     /// Returns the first block of the file whose inode is at offset `inode`.
@@ -173,7 +173,7 @@ impl EditableVolume {
             .collect();
         self.write(
             inode + 4,
-            &u32::try_from(size).expect("small").to_le_bytes(),
+            &u32::try_from(size).expect("the size should fit").to_le_bytes(),
         );
         self.write(
             inode + 40,
@@ -183,10 +183,10 @@ impl EditableVolume {
 
     /// Writes the volume to a file, with holes for absent blocks.
     pub(crate) fn write_to(&self, path: &Path) {
-        let file = File::create(path).expect("a new file");
-        file.set_len(self.size()).expect("a hole");
+        let file = File::create(path).expect("the file should be created");
+        file.set_len(self.size()).expect("the file should be resized");
         for (at, block) in &self.blocks {
-            file.write_all_at(block, at * BLOCK_SIZE).expect("room");
+            file.write_all_at(block, at * BLOCK_SIZE).expect("the file should be writable");
         }
     }
 
@@ -206,7 +206,7 @@ impl BlockSource for EditableVolume {
         let mut done = 0;
         while done < into.len() {
             let at = offset + done as u64;
-            let within = usize::try_from(at % BLOCK_SIZE).expect("small");
+            let within = usize::try_from(at % BLOCK_SIZE).expect("the offset should fit");
             let length = (4096 - within).min(into.len() - done);
             let piece = &mut into[done..done + length];
             match self.blocks.get(&(at / BLOCK_SIZE)) {
@@ -241,7 +241,7 @@ fn encode_entry(logical: u64, rest: u64) -> [u8; 12] {
 
 /// Encodes an extent tree node.
 pub(crate) fn extent_node(depth: u16, entries: &[[u8; 12]]) -> Vec<u8> {
-    let count = u16::try_from(entries.len()).expect("few");
+    let count = u16::try_from(entries.len()).expect("the count should fit");
     let head = [0xf30a, count, count, depth, 0, 0]
         .into_iter()
         .flat_map(u16::to_le_bytes);

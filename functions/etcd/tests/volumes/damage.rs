@@ -14,7 +14,7 @@ fn assert_corrupt(image: &VolumeImage, label: &str) -> String {
         "{label}: {:?}",
         findings.reason
     );
-    findings.reason.expect("there is one")
+    findings.reason.expect("the verdict should have a reason")
 }
 
 #[test]
@@ -81,14 +81,14 @@ fn damaged_name_in_htree_directory_fails_checksum() {
     const BLOCK_SIZE: usize = 1024;
     const NAME: &[u8] = b"0000000000000000-0000000000000000.wal";
     let mut image = fixture("htree-3.5").image();
-    let mut bytes = vec![0; usize::try_from(image.size()).expect("small")];
-    image.read_at(0, &mut bytes).expect("in memory");
+    let mut bytes = vec![0; usize::try_from(image.size()).expect("the size should fit")];
+    image.read_at(0, &mut bytes).expect("the image should be readable");
     for (at, block) in (0..).zip(bytes.chunks(BLOCK_SIZE)) {
         if let Some(name) = block.windows(NAME.len()).position(|window| window == NAME) {
             image.write(at * BLOCK_SIZE as u64 + name as u64, b"1");
         }
     }
-    let reason = assert_corrupt(&image, "a name");
+    let reason = assert_corrupt(&image, "changed file name");
     assert!(
         reason.ends_with("/member/wal: ext4: directory block checksum mismatch"),
         "{reason}"

@@ -72,10 +72,10 @@ fn expired_deadline_never_yields_verdict() {
         ("snapshotted-3.5", InspectionDepth::Shallow),
     ] {
         let image = fixture(name).image();
-        let total = count_deadline_checks(&image, depth, u64::MAX).expect("there is time");
-        assert!(total > 50, "{name}: asked {total} times");
+        let total = count_deadline_checks(&image, depth, u64::MAX).expect("the deadline should not expire");
+        assert!(total > 50, "{name}: only {total} deadline checks");
         for allowed in (0..total)
-            .step_by(usize::try_from(total / 40).expect("small"))
+            .step_by(usize::try_from(total / 40).expect("the step should fit"))
             .chain([total - 1])
         {
             assert_eq!(
@@ -94,17 +94,17 @@ fn expired_deadline_never_yields_verdict() {
 fn reading_sparse_hole_checks_deadline() {
     let fixture = fixture("snapshotted-3.5");
     let source = FailingVolume::new(&fixture.image(), u64::MAX, 0..0);
-    let files = files::mount(source.clone()).expect("mounted");
+    let files = files::mount(source.clone()).expect("the image should mount");
     let preallocated = files
         .open(&format!(
             "{}/member/wal/0.tmp",
-            fixture.text("data_dir").expect("known")
+            fixture.text("data_dir").expect("data_dir should be recorded")
         ))
-        .expect("opened");
+        .expect("the file should open");
     let mut zeros = [7; 512];
     preallocated
         .read_at(1 << 20, &mut zeros)
-        .expect("there is time");
+        .expect("the deadline should not expire");
     assert_eq!(zeros, [0; 512]);
     source.checks_left.store(0, Relaxed);
     assert_eq!(
@@ -118,7 +118,7 @@ fn read_error_never_yields_verdict() {
     let fixture = fixture("clean-3.5");
     let (image, member) = (
         fixture.image(),
-        format!("{}/member", fixture.text("data_dir").expect("known")),
+        format!("{}/member", fixture.text("data_dir").expect("data_dir should be recorded")),
     );
     let locate =
         |path: &str, offset| image.physical_offset(&format!("{member}/{path}"), offset..offset + 1);
@@ -143,9 +143,9 @@ fn read_error_never_yields_verdict() {
         );
     }
     let db = files::mount(Arc::new(image))
-        .expect("mounted")
+        .expect("the image should mount")
         .open(&format!("{member}/{db}"))
-        .expect("opened");
+        .expect("the file should open");
     for past_the_end in [db.size() - 1, u64::MAX] {
         assert!(matches!(
             db.read_at(past_the_end, &mut [0; 2]),

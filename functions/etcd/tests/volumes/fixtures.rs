@@ -18,9 +18,9 @@ fn every_fixture_gets_expected_verdict() {
     for fixture in fixtures() {
         for depth in [InspectionDepth::Shallow, InspectionDepth::Deep] {
             let (inspected, files) =
-                mount_and_inspect(Arc::new(fixture.image()), depth).expect("it can be read");
+                mount_and_inspect(Arc::new(fixture.image()), depth).expect("the inspection should run");
             let assessed = files.map(|files| {
-                assess_volume(inspected.clone(), files.as_ref()).expect("it can be read")
+                assess_volume(inspected.clone(), files.as_ref()).expect("the inspection should run")
             });
             let findings = assessed.as_ref().unwrap_or(&inspected.findings);
             assert_eq!(
@@ -50,7 +50,7 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
     let id = |key| {
         fixture
             .text(key)
-            .map(|id| EtcdId(u64::from_str_radix(id, 16).expect("hexadecimal")))
+            .map(|id| EtcdId(u64::from_str_radix(id, 16).expect("the ID should be hex")))
     };
     assert_eq!(
         inspected.data_dir.as_deref(),
@@ -73,15 +73,15 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
     ] {
         assert_eq!(read, fixture.number(key), "{name}: {key}");
     }
-    let version = fixture.text("etcd_version").expect("a version");
-    let minor = findings.etcd_version.as_deref().expect("set long before");
+    let version = fixture.text("etcd_version").expect("the version should be recorded");
+    let minor = findings.etcd_version.as_deref().expect("the db should have a version");
     assert!(
         format!("{version}.").starts_with(&format!("{minor}.")),
         "{name}: {version} {minor}"
     );
     let members: Vec<EtcdMember> = fixture.ground_truth["members"]
         .as_array()
-        .expect("members")
+        .expect("the fixture should list members")
         .iter()
         .map(parse_member)
         .collect();
@@ -93,7 +93,7 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
         .filter(|member| !member.is_learner)
         .map(|member| EtcdId(member.id))
         .collect();
-    let is_voter = ids.contains(&findings.member_id.expect("known"));
+    let is_voter = ids.contains(&findings.member_id.expect("the member should have an ID"));
     let voters = findings.voters.clone().map(|mut voters| {
         voters.sort_unstable();
         voters
@@ -101,7 +101,7 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
     assert_eq!(
         voters,
         is_voter.then_some(ids),
-        "{name}: the members are those of its last raft configuration"
+        "{name}: the voters should match the recorded members"
     );
     assert!(
         findings.commit_term <= findings.term && findings.commit_term > Some(0),
@@ -109,7 +109,7 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
     );
     let db = format!(
         "{}/member/snap/db",
-        fixture.text("data_dir").expect("a data directory")
+        fixture.text("data_dir").expect("data_dir should be recorded")
     );
     assert_eq!(
         findings.db_bytes,
@@ -119,13 +119,13 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
 }
 
 fn parse_member(truth: &serde_json::Value) -> EtcdMember {
-    let text = |value: &serde_json::Value| value.as_str().expect("text").to_owned();
+    let text = |value: &serde_json::Value| value.as_str().expect("the field should be a string").to_owned();
     EtcdMember {
-        id: u64::from_str_radix(&text(&truth["id"]), 16).expect("hexadecimal"),
+        id: u64::from_str_radix(&text(&truth["id"]), 16).expect("the ID should be hex"),
         name: text(&truth["name"]),
         peer_urls: truth["peer_urls"]
             .as_array()
-            .expect("URLs")
+            .expect("the member should have peer URLs")
             .iter()
             .map(text)
             .collect(),
@@ -145,9 +145,9 @@ fn file_contents_match_kernel() {
         .iter()
         .filter(|fixture| fixture.expected_verdict() != "unsupported")
     {
-        let files = files::mount(Arc::new(fixture.image())).expect("mounted");
-        for (path, truth) in fixture.ground_truth["files"].as_object().expect("files") {
-            let file = files.open(path).expect("opened");
+        let files = files::mount(Arc::new(fixture.image())).expect("the image should mount");
+        for (path, truth) in fixture.ground_truth["files"].as_object().expect("the fixture should list files") {
+            let file = files.open(path).expect("the file should open");
             assert_eq!(
                 Some(file.size()),
                 truth["size"].as_u64(),
@@ -174,9 +174,9 @@ fn file_contents_match_kernel() {
         );
         // Allow a difference of one block. The expected free space was measured by filling the
         // volume with a file, which also needed a block for its extent list.
-        let extent_list_bytes = free.bytes - expected["bytes"].as_u64().expect("a number");
+        let extent_list_bytes = free.bytes - expected["bytes"].as_u64().expect("free bytes should be recorded");
         assert!(
-            extent_list_bytes <= fixture.number("block_size").expect("a size"),
+            extent_list_bytes <= fixture.number("block_size").expect("block_size should be recorded"),
             "{}: {free:?}, {expected}",
             fixture.name
         );
@@ -191,9 +191,9 @@ fn data_sha256(file: &dyn ReadOnlyFile) -> String {
     let (mut offset, mut skipped) = (0, 0);
     while offset < file.size() {
         let length = usize::try_from(file.size() - offset)
-            .expect("small")
+            .expect("the size should fit")
             .min(chunk.len());
-        file.read_at(offset, &mut chunk[..length]).expect("read");
+        file.read_at(offset, &mut chunk[..length]).expect("the file should be readable");
         if chunk[..length] == zeros[..length] {
             skipped += 1;
         } else {
@@ -208,7 +208,7 @@ fn data_sha256(file: &dyn ReadOnlyFile) -> String {
 
 pub(crate) fn to_hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("into memory");
+        write!(text, "{byte:02x}").expect("the write should succeed");
         text
     })
 }

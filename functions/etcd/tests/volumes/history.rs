@@ -29,9 +29,9 @@ struct MountedMember {
 
 impl MountedMember {
     fn from_fixture(fixture: &VolumeFixture) -> Self {
-        let files = mount(Arc::new(fixture.image())).expect("ext4");
-        let data_dir = fixture.text("data_dir").expect("known").to_owned();
-        let db = EtcdDatabase::open(files.as_ref(), &data_dir).expect("a database");
+        let files = mount(Arc::new(fixture.image())).expect("the image should mount");
+        let data_dir = fixture.text("data_dir").expect("data_dir should be recorded").to_owned();
+        let db = EtcdDatabase::open(files.as_ref(), &data_dir).expect("the db should open");
         Self {
             db: db.into_file().into(),
             files,
@@ -98,8 +98,8 @@ fn wal_tail_replay_reaches_same_revision_as_etcd() {
             continue;
         }
         let member = MountedMember::from_fixture(&fixture);
-        let log = member.wal_after(member.db.as_ref()).expect("its own log");
-        let history = History::with_tail(member.db, &log).expect("its own log");
+        let log = member.wal_after(member.db.as_ref()).expect("the WAL should be readable");
+        let history = History::with_tail(member.db, &log).expect("the tail should replay");
         assert_final_revision(&history, &fixture);
     }
 }
@@ -118,8 +118,8 @@ fn assert_final_revision(history: &History, fixture: &VolumeFixture) {
     };
     // The fixture's revision can be higher than the replay's, because a member that starts alone
     // also commits the uncommitted entries at the end of its WAL.
-    let uncommitted = fixture.number("wal_last_index").expect("known")
-        - fixture.number("commit_index").expect("known");
+    let uncommitted = fixture.number("wal_last_index").expect("the fixture should have the index")
+        - fixture.number("commit_index").expect("the fixture should have the index");
     let last = reach.last.cast_unsigned();
     assert!(
         (last..=last + uncommitted).contains(&reached),
@@ -133,6 +133,6 @@ fn replay_can_start_from_another_members_database() {
     let later = fixture("member-c");
     let history = MountedMember::from_fixture(&later)
         .replay_from(earlier.db)
-        .expect("one cluster");
+        .expect("the replay should succeed");
     assert_final_revision(&history, &later);
 }

@@ -27,7 +27,7 @@ struct FuzzTarget {
 impl FuzzTarget {
     fn new(name: &str, depth: InspectionDepth) -> Self {
         let image = fixture(name).image();
-        inspect(Arc::new(image.clone()), depth).expect("it can be read");
+        inspect(Arc::new(image.clone()), depth).expect("the inspection should run");
         let ranges_read = image.ranges_read();
         Self {
             image: image.fresh_copy(),

@@ -28,14 +28,14 @@ pub(crate) struct VolumeImage {
 impl VolumeImage {
     /// Reads a compressed image.
     pub(crate) fn open(path: &Path) -> Self {
-        let file = std::fs::File::open(path).expect("the image");
-        let mut stream = ruzstd::decoding::StreamingDecoder::new(file).expect("zstd");
+        let file = std::fs::File::open(path).expect("the image should open");
+        let mut stream = ruzstd::decoding::StreamingDecoder::new(file).expect("the fixture should decompress");
         let mut image = Self::default();
         let (mut chunk, zeros) = (vec![0; CHUNK_SIZE], vec![0; CHUNK_SIZE]);
         loop {
             let mut filled = 0;
             while filled < CHUNK_SIZE {
-                match stream.read(&mut chunk[filled..]).expect("zstd") {
+                match stream.read(&mut chunk[filled..]).expect("the fixture should decompress") {
                     0 => break,
                     read => filled += read,
                 }
@@ -59,7 +59,7 @@ impl VolumeImage {
         let mut rest = bytes;
         let mut at = offset;
         while !rest.is_empty() {
-            let within = usize::try_from(at).expect("small") % CHUNK_SIZE;
+            let within = usize::try_from(at).expect("the offset should fit") % CHUNK_SIZE;
             let (head, tail) = rest.split_at(rest.len().min(CHUNK_SIZE - within));
             let mut chunk = self
                 .chunks
@@ -91,13 +91,13 @@ impl VolumeImage {
 
     /// Overwrites the bytes starting at `offset`, truncating the write at the end of the volume.
     pub(crate) fn write_truncated(&mut self, offset: u64, bytes: &[u8]) {
-        let available = usize::try_from(self.size - offset).expect("small");
+        let available = usize::try_from(self.size - offset).expect("the size should fit");
         self.write(offset, &bytes[..bytes.len().min(available)]);
     }
 
     /// Returns the ranges read so far, sorted and deduplicated.
     pub(crate) fn ranges_read(&self) -> Vec<Range<u64>> {
-        let mut ranges = self.reads.lock().expect("counted").clone();
+        let mut ranges = self.reads.lock().expect("the lock should not be poisoned").clone();
         ranges.sort_by_key(|range| (range.start, range.end));
         ranges.dedup();
         ranges
@@ -106,7 +106,7 @@ impl VolumeImage {
     pub(crate) fn bytes_read(&self) -> u64 {
         self.reads
             .lock()
-            .expect("counted")
+            .expect("the lock should not be poisoned")
             .iter()
             .map(|range| range.end - range.start)
             .sum()
@@ -117,13 +117,13 @@ impl VolumeImage {
     pub(crate) fn physical_offset(&self, path: &str, bytes: Range<u64>) -> u64 {
         let image = self.fresh_copy();
         let prefetches = image.prefetches.clone();
-        let files = files::mount(Arc::new(image)).expect("mounted");
-        prefetches.lock().expect("hints").clear();
+        let files = files::mount(Arc::new(image)).expect("the image should mount");
+        prefetches.lock().expect("the lock should not be poisoned").clear();
         files
             .open(path)
-            .expect("opened")
+            .expect("the file should open")
             .prefetch(std::slice::from_ref(&bytes));
-        let pieces = prefetches.lock().expect("hints");
+        let pieces = prefetches.lock().expect("the lock should not be poisoned");
         assert!(
             pieces.len() == 1 && pieces[0].end - pieces[0].start == bytes.end - bytes.start,
             "{path}: {pieces:?}"
@@ -146,11 +146,11 @@ impl BlockSource for VolumeImage {
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), BlockSourceError> {
         let end = offset + into.len() as u64;
         assert!(end <= self.size, "read past the end: {offset} to {end}");
-        self.reads.lock().expect("counted").push(offset..end);
+        self.reads.lock().expect("the lock should not be poisoned").push(offset..end);
         let mut at = offset;
         while at < end {
-            let within = usize::try_from(at).expect("small") % CHUNK_SIZE;
-            let from = usize::try_from(at - offset).expect("small");
+            let within = usize::try_from(at).expect("the offset should fit") % CHUNK_SIZE;
+            let from = usize::try_from(at - offset).expect("the offset should fit");
             let length = (CHUNK_SIZE - within).min(into.len() - from);
             match self.chunks.get(&(at / CHUNK_SIZE as u64)) {
                 Some(chunk) => {
@@ -167,15 +167,15 @@ impl BlockSource for VolumeImage {
         for range in ranges {
             assert!(
                 range.start < range.end && range.end <= self.size,
-                "a hint past the end: {range:?}"
+                "prefetch past the end: {range:?}"
             );
-            self.prefetches.lock().expect("counted").push(range.clone());
+            self.prefetches.lock().expect("the lock should not be poisoned").push(range.clone());
         }
     }
 }
 
 pub(crate) fn inspect_image(image: &VolumeImage, depth: InspectionDepth) -> Findings {
-    inspect(Arc::new(image.clone()), depth).expect("it can be read")
+    inspect(Arc::new(image.clone()), depth).expect("the inspection should run")
 }
 
 /// A volume image, with the ground truth that independent tools reported for it.
@@ -189,7 +189,7 @@ impl VolumeFixture {
     /// Returns the volume image. Decompression dominates test time, so it is done once per process.
     pub(crate) fn image(&self) -> VolumeImage {
         static CACHE: Mutex<BTreeMap<PathBuf, VolumeImage>> = Mutex::new(BTreeMap::new());
-        let mut cache = CACHE.lock().expect("no test fails while it has this lock");
+        let mut cache = CACHE.lock().expect("the lock should not be poisoned");
         cache
             .entry(self.image.clone())
             .or_insert_with(|| VolumeImage::open(&self.image))
@@ -207,16 +207,16 @@ impl VolumeFixture {
     pub(crate) fn expected_verdict(&self) -> &str {
         self.ground_truth["expected"]["verdict"]
             .as_str()
-            .expect("every fixture has a verdict")
+            .expect("the fixture should have a verdict")
     }
 }
 
 /// Returns all fixtures, sorted by name.
 pub(crate) fn fixtures() -> Vec<VolumeFixture> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
-    let entries = std::fs::read_dir(&directory).expect("tests/fixtures");
+    let entries = std::fs::read_dir(&directory).expect("the directory should exist");
     let mut paths: Vec<PathBuf> = entries
-        .map(|entry| entry.expect("an entry").path())
+        .map(|entry| entry.expect("the entry should be readable").path())
         .collect();
     paths.retain(|path| path.to_string_lossy().ends_with(".img.zst"));
     paths.sort();
@@ -224,14 +224,14 @@ pub(crate) fn fixtures() -> Vec<VolumeFixture> {
     let fixture = |image: PathBuf| {
         let name = image
             .file_name()
-            .expect("a name")
+            .expect("the image should have a file name")
             .to_string_lossy()
             .trim_end_matches(".img.zst")
             .to_owned();
         let truth =
-            std::fs::read(directory.join(format!("{name}.json"))).expect("the truth beside it");
+            std::fs::read(directory.join(format!("{name}.json"))).expect("the image should have a JSON file");
         VolumeFixture {
-            ground_truth: serde_json::from_slice(&truth).expect("JSON"),
+            ground_truth: serde_json::from_slice(&truth).expect("the JSON should parse"),
             name,
             image,
         }
@@ -244,5 +244,5 @@ pub(crate) fn fixture(name: &str) -> VolumeFixture {
     fixtures()
         .into_iter()
         .find(|fixture| fixture.name == name)
-        .expect("such a fixture")
+        .expect("the fixture should exist")
 }

@@ -25,7 +25,7 @@ const FLAG_LAST_TAG: u8 = 8;
 
 pub(crate) fn read<const N: usize>(image: &VolumeImage, offset: u64) -> [u8; N] {
     let mut bytes = [0; N];
-    image.read_at(offset, &mut bytes).expect("in memory");
+    image.read_at(offset, &mut bytes).expect("the image should be readable");
     bytes
 }
 
@@ -35,7 +35,7 @@ fn block_type(image: &VolumeImage, offset: u64) -> Option<u32> {
     let kind = head[4..]
         .try_into()
         .map(u32::from_be_bytes)
-        .expect("four bytes");
+        .expect("the slice should have 4 bytes");
     if head[..4] == MAGIC { Some(kind) } else { None }
 }
 
@@ -72,7 +72,7 @@ pub(crate) fn start_offset(image: &VolumeImage) -> u64 {
     let mut blocks = (0..image.size()).step_by(4096);
     blocks
         .find(|offset| block_type(image, *offset) == Some(SUPERBLOCK))
-        .expect("a journal")
+        .expect("the image should have a journal")
 }
 
 /// Returns all journaled blocks in order. Assumes that the journal is contiguous and does not wrap
@@ -93,9 +93,9 @@ fn journaled_blocks(image: &VolumeImage) -> Vec<JournaledBlockLocation> {
 
 fn open(image: &VolumeImage, path: &str) -> Box<dyn ReadOnlyFile> {
     files::mount(Arc::new(image.clone()))
-        .expect("mounted")
+        .expect("the image should mount")
         .open(path)
-        .expect("opened")
+        .expect("the file should open")
 }
 
 /// If a block begins with jbd2's own magic number, jbd2 stores four zeros instead, and sets a flag
@@ -116,11 +116,11 @@ fn replay_restores_magic_of_escaped_block() {
     };
     let redirected = all[(0..all.len())
         .find(is_superseded)
-        .expect("a block that is logged twice")];
+        .expect("the journal should log some block twice")];
     image.write(
         redirected.tag_offset,
         &u32::try_from(offset / BLOCK_SIZE)
-            .expect("small")
+            .expect("the block number should fit")
             .to_be_bytes(),
     );
     let [flags] = read(&image, redirected.tag_offset + 7);
@@ -131,8 +131,8 @@ fn replay_restores_magic_of_escaped_block() {
     let mut replayed = [0; 4096];
     open(&image, db)
         .read_at(page.start, &mut replayed)
-        .expect("read");
-    assert!(replayed == expected, "begins with {:02x?}", &replayed[..4]);
+        .expect("the file should be readable");
+    assert!(replayed == expected, "unexpected page, starting with {:02x?}", &replayed[..4]);
 }
 
 /// Like the kernel, the reader ignores a journal without the flag `needs_recovery`, even if the
@@ -144,7 +144,7 @@ fn journal_is_ignored_without_recovery_flags() {
     const NEEDS_RECOVERY: (u64, u8) = (SUPERBLOCK_OFFSET + 0x60, 4);
     let image = fixture(FIXTURE).image();
     let findings_for = |image: VolumeImage| {
-        inspect(Arc::new(image), InspectionDepth::Shallow).expect("it can be read")
+        inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run")
     };
     let without = |(at, flag): (u64, u8)| {
         let mut image = image.clone();
@@ -166,7 +166,7 @@ fn external_journal_is_unsupported() {
     let mut image = fixture(FIXTURE).image();
     let journal_inode = 1024 + 0xe0;
     image.write(journal_inode, &[0; 4]);
-    let findings = inspect(Arc::new(image), InspectionDepth::Shallow).expect("it can be read");
+    let findings = inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
     assert_eq!(findings.verdict, Verdict::Unsupported);
     assert_eq!(
         findings.reason.as_deref(),
@@ -200,6 +200,6 @@ fn group_descriptors_are_reread_after_replay() {
             &(logged.block + SHIFT_BLOCKS).to_be_bytes(),
         );
     }
-    let findings = inspect(Arc::new(image), InspectionDepth::Shallow).expect("it can be read");
+    let findings = inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
     assert_eq!(findings.verdict, Verdict::Ok, "{:?}", findings.reason);
 }

@@ -12,14 +12,14 @@ use crate::image::{VolumeImage, inspect_image};
 fn load_member_sets() -> Vec<Value> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/sets");
     let files = std::fs::read_dir(directory)
-        .expect("the folder")
-        .map(|file| file.expect("a file").path());
+        .expect("the directory should exist")
+        .map(|file| file.expect("the entry should be readable").path());
     let json_files = files.filter(|path| {
         path.extension()
             .is_some_and(|extension| extension == "json")
     });
     json_files
-        .map(|path| serde_json::from_slice(&std::fs::read(path).expect("a file")).expect("JSON"))
+        .map(|path| serde_json::from_slice(&std::fs::read(path).expect("the file should be readable")).expect("the JSON should parse"))
         .collect()
 }
 
@@ -30,7 +30,7 @@ fn member_positions_match_etcd_logs() {
     for set in &sets {
         let (mut members, mut voters) = (BTreeSet::new(), BTreeSet::new());
         for member in ["a", "b", "c"] {
-            let name = set["set"].as_str().expect("a name");
+            let name = set["set"].as_str().expect("the set should have a name");
             let path = format!(
                 "{}/tests/fixtures/sets/{name}-{member}.img.zst",
                 env!("CARGO_MANIFEST_DIR")
@@ -54,11 +54,11 @@ fn member_positions_match_etcd_logs() {
                 findings.wal_last_term <= findings.term && findings.commit_term <= findings.term,
                 "{findings:?}"
             );
-            members.insert((findings.cluster_id, findings.member_id.expect("known")));
+            members.insert((findings.cluster_id, findings.member_id.expect("the member should have an ID")));
             voters.insert(
                 findings
                     .voters
-                    .expect("they are known")
+                    .expect("the voters should be known")
                     .into_iter()
                     .collect::<BTreeSet<_>>(),
             );

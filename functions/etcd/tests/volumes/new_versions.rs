@@ -18,11 +18,11 @@ type WatchedWrite = (i64, String, Option<String>);
 
 fn mount_fixture(name: &str) -> Box<dyn FileSystem> {
     let image = VolumeImage::open(&Path::new(FIXTURE_DIR).join(format!("{name}.img.zst")));
-    mount(Arc::new(image)).expect("ext4")
+    mount(Arc::new(image)).expect("the image should mount")
 }
 
 fn open_db(name: &str) -> Arc<dyn ReadOnlyFile> {
-    let db = EtcdDatabase::open(mount_fixture(name).as_ref(), DATA_DIR).expect("a database");
+    let db = EtcdDatabase::open(mount_fixture(name).as_ref(), DATA_DIR).expect("the db should open");
     db.into_file().into()
 }
 
@@ -40,8 +40,8 @@ fn assert_matches_watch(history: &History, watch: &str) {
     let reach = history.coverage();
     let is_in_range = |revision: i64| revision > reach.first && revision <= reach.last;
     let watch =
-        std::fs::read(Path::new(FIXTURE_DIR).join(format!("{watch}.json"))).expect("a watch");
-    let mut watched: Vec<WatchedWrite> = serde_json::from_slice(&watch).expect("JSON");
+        std::fs::read(Path::new(FIXTURE_DIR).join(format!("{watch}.json"))).expect("the watch file should exist");
+    let mut watched: Vec<WatchedWrite> = serde_json::from_slice(&watch).expect("the JSON should parse");
     watched.retain(|(revision, ..)| is_in_range(*revision));
 
     let mut replayed: Vec<WatchedWrite> = Vec::new();
@@ -51,14 +51,14 @@ fn assert_matches_watch(history: &History, watch: &str) {
             && is_in_range(version.revision)
         {
             let value = version.value.map(|value| {
-                let object: Value = serde_json::from_slice(value).expect("JSON");
-                object["data"]["v"].as_str().expect("a text").to_owned()
+                let object: Value = serde_json::from_slice(value).expect("the JSON should parse");
+                object["data"]["v"].as_str().expect("the field should be a string").to_owned()
             });
             replayed.push((version.revision, name.to_owned(), value));
         }
         Ok(())
     });
-    result.expect("sound files");
+    result.expect("the versions should be readable");
     assert!(!watched.is_empty());
     assert_eq!(replayed, watched);
     assert_eq!(history.warnings(), [""; 0]);
@@ -78,7 +78,7 @@ fn rolling_update_wal_gaps_are_filled_from_peers() {
             .into_iter()
             .filter(|other| *other != member)
             .collect();
-        let history = replay("3.6-before", member, &others).expect("proven");
+        let history = replay("3.6-before", member, &others).expect("the replay should succeed");
         assert_eq!(
             (history.coverage().first, history.coverage().last),
             (1, 16_708)
@@ -106,7 +106,7 @@ fn etcd_3_7_compactions_elections_and_kills_replay_exactly() {
     let copies = ["3.7-started", "3.7-compacted", "3.7-elected", "3.7-killed"];
     for (index, earlier) in copies.iter().enumerate() {
         for later in &copies[index + 1..] {
-            let history = replay(earlier, later, &[]).expect("proven");
+            let history = replay(earlier, later, &[]).expect("the replay should succeed");
             assert_matches_watch(&history, "3.7");
         }
     }
@@ -114,14 +114,14 @@ fn etcd_3_7_compactions_elections_and_kills_replay_exactly() {
 
 #[test]
 fn replay_skips_nested_put_rejected_by_quota() {
-    let history = replay("3.7-nested-before", "3.7-nested-after", &[]).expect("proven");
+    let history = replay("3.7-nested-before", "3.7-nested-after", &[]).expect("the replay should succeed");
     assert_matches_watch(&history, "3.7-nested");
 }
 
 #[test]
 fn database_without_wal_still_has_position() {
     let position =
-        |name| read_db_position(mount_fixture(name).as_ref(), DATA_DIR).expect("a database");
+        |name| read_db_position(mount_fixture(name).as_ref(), DATA_DIR).expect("the db should be readable");
     let (complete, without_wal) = (position("3.7-killed"), position("3.7-killed-without-log"));
     assert_eq!(complete.revision, without_wal.revision);
     assert_eq!((without_wal.cluster, without_wal.member), (None, None));

@@ -17,19 +17,19 @@ const FIXTURE_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/o
 fn open_db(image: &str) -> Box<dyn ReadOnlyFile> {
     let image = VolumeImage::open(&Path::new(FIXTURE_DIR).join(image));
     let (inspected, files) =
-        mount_and_inspect(Arc::new(image), InspectionDepth::Shallow).expect("it can be read");
-    let files = files.expect("a file system");
+        mount_and_inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
+    let files = files.expect("the image should mount");
     EtcdDatabase::open(
         files.as_ref(),
-        &inspected.data_dir.expect("a data directory"),
+        &inspected.data_dir.expect("a data directory should exist"),
     )
-    .expect("a db")
+    .expect("the db should open")
     .into_file()
 }
 
 fn ground_truth() -> Value {
-    serde_json::from_slice(&std::fs::read(format!("{FIXTURE_DIR}/truth.json")).expect("a file"))
-        .expect("JSON")
+    serde_json::from_slice(&std::fs::read(format!("{FIXTURE_DIR}/truth.json")).expect("the file should be readable"))
+        .expect("the JSON should parse")
 }
 
 /// Returns the objects in the given sections of `truth.json`, by etcd key.
@@ -37,7 +37,7 @@ fn expected_objects(sections: &[&str]) -> Map<String, Value> {
     let truth = ground_truth();
     sections
         .iter()
-        .flat_map(|name| truth[name].as_object().expect("objects").clone())
+        .flat_map(|name| truth[name].as_object().expect("the section should be an object").clone())
         .collect()
 }
 
@@ -54,7 +54,7 @@ const AS_STORED: GetOptions = GetOptions {
 };
 
 fn build_index(db: Box<dyn ReadOnlyFile>, wanted: &ObjectFilter) -> ObjectIndex {
-    ObjectIndex::from_database(db, wanted).expect("sound")
+    ObjectIndex::from_database(db, wanted).expect("the db should be readable")
 }
 
 /// Returns the selected objects and any warnings.
@@ -71,7 +71,7 @@ fn get_objects(
     (
         items,
         warnings
-            .expect("sound")
+            .expect("the objects should be readable")
             .iter()
             .map(ToString::to_string)
             .collect(),
@@ -102,7 +102,7 @@ fn every_object_round_trips() {
     );
     assert_eq!(sorted(found), sorted(all.into_values()));
     let encrypted: Vec<String> =
-        serde_json::from_value(ground_truth()["encrypted"].clone()).expect("keys");
+        serde_json::from_value(ground_truth()["encrypted"].clone()).expect("the encrypted keys should be listed");
     let [warning] = warnings.as_slice() else {
         panic!("{warnings:?}")
     };
@@ -128,7 +128,7 @@ fn diff_reports_deleted_and_changed_objects() {
     let read = |image| {
         build_index(open_db(image), &ObjectFilter::default())
             .into_digests()
-            .expect("sound")
+            .expect("the objects should be readable")
     };
     let differences = diff(
         read("before.img.zst"),
@@ -136,7 +136,7 @@ fn diff_reports_deleted_and_changed_objects() {
         DiffDetail::Names,
         Vec::new(),
     )
-    .expect("sound");
+    .expect("the diff should succeed");
     let names = |list: &[Named]| {
         list.iter()
             .map(|object| format!("{} {}", object.kind, object.name))
@@ -171,7 +171,7 @@ fn manifests_omit_server_assigned_fields() {
     );
     let kinds: Vec<&str> = all
         .iter()
-        .map(|item| item["kind"].as_str().expect("a kind"))
+        .map(|item| item["kind"].as_str().expect("the item should have a kind"))
         .collect();
     assert_eq!(
         kinds[..4],
@@ -207,7 +207,7 @@ fn kinds_and_namespaces_are_counted() {
     assert_eq!(
         objects,
         expected_objects(&["deleted"]).len() as u64 + 1,
-        "with the encrypted Secret"
+        "the count should include the encrypted Secret"
     );
     assert!(
         counts
@@ -228,18 +228,18 @@ fn keys_are_counted_for_every_etcd_version() {
     {
         let (inspected, files) =
             mount_and_inspect(Arc::new(fixture.image()), InspectionDepth::Shallow)
-                .expect("it can be read");
+                .expect("the inspection should run");
         let db = EtcdDatabase::open(
-            files.expect("ext4").as_ref(),
-            &inspected.data_dir.expect("a data directory"),
+            files.expect("the image should mount").as_ref(),
+            &inspected.data_dir.expect("a data directory should exist"),
         );
-        let counts = build_index(db.expect("a db").into_file(), &ObjectFilter::default()).counts();
+        let counts = build_index(db.expect("the db should open").into_file(), &ObjectFilter::default()).counts();
         assert!(
             !counts.is_empty() && counts.iter().all(|row| row.api_version.is_empty()),
             "{}",
             fixture.name
         );
-        if fixture.text("etcd_version").expect("a version") >= "3.6" {
+        if fixture.text("etcd_version").expect("the version should be recorded") >= "3.6" {
             let keys = counts.iter().map(|row| row.count).sum();
             assert_eq!(Some(keys), fixture.number("total_keys"), "{}", fixture.name);
         }
@@ -251,8 +251,8 @@ fn keys_are_counted_for_every_etcd_version() {
 #[test]
 #[ignore = "needs Kubernetes' own test data, which are not in the repository"]
 fn each_public_object_matches_its_json() {
-    let directory = std::env::var_os("OBJECTS").expect("OBJECTS names the folder");
-    let bytes = std::fs::read(Path::new(&directory).join("kinds.db")).expect("a db");
+    let directory = std::env::var_os("OBJECTS").expect("OBJECTS should name a directory");
+    let bytes = std::fs::read(Path::new(&directory).join("kinds.db")).expect("the db should be readable");
     let (all, _) = get_objects(
         Box::new(VecFile(bytes)),
         &ObjectFilter::default(),
@@ -260,7 +260,7 @@ fn each_public_object_matches_its_json() {
     );
     assert!(all.len() >= 127, "{}", all.len());
     for object in all {
-        let text = |name: &str| object[name].as_str().expect("text");
+        let text = |name: &str| object[name].as_str().expect("the field should be a string");
         let group = if text("apiVersion").contains('/') {
             ""
         } else {
@@ -274,7 +274,7 @@ fn each_public_object_matches_its_json() {
         let json = std::fs::read(Path::new(&directory).join(&name)).expect(&name);
         assert_eq!(
             object,
-            serde_json::from_slice::<Value>(&json).expect("JSON"),
+            serde_json::from_slice::<Value>(&json).expect("the JSON should parse"),
             "{name}"
         );
     }
@@ -288,7 +288,7 @@ impl ReadOnlyFile for VecFile {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), files::DataError> {
-        let from = usize::try_from(offset).expect("small");
+        let from = usize::try_from(offset).expect("the offset should fit");
         into.copy_from_slice(&self.0[from..from + into.len()]);
         Ok(())
     }

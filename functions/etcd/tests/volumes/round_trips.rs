@@ -45,7 +45,7 @@ impl BlockSource for RemoteVolume {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), BlockSourceError> {
-        let mut clock = self.clock.lock().expect("a clock");
+        let mut clock = self.clock.lock().expect("the lock should not be poisoned");
         for block in self.blocks(offset..offset + into.len() as u64) {
             let next = clock.rounds + 1;
             let arrival = *clock.arrival_rounds.entry(block).or_insert(next);
@@ -55,7 +55,7 @@ impl BlockSource for RemoteVolume {
     }
 
     fn prefetch(&self, ranges: &[Range<u64>]) {
-        let mut clock = self.clock.lock().expect("a clock");
+        let mut clock = self.clock.lock().expect("the lock should not be poisoned");
         let next = clock.rounds + 1;
         for block in ranges.iter().flat_map(|range| self.blocks(range.clone())) {
             clock.arrival_rounds.entry(block).or_insert(next);
@@ -104,9 +104,9 @@ fn only_dependent_reads_add_round_trips() {
             block_size,
             clock: Mutex::default(),
         });
-        inspect(remote.clone(), depth).expect("it can be read");
+        inspect(remote.clone(), depth).expect("the inspection should run");
         assert_eq!(
-            remote.clock.lock().expect("a clock").rounds,
+            remote.clock.lock().expect("the lock should not be poisoned").rounds,
             rounds,
             "{name} {depth:?}, in pieces of {block_size}"
         );

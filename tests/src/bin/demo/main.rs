@@ -8,7 +8,7 @@
 )]
 #![allow(
     clippy::expect_used,
-    reason = "it fails by panicking, as the harness does"
+    reason = "the demo fails by panicking, like the test harness"
 )]
 
 mod main_job;
@@ -49,7 +49,7 @@ async fn demo() {
     let this_hour = TimestampRound::new()
         .smallest(Unit::Hour)
         .mode(RoundMode::Floor);
-    let this_hour = clock::now().round(this_hour).expect("a time");
+    let this_hour = clock::now().round(this_hour).expect("the time should be in range");
     main_job::show(&new_account(), this_hour).await;
     recoveries::show(&new_account(), this_hour).await;
 }

@@ -40,7 +40,7 @@ pub(crate) async fn replace_member(
         never = skip_waits(account, start) => match never {},
     };
     print_email(&result["mail"]);
-    assert!(result["failed"] == false, "the replacement has failed");
+    assert!(result["failed"] == false, "the replacement should succeed");
 }
 
 /// Advances the account's clock after each round of snapshots, which saves the viewer a minute.

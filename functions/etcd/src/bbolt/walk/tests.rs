@@ -49,13 +49,13 @@ impl ReadOnlyFile for RecordingFile {
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), DataError> {
         self.reads
             .lock()
-            .expect("notes")
+            .expect("the lock should not be poisoned")
             .push(offset / PAGE_SIZE as u64);
         self.file.read_at(offset, buf)
     }
 
     fn prefetch(&self, ranges: &[Range<u64>]) {
-        self.prefetches.lock().expect("notes").push(ranges.len());
+        self.prefetches.lock().expect("the lock should not be poisoned").push(ranges.len());
     }
 }
 
@@ -82,15 +82,15 @@ fn each_level_is_read_once_in_file_order() {
         leaf(1),
     ];
     let file = RecordingFile::new(&pages);
-    let db = BoltDb::open(&file).expect("sound");
-    file.reads.lock().expect("notes").clear();
+    let db = BoltDb::open(&file).expect("the db should open");
+    file.reads.lock().expect("the lock should not be poisoned").clear();
     let mut keys = Vec::new();
     let result = db.walk_all_buckets(&mut |_, key, _| {
         keys.push(key[0]);
         Ok(())
     });
     assert_eq!((result, keys), (Ok(()), vec![3, 7, 5, 1]));
-    assert_eq!(*file.reads.lock().expect("notes"), [2, 3, 4, 7, 5, 6, 8, 9]);
+    assert_eq!(*file.reads.lock().expect("the lock should not be poisoned"), [2, 3, 4, 7, 5, 6, 8, 9]);
 }
 
 /// A large tree's branches are far apart, so each one requires a separate block fetch.
@@ -103,16 +103,16 @@ fn distant_pages_are_prefetched_together() {
         PageSpec::Branch(leaves.collect()),
     ];
     pages.resize(
-        usize::try_from(41 * PAGE_STRIDE + 2).expect("few"),
+        usize::try_from(41 * PAGE_STRIDE + 2).expect("the count should fit"),
         PageSpec::Leaf(Vec::new()),
     );
     let file = RecordingFile::new(&pages);
-    let db = BoltDb::open(&file).expect("sound");
-    file.prefetches.lock().expect("notes").clear();
+    let db = BoltDb::open(&file).expect("the db should open");
+    file.prefetches.lock().expect("the lock should not be poisoned").clear();
     assert_eq!(db.walk_all_buckets(&mut |_, _, _| Ok(())), Ok(()));
     assert_eq!(
-        *file.prefetches.lock().expect("notes"),
+        *file.prefetches.lock().expect("the lock should not be poisoned"),
         [1, 1, 40],
-        "the root, the branch, and all leaves"
+        "the root, the branch and all leaves should take one prefetch each"
     );
 }

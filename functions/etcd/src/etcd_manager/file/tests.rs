@@ -8,8 +8,8 @@ use super::*;
 fn write_backup(db: &[u8], chunk_size: usize) -> Vec<u8> {
     let mut writer = BackupFileWriter::new(Vec::new());
     db.chunks(chunk_size)
-        .for_each(|chunk| writer.write(chunk).expect("memory"));
-    let (digest, bytes) = writer.finish().expect("memory");
+        .for_each(|chunk| writer.write(chunk).expect("the write should succeed"));
+    let (digest, bytes) = writer.finish().expect("the stream should finish");
     assert_eq!(digest.db_bytes, db.len() as u64);
     bytes
 }
@@ -34,8 +34,8 @@ fn output_is_deterministic_without_timestamp() {
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
-    gzip.write_all(bytes).expect("memory");
-    gzip.finish().expect("memory")
+    gzip.write_all(bytes).expect("the write should succeed");
+    gzip.finish().expect("the stream should finish")
 }
 
 fn with_hash(db: &[u8]) -> Vec<u8> {
@@ -43,7 +43,7 @@ fn with_hash(db: &[u8]) -> Vec<u8> {
 }
 
 fn read_error(reader: impl io::BufRead) -> BackupReadError<Infallible> {
-    read(reader, 1 << 20, |_| Ok(())).expect_err("no backup")
+    read(reader, 1 << 20, |_| Ok(())).expect_err("the backup should be rejected")
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn invalid_files_return_specific_errors() {
             read_error(&gzip(&odd)[..]),
             BackupReadError::MissingHash(1032)
         ),
-        "no db has 1000 bytes"
+        "1000 bytes should be rejected as a db size"
     );
     let other = [&db[..], &[0; SHA256_LEN]].concat();
     assert!(matches!(
@@ -143,12 +143,12 @@ fn gzip_bomb_stops_at_size_limit() {
         matches!(result, Err(BackupReadError::TooLarge(max_bytes)) if max_bytes == 1 << 20),
         "{result:?}"
     );
-    assert!(received <= 1 << 20, "{received} bytes were given");
+    assert!(received <= 1 << 20, "the limit should hold, but got {received} bytes");
     let at_limit = write_backup(&vec![0; 1 << 20], 1 << 20);
     assert_eq!(
         read_back(&at_limit, 1 << 20).map(|db| db.len()),
         Ok(1 << 20),
-        "as many as may be"
+        "a db exactly at the limit should be accepted"
     );
 }
 

@@ -102,7 +102,7 @@ mod tests {
         assert_eq!(
             BackupMeta::parse(spaced.as_bytes()),
             Ok(sample_meta()),
-            "another build of etcd-manager"
+            "extra whitespace should be accepted"
         );
     }
 
@@ -148,12 +148,12 @@ mod tests {
             assert_eq!(found, ("3.6.12", timestamp, has_spec), "{accepted}");
         }
         let bare = r#"{"etcdVersion": "3.6.12", "clusterSpec": {}}"#;
-        let read = BackupMeta::parse(bare.as_bytes()).expect("nobody looks at the spec");
+        let read = BackupMeta::parse(bare.as_bytes()).expect("an empty spec should parse");
         let written = "{\n  \"etcdVersion\": \"3.6.12\",\n  \"clusterSpec\": {}\n}";
         assert_eq!(
             read.to_bytes(),
             written.as_bytes(),
-            "what is empty or 0 is left away"
+            "empty and zero fields should be omitted"
         );
     }
 
@@ -230,11 +230,11 @@ mod tests {
         );
         assert!(
             BackupMeta::parse(&vec![b'['; MAX_MESSAGE_BYTES]).is_err(),
-            "deep, and no overflow of the stack"
+            "deep nesting should fail without a stack overflow"
         );
         let long = format!(r#"{{"{}": 1}}"#, "a\u{202e}".repeat(1000));
         let message = BackupMeta::parse(long.as_bytes())
-            .expect_err("a field")
+            .expect_err("the unknown field should be rejected")
             .to_string();
         assert!(message.is_ascii() && message.len() < 500, "{message}");
     }

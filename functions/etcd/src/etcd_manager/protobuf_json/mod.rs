@@ -23,5 +23,5 @@ use serde::Serialize;
     reason = "an empty file must never be written instead"
 )]
 fn encode_message(message: &impl Serialize) -> Vec<u8> {
-    serde_json::to_vec_pretty(message).expect("JSON can represent texts and numbers")
+    serde_json::to_vec_pretty(message).expect("strings and numbers should serialize")
 }

@@ -13,7 +13,7 @@ const FEATURE_REVOKE: u32 = 1;
 
 fn superblock(features: u32, start: u32, blocks: u32) -> JournalSuperblock {
     let mut raw = vec![0; BLOCK_SIZE];
-    let size = u32::try_from(BLOCK_SIZE).expect("small");
+    let size = u32::try_from(BLOCK_SIZE).expect("the size should fit");
     for (offset, number) in [
         (0, JBD2_MAGIC_NUMBER),
         (4, JBD2_SUPERBLOCK_V2),
@@ -28,7 +28,7 @@ fn superblock(features: u32, start: u32, blocks: u32) -> JournalSuperblock {
     ] {
         raw[offset..offset + 4].copy_from_slice(&u32::to_be_bytes(number));
     }
-    JournalSuperblock::parse(&raw).expect("a superblock")
+    JournalSuperblock::parse(&raw).expect("the superblock should parse")
 }
 
 fn block(numbers: &[u32]) -> Vec<u8> {
@@ -61,7 +61,7 @@ fn write_records(sequence: u32, blocks: &[u32]) -> Vec<Vec<u8>> {
 }
 
 fn revoke_records(sequence: u32, blocks: &[u32]) -> Vec<Vec<u8>> {
-    let length = u32::try_from(REVOKE_HEADER_LEN + blocks.len() * 4).expect("small");
+    let length = u32::try_from(REVOKE_HEADER_LEN + blocks.len() * 4).expect("the size should fit");
     let head = [
         JBD2_MAGIC_NUMBER,
         JBD2_REVOKE_BLOCK,
@@ -89,7 +89,7 @@ fn replay_from(
     let superblock = superblock(
         features,
         start,
-        JOURNAL_BLOCKS.max(u32::try_from(log.len()).expect("small") + 2),
+        JOURNAL_BLOCKS.max(u32::try_from(log.len()).expect("the count should fit") + 2),
     );
     let mut journal = vec![block(&[]); superblock.max_len as usize];
     let ring = journal.len() - 1;
@@ -97,7 +97,7 @@ fn replay_from(
         journal[1 + (start as usize - 1 + index) % ring].clone_from(block);
     }
     let read = |index: u64, buf: &mut [u8]| {
-        buf.copy_from_slice(&journal[usize::try_from(index).expect("small")]);
+        buf.copy_from_slice(&journal[usize::try_from(index).expect("the index should fit")]);
         Ok(())
     };
     let replay = find_committed_blocks(&superblock, superblock.block_size, read)
@@ -109,7 +109,7 @@ fn replay_from(
 }
 
 fn replay_log(log: &[Vec<Vec<u8>>]) -> Vec<(u64, u64)> {
-    replay_from(1, FEATURE_REVOKE, &log.concat()).expect("sound")
+    replay_from(1, FEATURE_REVOKE, &log.concat()).expect("the journal should replay")
 }
 
 #[test]
@@ -124,12 +124,12 @@ fn last_committed_version_wins() {
     assert_eq!(
         replay_log(&log),
         [(70, 2), (71, 6)],
-        "the third transaction has no commit block"
+        "the third transaction should be skipped, because it has no commit block"
     );
     assert_eq!(
         replay_log(&[write_records(0, &[70]), commit(1)]),
         [],
-        "a commit block of another transaction"
+        "another transaction's commit block should be ignored"
     );
 }
 
@@ -155,7 +155,7 @@ fn revoked_blocks_are_not_replayed() {
         assert_eq!(
             replay_log(&[&same_transaction[..], &[commit(0)]].concat()),
             [],
-            "whichever comes first in one transaction"
+            "a revoke should apply to its whole transaction, in any order"
         );
     }
     let again = [
@@ -167,7 +167,7 @@ fn revoked_blocks_are_not_replayed() {
     assert_eq!(
         replay_log(&again),
         [(70, 4)],
-        "written after it was revoked"
+        "a write after a revoke should be replayed"
     );
     let uncommitted = [write_records(0, &[70]), commit(0), revoke_records(1, &[70])];
     assert_eq!(replay_log(&uncommitted), [(70, 2)]);
@@ -202,12 +202,12 @@ fn checksums_distinguish_torn_from_corrupt_transaction() {
             run(&broken),
             Err(format!("BadChecksum {{ what: \"{what} block\" }}"))
         );
-        assert_eq!(run(&broken[..3]), Ok(vec![]), "{what}: torn");
+        assert_eq!(run(&broken[..3]), Ok(vec![]), "{what}: a torn tail should be ignored");
         broken[3][BLOCK_SIZE - 8] ^= 1;
         assert_eq!(
             run(&broken),
             Ok(vec![]),
-            "{what}: its commit block is torn too"
+            "{what}: a transaction with a torn commit block should be ignored"
         );
     }
 }
@@ -220,7 +220,7 @@ fn too_many_revoked_blocks_are_unsupported() {
         .chunks(per_block)
         .map(|numbers| revoke_records(0, numbers))
         .collect();
-    let error = replay_from(1, FEATURE_REVOKE, &log.concat()).expect_err("too many");
+    let error = replay_from(1, FEATURE_REVOKE, &log.concat()).expect_err("too many revokes should be rejected");
     assert!(error.starts_with("Unsupported"), "{error}");
     let in_transactions = log.iter().zip(0..).flat_map(|(block, index)| {
         let mut block = block[0].clone();
@@ -230,7 +230,7 @@ fn too_many_revoked_blocks_are_unsupported() {
     assert_eq!(
         replay_from(1, FEATURE_REVOKE, &in_transactions.collect::<Vec<_>>()),
         Ok(vec![]),
-        "each is taken and forgotten"
+        "committed revokes should not count toward the limit"
     );
 }
 
@@ -239,13 +239,13 @@ fn invalid_lengths_are_rejected() {
     let mut revoke = revoke_records(0, &[70]).concat();
     revoke[12..16].copy_from_slice(&u32::MAX.to_be_bytes());
     let error =
-        replay_from(1, FEATURE_REVOKE, &[revoke.clone()]).expect_err("longer than its block");
+        replay_from(1, FEATURE_REVOKE, &[revoke.clone()]).expect_err("a revoke record longer than its block should be rejected");
     assert!(error.starts_with("Corrupt"), "{error}");
     revoke[12..16].copy_from_slice(&[0; 4]);
     assert_eq!(
         replay_log(&[vec![revoke], commit(0)]),
         [],
-        "shorter than its own header"
+        "a revoke record shorter than its header should be ignored"
     );
     for (start, blocks) in [(0, JOURNAL_BLOCKS), (JOURNAL_BLOCKS, JOURNAL_BLOCKS)] {
         let superblock = superblock(0, start, blocks);

@@ -52,7 +52,7 @@ impl MemberLogFixture {
 
     pub(super) fn ancestry_to(&self, later: &Self) -> Ancestry {
         check_ancestry((self.log(), &self.findings), (later.log(), &later.findings))
-            .expect("it is in memory")
+            .expect("the WAL should be readable")
     }
 }
 
@@ -67,7 +67,7 @@ fn parse_log_after(after: u64, log: &str) -> MemberLogFixture {
             continue;
         }
         let (term, contents) = word.split_at(1);
-        entries.push((term.parse().expect("a digit"), contents.into()));
+        entries.push((term.parse().expect("the term should be a digit"), contents.into()));
     }
     MemberLogFixture::new(after, &entries, commit)
 }
@@ -81,38 +81,38 @@ fn rollback_is_detected_from_entry_contents() {
     let differs = |index| Ancestry::Differs { index };
     for (case, earlier, later, expected) in [
         (
-            "a beginning",
+            "earlier log is a prefix",
             "1 1x | 1y",
             "1 1x 1y 2 2z |",
             Ancestry::Ancestor,
         ),
-        ("the same", "1 1x |", "1 1x |", Ancestry::Ancestor),
+        ("identical logs", "1 1x |", "1 1x |", Ancestry::Ancestor),
         (
-            "other requests",
+            "different committed requests",
             "1 1x 2 2y |",
             "1 1x 2 2z 2w |",
             differs(4),
         ),
         (
-            "the same, not committed",
+            "different uncommitted requests",
             "1 1x 2 | 2y",
             "1 1x 2 2z 2w |",
             differs(4),
         ),
         (
-            "a leader has replaced the end",
+            "uncommitted tail replaced by a new leader",
             "1 1x | 1y 1z",
             "1 1x 2 |",
             Ancestry::Ancestor,
         ),
         (
-            "that end was committed",
+            "committed tail replaced",
             "1 1x 1y |",
             "1 1x 2 2z |",
             differs(3),
         ),
         (
-            "more is committed than there is",
+            "earlier commit index beyond the later log",
             "1 1x 1y 1z |",
             "1 1x 1y |",
             differs(4),
@@ -182,7 +182,7 @@ fn last_put_is_found_in_uncommitted_transaction() {
     let copy = MemberLogFixture::new(0, &entries.map(|request| (1, request)), 1);
     let last = |wanted: &str| {
         let read = |key: &[u8], value: &[u8]| (key == wanted.as_bytes()).then(|| value.to_vec());
-        find_last_put(copy.log(), 4, read).expect("it is in memory")
+        find_last_put(copy.log(), 4, read).expect("the WAL should be readable")
     };
     assert_eq!(last("lease"), Some(b"2".to_vec()));
     assert_eq!(last("absent"), None);

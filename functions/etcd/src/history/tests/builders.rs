@@ -169,7 +169,7 @@ pub(super) fn build_segment(requests: &[Vec<u8>]) -> WalWriter {
 }
 
 pub(super) fn build_log(requests: &[Vec<u8>]) -> LogEntries {
-    read_segment(&build_segment(requests)).expect("a sound log")
+    read_segment(&build_segment(requests)).expect("the WAL should be readable")
 }
 
 /// Renders the versions after `revision`, for example as `5 a=x, 6 -a`.
@@ -192,13 +192,13 @@ pub(super) fn render_versions_after(revision: i64, history: &History) -> String 
         }
         Ok(())
     });
-    result.expect("sound files");
+    result.expect("the versions should be readable");
     rendered.join(", ")
 }
 
 /// Renders the versions that `log` adds to [`TestDbBuilder::base`].
 pub(super) fn render_tail(log: &LogEntries) -> String {
-    let history = History::with_tail(TestDbBuilder::base().to_file(), log).expect("a tail");
+    let history = History::with_tail(TestDbBuilder::base().to_file(), log).expect("the tail should replay");
     assert_eq!(history.warnings(), [""; 0]);
     render_versions_after(4, &history)
 }

@@ -34,7 +34,7 @@ fn coverage_spans_compaction_to_last_revision() {
         // The compaction has removed the last revision, which was a deletion.
         (TestDbBuilder::base().compacted_at(5), 5, 5),
     ] {
-        let history = History::from_database(db.to_file()).expect("sound");
+        let history = History::from_database(db.to_file()).expect("the db should open");
         assert_eq!(
             history.coverage(),
             RevisionCoverage {
@@ -56,7 +56,7 @@ fn versions_are_visited_in_revision_or_file_order() {
         leaf(3),
         leaf(2),
     ];
-    let history = open_history(&DbFixture::new(&pages, 2)).expect("it needs no bucket `meta`");
+    let history = open_history(&DbFixture::new(&pages, 2)).expect("the db should open without a `meta` bucket");
     assert_eq!(render_versions_after(0, &history), "2 k=, 3 k=");
     for (up_to, expected) in [(3, &[3, 2][..]), (2, &[2])] {
         let mut revisions = Vec::new();
@@ -79,10 +79,10 @@ fn empty_record_is_valid_only_if_compacted() {
             .empty_record(1000)
             .put("b", "2")
     };
-    let bumped = History::from_database(db().compacted_at(1000).to_file()).expect("sound");
+    let bumped = History::from_database(db().compacted_at(1000).to_file()).expect("the db should open");
     assert_eq!(render_versions_after(0, &bumped), "2 a=1, 1001 b=2");
 
-    let damaged = History::from_database(db().compacted_at(999).to_file()).expect("not read yet");
+    let damaged = History::from_database(db().compacted_at(999).to_file()).expect("opening the db should not read its keys");
     let result = damaged.for_each_version(i64::MAX, &mut |_| Ok(()));
     assert!(matches!(result, Err(DataError::Corrupt(_))), "{result:?}");
 }
@@ -99,7 +99,7 @@ fn db_without_key_bucket_is_unsupported() {
 fn damaged_meta_page_produces_warning() {
     let mut file = TestDbBuilder::base().to_bytes();
     file[PAGE_SIZE + 40] ^= 1;
-    let history = History::from_database(Arc::new(InMemoryFile(file))).expect("the other is used");
+    let history = History::from_database(Arc::new(InMemoryFile(file))).expect("the other meta page should be used");
     let warning = "meta page 1: its checksum is wrong, so the last transaction of the database may \
                  be missing";
     assert_eq!(history.warnings(), [warning]);
@@ -110,11 +110,11 @@ struct MutableFile(Mutex<Vec<u8>>);
 
 impl ReadOnlyFile for MutableFile {
     fn size(&self) -> u64 {
-        self.0.lock().expect("sound").len() as u64
+        self.0.lock().expect("the lock should not be poisoned").len() as u64
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), DataError> {
-        InMemoryFile(&*self.0.lock().expect("sound")).read_at(offset, buf)
+        InMemoryFile(&*self.0.lock().expect("the lock should not be poisoned")).read_at(offset, buf)
     }
 
     fn prefetch(&self, _: &[Range<u64>]) {}
@@ -125,7 +125,7 @@ fn concurrent_modification_is_detected() {
     let file = Arc::new(MutableFile(Mutex::new(
         TestDbBuilder::empty().put("a", "1").to_bytes(),
     )));
-    let history = History::from_database(file.clone()).expect("sound");
+    let history = History::from_database(file.clone()).expect("the db should open");
     let mut next = TestDbBuilder::empty().put("a", "2").to_bytes();
     let metas = DbFixture {
         metas: [(2, 10), (2, 11)],
@@ -133,7 +133,7 @@ fn concurrent_modification_is_detected() {
     };
     next[..2 * PAGE_SIZE].copy_from_slice(&metas.to_bytes()[..2 * PAGE_SIZE]);
     let result = history.for_each_version(i64::MAX, &mut |version| {
-        file.0.lock().expect("sound").clone_from(&next);
+        file.0.lock().expect("the lock should not be poisoned").clone_from(&next);
         assert_eq!(
             history.read(version.location),
             Err(database_changed_error())

@@ -90,7 +90,7 @@ fn segments_before_needed_entry_are_not_read() {
         ([3, BASE_INDEX + 2], log.bytes()),
     ]);
     assert_eq!(
-        render_tail(&read_log(&files, BASE_INDEX).expect("sound")),
+        render_tail(&read_log(&files, BASE_INDEX).expect("the WAL should be readable")),
         "5 c=1, 6 c=2"
     );
 
@@ -101,7 +101,7 @@ fn segments_before_needed_entry_are_not_read() {
         Some(ReplayError::Purged { needed: 4 })
     );
 
-    let too_late = read_log(&files, BASE_INDEX + 1).expect("sound");
+    let too_late = read_log(&files, BASE_INDEX + 1).expect("the WAL should be readable");
     let error = History::with_tail(TestDbBuilder::base().to_file(), &too_late).err();
     assert_eq!(
         error,
@@ -119,7 +119,7 @@ fn missing_or_damaged_segment_is_reported() {
     *damaged
         .iter_mut()
         .rfind(|byte| **byte == b'c')
-        .expect("the key") = b'd';
+        .expect("the WAL should contain the key") = b'd';
     for (segments, expected) in [
         (
             [([0, 0], first), ([2, 99], log.bytes())],
@@ -133,7 +133,7 @@ fn missing_or_damaged_segment_is_reported() {
         let Err(ReplayError::Data(DataError::Corrupt(reason))) =
             read_log(&data_dir(segments), BASE_INDEX)
         else {
-            panic!("not refused: {expected}");
+            panic!("the WAL should be rejected with: {expected}");
         };
         assert!(reason.contains(expected), "{reason}");
     }
@@ -199,12 +199,12 @@ fn purged_entries_are_filled_from_other_member() {
     purged.state(1, BASE_INDEX + 2);
     let own = data_dir([([1, BASE_INDEX + 2], purged.bytes())]);
     let spool = Box::new(InMemoryFile(Vec::new()));
-    let mut log = PartialLog::read(&own, "data", BASE_INDEX, spool).expect("sound");
+    let mut log = PartialLog::read(&own, "data", BASE_INDEX, spool).expect("the WAL should be readable");
     assert!(log.has_gap());
     let other = data_dir([([0, 0], build_segment(&[put_request("1")]).bytes())]);
-    log.fill_gaps(&other, "data").expect("sound");
+    log.fill_gaps(&other, "data").expect("the WAL should be readable");
     assert_eq!(
-        render_tail(&log.into_complete().expect("filled")),
+        render_tail(&log.into_complete().expect("the gaps should be filled")),
         "5 c=1, 6 c=2"
     );
 }

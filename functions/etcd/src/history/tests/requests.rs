@@ -92,7 +92,7 @@ pub(super) fn unconditional_txn(operations: &[EncodedOperation]) -> EncodedOpera
 pub(super) fn compare(text: &str) -> Vec<u8> {
     let words: Vec<&str> = text.split(' ').collect();
     let position =
-        |names: &[&str], word| names.iter().position(|name| *name == word).expect("known") as u64;
+        |names: &[&str], word| names.iter().position(|name| *name == word).expect("the word should be known") as u64;
     let target = position(
         &["version", "created", "modified", "value", "lease"],
         words[0],

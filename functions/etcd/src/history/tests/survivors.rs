@@ -159,7 +159,7 @@ impl RaftSimulation {
         let longest = voters
             .iter()
             .max_by_key(|voter| self.disks[**voter].last_position());
-        self.leader = *longest.expect("a quorum");
+        self.leader = *longest.expect("the quorum should not be empty");
         let term = 1 + self.disks.iter().map(|disk| disk.term).max().unwrap_or(0);
         for voter in voters {
             self.disks[*voter].term = term;
@@ -198,7 +198,7 @@ impl RaftSimulation {
 }
 
 fn member_name(member: usize) -> Member {
-    Member::parse(&format!("m{member}")).expect("a name")
+    Member::parse(&format!("m{member}")).expect("the name should parse")
 }
 
 /// Plans a rebuild from these survivors and this recovery point. Returns `None` if it is refused.
@@ -319,10 +319,10 @@ fn run_simulations(
 fn members_never_diverge_after_survivor_rebuild() {
     for members in [3, 5] {
         let (consistent, diverged) = run_simulations(members, MemberLogFixture::ancestry_to);
-        assert_eq!(diverged, Vec::<u64>::new(), "of {members} members");
+        assert_eq!(diverged, Vec::<u64>::new(), "no history should diverge with {members} members");
         assert!(
             consistent > 1000,
-            "only {consistent} continue, of {members} members"
+            "too few consistent cases with {members} members: {consistent}"
         );
     }
 }

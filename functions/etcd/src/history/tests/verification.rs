@@ -49,7 +49,7 @@ fn replay_covers_earlier_compaction_through_tail() {
         &later_db().compacted_at(7),
         &requests,
     )
-    .expect("proven");
+    .expect("the replay should succeed");
     assert_eq!(
         history.coverage(),
         RevisionCoverage {
@@ -200,10 +200,10 @@ fn later_db_may_be_ahead_of_logged_commit() {
     for (request, index) in sample_requests().iter().zip(BASE_INDEX + 1..) {
         segment.entry(1, index, request);
     }
-    let log = read_segment(&segment).expect("sound");
+    let log = read_segment(&segment).expect("the WAL should be readable");
     let history =
         History::replay_between(TestDbBuilder::base().to_file(), later_db().to_file(), &log);
-    assert_eq!(history.expect("proven").coverage().last, 7);
+    assert_eq!(history.expect("the replay should succeed").coverage().last, 7);
 }
 
 /// etcd 3.4 saves its consistent index only when a key changes (`saveIndex` in `mvcc/kvstore.go`),

@@ -6,26 +6,26 @@ use super::*;
 fn shallow_inspection_misses_damage_in_unread_data() {
     let verdicts = |path: &str, change: fn(&mut [u8])| {
         let mut tree = build_data_dir(8);
-        change(tree.0.get_mut(path).expect("there"));
+        change(tree.0.get_mut(path).expect("the file should exist"));
         [InspectionDepth::Shallow, InspectionDepth::Deep]
             .map(|depth| tree_findings(&tree, depth).verdict)
     };
     assert_eq!(
         verdicts(FIRST_WAL_PATH, |wal| wal[100] ^= 1),
         [Intact, Corrupt],
-        "an entry before the snapshot"
+        "only a deep inspection should find a damaged entry before the snapshot"
     );
     assert_eq!(
         verdicts(DB_PATH, |db| db[4 * PAGE_SIZE..5 * PAGE_SIZE].fill(0)),
         [Intact, Corrupt],
-        "a page of other keys"
+        "only a deep inspection should find a damaged page of keys"
     );
     let corrupt_value =
-        |db: &mut [u8]| *db.iter_mut().rfind(|byte| **byte == b'v').expect("a value") = b'w';
+        |db: &mut [u8]| *db.iter_mut().rfind(|byte| **byte == b'v').expect("the db should have a value") = b'w';
     assert_eq!(
         verdicts(DB_PATH, corrupt_value),
         [Intact, Intact],
-        "nobody can see it: the pages have no checksums"
+        "a changed value should go undetected, because pages have no checksums"
     );
 }
 
@@ -68,12 +68,12 @@ fn snapshot_with_mismatched_term_is_skipped() {
     assert_eq!(
         tree_findings(&tree, InspectionDepth::Shallow).reason,
         None,
-        "the one before it is taken"
+        "the previous snapshot should be used"
     );
     remove_file(&mut tree, OLDER_SNAP_PATH);
     remove_file(&mut tree, FIRST_WAL_PATH);
     let reason = tree_findings(&tree, InspectionDepth::Shallow)
         .reason
-        .expect("corrupt");
+        .expect("the verdict should have a reason");
     assert!(reason.contains("no WAL segment covers index 0"), "{reason}");
 }

@@ -63,7 +63,7 @@ fn build_data_dir(consistent_index: u64) -> InMemoryFs {
 }
 
 fn inspect_tree(tree: &InMemoryFs, depth: InspectionDepth) -> VolumeInspection {
-    inspect_file_system(tree, depth, 1 << 30).expect("readable")
+    inspect_file_system(tree, depth, 1 << 30).expect("the inspection should run")
 }
 
 fn tree_findings(tree: &InMemoryFs, depth: InspectionDepth) -> Findings {
@@ -82,9 +82,9 @@ fn assert_verdict(change: impl FnOnce(&mut InMemoryFs), verdict: crate::Verdict,
 }
 
 fn flip_bit(tree: &mut InMemoryFs, path: &str, offset: usize) {
-    tree.0.get_mut(path).expect("there")[offset] ^= 1;
+    tree.0.get_mut(path).expect("the file should exist")[offset] ^= 1;
 }
 
 fn remove_file(tree: &mut InMemoryFs, path: &str) {
-    tree.0.remove(path).expect("there");
+    tree.0.remove(path).expect("the file should exist");
 }

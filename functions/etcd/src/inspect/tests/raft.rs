@@ -30,14 +30,14 @@ fn voters_come_from_list_containing_member() {
     };
     let log = crate::wal::WalReplay::default();
     let store = |is_learner| DbMetadata {
-        conf_state: Some(Ok(serde_json::from_str(r#"{"voters":[7,8]}"#).expect("one"))),
+        conf_state: Some(Ok(serde_json::from_str(r#"{"voters":[7,8]}"#).expect("the JSON should parse"))),
         members: vec![member(10, false), member(11, false), member(12, is_learner)],
         ..DbMetadata::default()
     };
     assert_eq!(
         directory::voters(&store(false), &log, 10),
         Some(vec![10, 11, 12]),
-        "what etcdutl restored keeps old voters"
+        "the stale voters that an etcdutl restore leaves should be ignored"
     );
     assert_eq!(
         directory::voters(&store(true), &log, 10),
@@ -46,7 +46,7 @@ fn voters_come_from_list_containing_member() {
     assert_eq!(
         directory::voters(&store(true), &log, 12),
         None,
-        "it has no vote itself"
+        "a learner should report no voters"
     );
     let with_version = |version: &str| DbMetadata {
         version: EtcdVersion::parse_supported(version).ok(),
@@ -59,7 +59,7 @@ fn voters_come_from_list_containing_member() {
     assert_eq!(
         directory::voters(&with_version("3.7"), &log, 7),
         None,
-        "since 3.7 raft's list is made of etcd's own"
+        "since 3.7, the voters should come from etcd's member list"
     );
 }
 
@@ -87,10 +87,10 @@ fn db_term_ahead_of_wal_is_degraded() {
     assert_eq!(
         tree_findings(&with_term(1), InspectionDepth::Shallow).term,
         Some(2),
-        "the WAL's, which may be later"
+        "the WAL's later term should be reported"
     );
     let later = tree_findings(&with_term(3), InspectionDepth::Shallow);
-    assert_eq!(later.verdict, Degraded, "etcd starts from it");
+    assert_eq!(later.verdict, Degraded, "a db with a later term should only be degraded");
     assert_eq!(
         later.reason.as_deref(),
         Some("the db has reached term 3, but the WAL only term 2")
@@ -101,13 +101,13 @@ fn db_term_ahead_of_wal_is_degraded() {
     assert_eq!(
         tree_findings(&stateless, InspectionDepth::Shallow).reason,
         None,
-        "a log without a HardState"
+        "a WAL without a HardState should be accepted"
     );
     let mut db_only = with_term(3);
     db_only.0.retain(|path, _| path == DB_PATH);
     assert_eq!(
         tree_findings(&db_only, InspectionDepth::Shallow).term,
         Some(3),
-        "without a WAL"
+        "the db's term should be reported if there is no WAL"
     );
 }

@@ -10,7 +10,7 @@ fn db_ahead_of_wal_is_corrupt() {
     assert_eq!(
         tree_findings(&build_data_dir(9), InspectionDepth::Shallow).verdict,
         Intact,
-        "ahead of the commit only"
+        "a db that is ahead of only the commit index should be intact"
     );
     let ahead = tree_findings(&build_data_dir(10), InspectionDepth::Shallow);
     assert_eq!(
@@ -18,7 +18,7 @@ fn db_ahead_of_wal_is_corrupt() {
         Some("the db is at index 10, but the WAL ends at 9")
     );
     assert_verdict(
-        |tree| tree.0.get_mut(THIRD_WAL_PATH).expect("there").fill(0),
+        |tree| tree.0.get_mut(THIRD_WAL_PATH).expect("the WAL should exist").fill(0),
         Corrupt,
         "but the WAL ends at",
     );
@@ -34,7 +34,7 @@ fn follower_db_ahead_of_open_wal_is_degraded() {
             .with_bucket("members", (1..=members).map(member).collect());
         let mut tree = build_data_dir(8);
         tree.0.insert(DB_PATH.to_owned(), db.to_bytes());
-        change(tree.0.get_mut(THIRD_WAL_PATH).expect("there"));
+        change(tree.0.get_mut(THIRD_WAL_PATH).expect("the WAL should exist"));
         tree_findings(&tree, InspectionDepth::Shallow).verdict
     };
     let preallocate = |log: &mut Vec<u8>| log.resize(log.len() + 4096, 0);
@@ -42,17 +42,17 @@ fn follower_db_ahead_of_open_wal_is_degraded() {
     assert_eq!(
         follower(1, preallocate),
         Corrupt,
-        "no leader has the entries"
+        "a single member should be corrupt, because no leader has the entries"
     );
     assert_eq!(
         follower(3, |_| {}),
         Corrupt,
-        "etcd only fills a segment if another one follows"
+        "a full last segment should imply that the next one is missing"
     );
     assert_eq!(
         follower(3, |log| log.fill(0)),
         Corrupt,
-        "etcd never leaves a segment empty"
+        "an empty segment should be corrupt"
     );
 }
 
@@ -78,7 +78,7 @@ fn db_received_from_leader_replaces_stale_db() {
         (findings.verdict, findings.reason.unwrap_or_default())
     };
     let (verdict, reason) = inspect_received(3, DbFixture::at_revision(7, 4).to_bytes());
-    assert_eq!(verdict, Degraded, "it takes its place: {reason}");
+    assert_eq!(verdict, Degraded, "the received db should be used: {reason}");
     let truncated = DbFixture::at_revision(7, 4).to_bytes()[..3 * PAGE_SIZE].to_vec();
     let older = DbFixture::at_revision(7, 3).to_bytes();
     let mut rootless = DbFixture::at_revision(7, 4).to_bytes();
@@ -101,7 +101,7 @@ fn db_received_from_leader_replaces_stale_db() {
         assert_eq!(
             inspect_received(4, bytes),
             (Intact, String::new()),
-            "not looked at where it is not needed"
+            "an unneeded received db should be ignored"
         );
     }
     let (verdict, reason) = inspect_received(3, DbFixture::for_version("4.0.0", 7, 4).to_bytes());
@@ -110,7 +110,7 @@ fn db_received_from_leader_replaces_stale_db() {
         "{reason}"
     );
     let (verdict, reason) = inspect_received(3, DbFixture::with_member_pages(200, 4).to_bytes());
-    assert_eq!(verdict, Unsupported, "larger than is read: {reason}");
+    assert_eq!(verdict, Unsupported, "the db should exceed the size limit: {reason}");
     let mut directory = build_data_dir(3);
     directory
         .0
@@ -118,7 +118,7 @@ fn db_received_from_leader_replaces_stale_db() {
     assert_eq!(
         tree_findings(&directory, InspectionDepth::Shallow).verdict,
         Corrupt,
-        "a directory"
+        "a directory in place of the received db should be corrupt"
     );
 }
 
@@ -139,7 +139,7 @@ fn wal_must_continue_from_snapshot() {
     ]);
     let reason = tree_findings(&headless, InspectionDepth::Shallow)
         .reason
-        .expect("corrupt");
+        .expect("the verdict should have a reason");
     assert_eq!(
         reason,
         "there is no snapshot, and the WAL's first entry is 3 instead of 1"
@@ -156,7 +156,7 @@ fn wal_must_record_starting_snapshot() {
     ]);
     let reason = tree_findings(&tree, InspectionDepth::Shallow)
         .reason
-        .expect("corrupt");
+        .expect("the verdict should have a reason");
     assert_eq!(
         reason,
         "the WAL records neither its beginning nor a snapshot that exists"

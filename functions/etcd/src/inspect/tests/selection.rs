@@ -36,7 +36,7 @@ fn missing_data_dir_is_corrupt() {
         InspectionDepth::Shallow,
     );
     assert_eq!((findings.verdict, data_dir), (Corrupt, None));
-    let reason = findings.reason.expect("told");
+    let reason = findings.reason.expect("the verdict should have a reason");
     assert!(
         reason.ends_with("; has etcd ever started on this volume?"),
         "{reason}"

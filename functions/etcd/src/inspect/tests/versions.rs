@@ -57,7 +57,7 @@ fn damage_is_detected_in_every_version() {
         |tree| {
             tree.0
                 .get_mut(DB_PATH)
-                .expect("there")
+                .expect("the db should exist")
                 .truncate(3 * PAGE_SIZE);
         },
         all,
@@ -65,7 +65,7 @@ fn damage_is_detected_in_every_version() {
     );
     assert_verdicts_by_version(
         8,
-        |tree| tree.0.get_mut(DB_PATH).expect("there").clear(),
+        |tree| tree.0.get_mut(DB_PATH).expect("the db should exist").clear(),
         all,
         "both meta pages are bad",
     );
@@ -147,7 +147,7 @@ fn purged_wal_needs_snap_file_before_3_7() {
         InspectionDepth::Shallow,
     )
     .reason
-    .expect("degraded");
+    .expect("the verdict should have a reason");
     assert!(
         reason.starts_with("after a downgrade etcd 3.6 would not start from it: "),
         "{reason}"
@@ -222,7 +222,7 @@ fn v2_request_is_corrupt_since_3_7() {
     assert_eq!(
         tree_findings(&new_cluster, InspectionDepth::Shallow).reason,
         None,
-        "a cluster without a version yet may be one of 3.5"
+        "a cluster without a version should be accepted, because it may be 3.5"
     );
 }
 

@@ -3,7 +3,7 @@
 use super::*;
 
 fn volume_findings(tree: &InMemoryFs) -> Findings {
-    assess_volume(inspect_tree(tree, InspectionDepth::Shallow), tree).expect("readable")
+    assess_volume(inspect_tree(tree, InspectionDepth::Shallow), tree).expect("the inspection should run")
 }
 
 #[test]
@@ -13,7 +13,7 @@ fn full_volume_is_degraded() {
     assert_eq!(
         tree_findings(&full, InspectionDepth::Shallow).verdict,
         Intact,
-        "a copy of the data"
+        "the data itself should be intact"
     );
     let findings = volume_findings(&full);
     assert_eq!(
@@ -21,7 +21,7 @@ fn full_volume_is_degraded() {
         (Degraded, true, false)
     );
     flip_bit(&mut full, LATEST_SNAP_PATH, 12);
-    let reason = volume_findings(&full).reason.expect("degraded");
+    let reason = volume_findings(&full).reason.expect("the verdict should have a reason");
     assert!(
         reason.starts_with("the volume is full: 0 MB free")
             && reason.contains("; /data/t/member/snap/"),
@@ -31,7 +31,7 @@ fn full_volume_is_degraded() {
     assert_eq!(
         volume_findings(&full).verdict,
         Corrupt,
-        "no volume helps these data"
+        "corrupt data should take precedence over a full volume"
     );
 }
 
@@ -45,7 +45,7 @@ fn empty_state_file_is_unstartable() {
         (findings.verdict, findings.full, findings.unstartable),
         (Degraded, false, true)
     );
-    let reason = findings.reason.expect("degraded");
+    let reason = findings.reason.expect("the verdict should have a reason");
     assert!(
         reason.starts_with("etcd-manager's file `state` is empty or damaged")
             && reason.contains("Repair its files only if the other members are too few"),
@@ -62,7 +62,7 @@ fn rolling_upgrade_reports_both_versions() {
 
     let mut tree = build_data_dir(8);
     let without_state = volume_findings(&tree);
-    let db_version = without_state.etcd_version.as_deref().expect("a version");
+    let db_version = without_state.etcd_version.as_deref().expect("the db should have a version");
     for (state_version, expected) in [
         (format!("{db_version}.16").as_str(), None),
         ("3.6.12", Some("3.6")),
@@ -93,7 +93,7 @@ fn empty_private_key_is_unstartable() {
     assert!(
         findings
             .reason
-            .expect("degraded")
+            .expect("the verdict should have a reason")
             .contains("are empty: peers/me.key. If the member is down, replace it")
     );
 }

@@ -16,7 +16,7 @@ fn replay_files(
         let found = files
             .iter()
             .find(|(file_name, _)| *file_name == name)
-            .expect("opened as listed");
+            .expect("only listed segments should be opened");
         Ok(Box::new(InMemoryFile(found.1.clone())))
     };
     replay(
@@ -48,7 +48,7 @@ fn two_segments() -> [(&'static str, Vec<u8>); 2] {
 
 #[test]
 fn replay_spans_multiple_segments() {
-    let replay = replay_files(&two_segments(), 0, InspectionDepth::Shallow).expect("sound");
+    let replay = replay_files(&two_segments(), 0, InspectionDepth::Shallow).expect("the WAL should replay");
     assert_eq!(
         replay.identity,
         Some(MemberIds {
@@ -76,11 +76,11 @@ fn shallow_replay_skips_segments_before_snapshot() {
     files[0].1[100] ^= 1;
     assert!(replay_files(&files, 0, InspectionDepth::Shallow).is_err());
     let replay =
-        replay_files(&files, 4, InspectionDepth::Shallow).expect("the first segment is not needed");
+        replay_files(&files, 4, InspectionDepth::Shallow).expect("the first segment should not be needed");
     assert_eq!((replay.last.index, replay.has_start_record), (6, true));
     assert!(
         replay_files(&files, 4, InspectionDepth::Deep).is_err(),
-        "all are read when asked"
+        "a deep inspection should read all segments"
     );
 }
 
@@ -97,11 +97,11 @@ fn only_headers_of_earlier_segments_are_checked() {
     first[20] ^= 1;
     assert!(
         replay_after(first)
-            .expect_err("its beginning is broken")
+            .expect_err("a damaged segment header should be rejected")
             .to_string()
             .starts_with(FIRST_SEGMENT)
     );
-    assert!(replay_after(Vec::new()).is_err(), "empty");
+    assert!(replay_after(Vec::new()).is_err(), "an empty segment should be rejected");
     let member_segment = |member| {
         let mut log = WalWriter::without_snapshot(member);
         log.entry(1, 1, b"value");
@@ -109,10 +109,10 @@ fn only_headers_of_earlier_segments_are_checked() {
     };
     assert!(
         replay_after(member_segment(0xa)).is_ok(),
-        "its chain of checksums is not followed"
+        "the checksum chain of a skipped segment should not be checked"
     );
     let error = replay_after(member_segment(0xb))
-        .expect_err("another member's")
+        .expect_err("another member's segment should be rejected")
         .to_string();
     assert_eq!(
         error,
@@ -124,7 +124,7 @@ fn only_headers_of_earlier_segments_are_checked() {
 fn unrecorded_snapshot_is_reported() {
     assert!(
         !replay_files(&two_segments(), 5, InspectionDepth::Shallow)
-            .expect("sound")
+            .expect("the WAL should replay")
             .has_start_record
     );
     let segments = testing::segments(&two_segments());
@@ -140,7 +140,7 @@ fn unrecorded_snapshot_is_reported() {
             1 << 20,
             open,
         )
-        .expect("sound")
+        .expect("the WAL should replay")
         .has_start_record
     };
     assert_eq!([1, 2].map(is_recorded), [true, false]);
@@ -156,7 +156,7 @@ fn replaced_segment_breaks_checksum_chain() {
         0,
         InspectionDepth::Shallow,
     )
-    .expect_err("broken")
+    .expect_err("a broken checksum chain should be rejected")
     .to_string();
     assert!(
         error.ends_with("its checksum does not continue that of the segment before it"),
@@ -170,7 +170,7 @@ fn replay_log(log: &WalWriter, start: u64) -> WalReplay {
         start,
         InspectionDepth::Shallow,
     )
-    .expect("sound")
+    .expect("the WAL should replay")
 }
 
 #[test]
@@ -197,14 +197,14 @@ fn last_position_ignores_overwritten_and_torn_entries() {
     assert_eq!(
         replay_log(&log, 0).last,
         last,
-        "3 was overwritten, and a term is no entry's"
+        "the last position should ignore overwritten entry 3 and the HardState's term"
     );
     log.entry(2, 3, &[7; 3000]);
     let mut torn = log.bytes();
     torn.truncate(torn.len() - 1);
     assert_eq!(
         replay_files(&[(FIRST_SEGMENT, torn)], 0, InspectionDepth::Shallow)
-            .expect("etcd cuts it off")
+            .expect("a torn tail should be ignored")
             .last,
         last
     );
@@ -212,7 +212,7 @@ fn last_position_ignores_overwritten_and_torn_entries() {
     assert_eq!(
         replay_log(&log, 7).last,
         WalPosition { index: 7, term: 1 },
-        "nothing follows the snapshot"
+        "the last position should be the snapshot's if no entry follows"
     );
 }
 

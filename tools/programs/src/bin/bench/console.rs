@@ -37,7 +37,7 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
         let bytes = invoke(&function, event)
             .await?
             .as_str()
-            .ok_or("the answer is no view")?
+            .ok_or("the response should be a string")?
             .len();
         let measured = Measurement::collect(&function, &ec2.calls(), LATENCY)?;
         measured.print(view, &format!("{bytes} bytes"));

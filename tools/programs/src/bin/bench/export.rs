@@ -89,7 +89,7 @@ async fn run(binary: &str, disk: &LargeDisk) -> Result<ExportMeasurement, String
     let response = invoke(&function, event.clone()).await?;
     if response["revision"] != disk.ground_truth["revision"] {
         return Err(format!(
-            "the revision is {}, and it says {}",
+            "expected revision {}, got {}",
             disk.ground_truth["revision"], response["revision"]
         ));
     }

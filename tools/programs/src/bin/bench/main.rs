@@ -7,7 +7,7 @@
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "a command line tool prints, and ends where its measurement makes no sense"
+    reason = "a command-line tool prints, and exits if a measurement is invalid"
 )]
 
 mod backup;

@@ -72,7 +72,7 @@ impl Measurement {
         }
         let peak = function
             .peak_memory()
-            .ok_or("no /proc, so no peak memory")?;
+            .ok_or("cannot measure peak memory without /proc")?;
         let kib =
             u32::try_from(peak / 1024).map_err(|_| format!("a peak memory of {peak} bytes"))?;
         let (wall, init, peak_mib) = (

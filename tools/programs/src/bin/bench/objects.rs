@@ -33,7 +33,7 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
         .as_u64()
         .and_then(|bytes| usize::try_from(bytes).ok());
     let blocks = bytes
-        .ok_or("the disk's truth has no export")?
+        .ok_or("the fixture's JSON has no `export`")?
         .div_ceil(BLOCK_SIZE);
     let (mut runs, mut fetches) = (Vec::new(), Vec::new());
     for _ in 0..RUNS {
@@ -109,7 +109,7 @@ pub(crate) async fn time_fetch_from(
                 .collect();
             threads
                 .into_iter()
-                .try_for_each(|thread| thread.join().map_err(|_| io::Error::other("a panic"))?)
+                .try_for_each(|thread| thread.join().map_err(|_| io::Error::other("a thread panicked"))?)
         })?;
         Ok(started.elapsed())
     };
@@ -130,7 +130,7 @@ fn fetch(address: &str, indexes: &[u64]) -> io::Result<()> {
         connection.read_exact(&mut block)?;
         if !head.contains(&aws_smithy_types::base64::encode(digest(&SHA256, &block))) {
             return Err(io::Error::other(format!(
-                "block {index} has another checksum"
+                "block {index} has the wrong checksum"
             )));
         }
     }

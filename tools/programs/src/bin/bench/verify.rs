@@ -135,7 +135,7 @@ fn check_findings(actual: &Value, truth: &Value) -> Result<(), String> {
         ("cluster_id", &truth["cluster_id"]),
     ] {
         if actual[field] != *expected {
-            return Err(format!("{field} is {expected}, and it says {actual}"));
+            return Err(format!("{field} should be {expected}, got {actual}"));
         }
     }
     Ok(())

@@ -74,7 +74,7 @@ impl<'a> LostQuorumFixture<'a> {
         let executions = self.account.executions().await;
         assert!(
             executions.is_empty(),
-            "a wrong name has started {executions:?}"
+            "a wrong name should start nothing: {executions:?}"
         );
 
         // Run the state machine's steps in a separate process of the `recover` function, as Lambda

@@ -42,10 +42,10 @@ async fn restore_without(lab: &mut EtcdLab, set: &ClonedSet, broken: &str) -> Pr
         .members
         .iter()
         .find(|member| member.member == broken)
-        .ok_or("verify passed it over")?;
+        .ok_or("verify did not report the corrupt member")?;
     if report.found.verdict != Verdict::Corrupt {
         return Err(format!(
-            "{broken} is found {}: {:?}",
+            "{broken} should be corrupt, but is {}: {:?}",
             report.found.verdict, report.found.reason
         )
         .into());
@@ -67,9 +67,9 @@ async fn restore_without(lab: &mut EtcdLab, set: &ClonedSet, broken: &str) -> Pr
         )
         .await?;
     lab.start(&images).await?;
-    check_healthy(lab, "the two that were restored").await?;
+    check_healthy(lab, "the two restored members").await?;
     lab.join(broken).await?;
-    check_healthy(lab, "all, when one has joined empty").await?;
+    check_healthy(lab, "all members, after an empty one joined").await?;
     let comparison = lab.compare(HEALTH_TIMEOUT_SECS).await?;
     lab.stop().await?;
     account.clear_disks().await;

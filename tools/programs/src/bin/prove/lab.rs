@@ -152,7 +152,7 @@ impl EtcdLab {
             .responses
             .next_line()
             .await?
-            .ok_or("the lab has ended")?;
+            .ok_or("the lab process exited")?;
         match serde_json::from_str(&line)? {
             LabResponse::Done(value) => Ok(serde_json::from_value(value)?),
             LabResponse::Failed(reason) => Err(format!("{command}: {reason}").into()),

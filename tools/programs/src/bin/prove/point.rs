@@ -94,7 +94,7 @@ impl ClonedPoint {
         Ok(image
             .ok_or_else(|| {
                 format!(
-                    "{volume} is made of {:?}, which is not of the point",
+                    "{volume} was created from {:?}, which is not in the recovery point",
                     created.snapshot
                 )
             })?

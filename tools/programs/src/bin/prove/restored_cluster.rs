@@ -47,7 +47,7 @@ impl<'a> RestoreDriver<'a> {
     ) -> ProveResult<(RestoreResult, BTreeMap<String, PathBuf>)> {
         let applied: RestoreResult = parse_response(self.function.invoke(json!(event)).await?)?;
         if applied.outcome != Outcome::Applied {
-            return Err(format!("restore answers {} instead of applied", applied.outcome).into());
+            return Err(format!("restore returned {} instead of applied", applied.outcome).into());
         }
         let mut images = BTreeMap::new();
         for member in applied

@@ -60,7 +60,7 @@ pub(crate) async fn start_as_planned(
             format!("verify says {verified:?}, and the plan {startable:?} and {stages:?}").into(),
         );
     }
-    let skew = plan.skew_ms.ok_or("the plan knows no skew")?;
+    let skew = plan.skew_ms.ok_or("the plan has no skew")?;
     if Duration::from_secs_f64(set.actual_skew())
         .as_millis()
         .abs_diff(u128::try_from(skew)?)

@@ -256,7 +256,7 @@ impl BenchQuery {
         if !output.status.success() || !self.is_correct_output(&stdout, hour) {
             let stderr = String::from_utf8_lossy(&output.stderr);
             return Err(io::Error::other(format!(
-                "{arguments} has answered wrongly: {stderr}"
+                "{arguments} returned unexpected output: {stderr}"
             )));
         }
         Ok(CommandMeasurement {

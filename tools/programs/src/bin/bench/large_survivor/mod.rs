@@ -31,7 +31,7 @@ const SLOW_BANDWIDTH: u32 = 50_000_000;
 const MEMORY_MIB: f64 = 2048.0;
 const DISK_MIB: f64 = 10_240.0;
 
-const NO_PROCFS_ERROR: &str = "no /proc, so no peak memory";
+const NO_PROCFS_ERROR: &str = "cannot measure peak memory without /proc";
 
 /// Runs the benchmark and returns whether all targets are met.
 pub(crate) async fn bench(binary: &str, megabytes: u64) -> Result<bool, String> {
