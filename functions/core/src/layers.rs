@@ -161,7 +161,7 @@ fn features_are_not_imported_by_other_modules() {
                 || allowed_imports(own).contains(&imported.as_str());
             assert!(
                 is_allowed,
-                "{} names {}. Move what both need into the model",
+                "{} imports {}. Move the shared code into the model",
                 source.module.join("::"),
                 path.join("::")
             );
@@ -186,7 +186,7 @@ fn model_modules_import_only_lower_layers() {
         for path in source.paths() {
             assert!(
                 layer(&path).is_none_or(|imported| imported <= own),
-                "{} names {}, which is above it",
+                "{} imports {}, which is in a higher layer",
                 source.module.join("::"),
                 path.join("::")
             );

@@ -19,7 +19,7 @@ use crate::model::snapshot::provenance::is_within_slot_window;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a field of the event by its own name"
+    reason = "each bool mirrors an event field"
 )]
 pub struct BackupRunRequest {
     /// The invocation ID, which stays the same on redelivery. It goes into every snapshot's

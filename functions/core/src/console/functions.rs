@@ -95,7 +95,7 @@ mod tests {
             format!("{PLAN_ARN}:live"),
             PLAN_ARN.replace("-plan", "-console"),
         ] {
-            let functions = FunctionArns::from_invoked_arn(&invoked).expect("one of ours");
+            let functions = FunctionArns::from_invoked_arn(&invoked).expect("a managed snapshot");
             assert_eq!(
                 functions.arn(ViewFunction::Restore),
                 PLAN_ARN.replace("-plan", "-restore"),

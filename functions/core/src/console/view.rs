@@ -237,7 +237,7 @@ mod tests {
         let context = json!({"theme": "dark", "params": {"cluster": "k8s.example.com"}, "width": 588, "height": 369,
             "forms": {"all": {"find": " prod "}}, "timeRange": {"mode": "relative"}});
         let mut event = json!({"mode": "plan", "widgetContext": context});
-        let viewer = ViewContext::extract(&mut event, "", now()).expect("a dashboard's");
+        let viewer = ViewContext::extract(&mut event, "", now()).expect("a dashboard event");
         assert_eq!(event, json!({"mode": "plan"}));
         assert_eq!((viewer.theme, viewer.query.as_str()), (Theme::Dark, "prod"));
         assert_eq!(
@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn malformed_widget_context_uses_defaults() {
         let viewer = ViewContext::extract(&mut json!({"widgetContext": "?"}), "", now())
-            .expect("a dashboard's");
+            .expect("a dashboard event");
         assert_eq!(
             (viewer.theme, viewer.query.as_str(), viewer.home),
             (Theme::Light, "", json!({}))

@@ -332,7 +332,7 @@ impl Snapshot {
     /// Sets the request ID of the invocation that created the snapshot.
     pub(crate) fn with_request_id(mut self, request: &str) -> Self {
         let mut description = SnapshotDescription::parse_with_tags(&self.description, &self.tags)
-            .expect("one of ours");
+            .expect("a managed snapshot");
         description.request = request.to_owned();
         self.description = description.to_string();
         self
@@ -355,8 +355,8 @@ impl Snapshot {
                 .map(|(key, value)| ((*key).to_owned(), (*value).to_owned())),
         );
         let mut description = SnapshotDescription::parse_with_tags(&self.description, &self.tags)
-            .expect("one of ours");
-        let backup_tags = BackupTags::parse(&self.tags).expect("all marks");
+            .expect("a managed snapshot");
+        let backup_tags = BackupTags::parse(&self.tags).expect("valid backup tags");
         description.etcd_cluster = etcd_cluster_digest(&backup_tags.member_ref.etcd_cluster);
         description.tags_digest = digest(&self.tags);
         self.description = description.to_string();

@@ -319,7 +319,7 @@ mod tests {
             TrialResources::default()
                 .next_cleanup_batch(&[], &[large])
                 .is_empty(),
-            "a real volume under a trial's name"
+            "a real backup tagged as a trial should not be deleted"
         );
         Arc::make_mut(&mut backup.volume).size_gib = VOLUME_SIZE_GIB;
         let real = backup

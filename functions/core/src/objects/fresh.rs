@@ -97,7 +97,7 @@ mod tests {
                 decision => return (minute, decision),
             }
         }
-        panic!("it waits for ever");
+        panic!("the wait should end");
     }
 
     const NEVER: u64 = 1000;
@@ -117,7 +117,7 @@ mod tests {
         assert_eq!(simulate_wait(&[1, NEVER, NEVER]), (30, PollDecision::Read));
         assert_eq!(simulate_wait(&[1, 29, NEVER]), (30, PollDecision::Read));
         let (30, PollDecision::GiveUp(reason)) = simulate_wait(&[NEVER; 3]) else {
-            panic!("it does not give up after half an hour");
+            panic!("the wait should time out after 30 minutes");
         };
         assert!(reason.starts_with("after 30 minutes, all are pending"));
     }

@@ -46,7 +46,7 @@ const SNAPSHOT_COPY_TIMEOUT: SignedDuration = SignedDuration::from_hours(1);
 
 /// The health of one etcd cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub struct HealthReport {
     /// The etcd cluster being described.
     pub etcd_cluster: EtcdClusterId,

@@ -84,7 +84,7 @@ pub struct InspectionPlan {
 
 /// A planned inspection of one snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub struct SnapshotInspection {
     /// The snapshot ID.
     pub snapshot: SnapshotId,

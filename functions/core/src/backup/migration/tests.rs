@@ -18,7 +18,7 @@ const SLOTS: [&str; 3] = [
 /// in the description.
 fn to_legacy_snapshot(snapshot: Snapshot) -> Snapshot {
     let request = SnapshotDescription::parse_with_tags(&snapshot.description, &snapshot.tags)
-        .expect("one of ours")
+        .expect("a managed snapshot")
         .request;
     let mut tags = decode_volume_tags(&snapshot.tags).expect("the volume's tags");
     let kept_keys = [
@@ -126,7 +126,7 @@ fn migrated_snapshots_are_trusted() {
         (9, 0)
     );
     let [.., oldest] = &group_raw_points(classified.trusted)[&main_etcd_cluster()][..] else {
-        panic!("no points")
+        panic!("expected recovery points")
     };
     assert!(oldest.is_valid() && oldest.is_pinned());
     assert_eq!(
@@ -137,7 +137,7 @@ fn migrated_snapshots_are_trusted() {
     assert_eq!(
         plan_migration(&snapshots).points,
         [],
-        "there is nothing left to do"
+        "a second migration should be empty"
     );
 }
 
@@ -246,19 +246,19 @@ fn tampered_snapshots_are_skipped_with_warning() {
             "several etcd tags",
         ),
         (
-            "in a slot",
+            "forged in an existing slot",
             Box::new(forged(SLOTS[1], SLOTS[1])),
             &[SLOTS[1]],
             "several volumes",
         ),
         (
-            "from another run",
+            "forged by another run",
             Box::new(forged(SLOTS[1], "another")),
             &[],
             "snap-of-masters at 2026-11-21T02:00:00Z",
         ),
         (
-            "in its own slot",
+            "forged in a separate slot",
             Box::new(forged("2026-11-21T03:00:00Z", "x")),
             &[],
             "was still using vol-a when the first snapshot",
@@ -440,5 +440,5 @@ fn forged_snapshot_beside_complete_point_allows_pruning() {
         .iter()
         .map(|cluster| cluster.prune.deletions.len())
         .sum();
-    assert_eq!(deleted, 3, "the point in the middle: the first is pinned");
+    assert_eq!(deleted, 3, "only the middle point should be pruned, because the first is pinned");
 }

@@ -112,7 +112,7 @@ fn missing_or_invalid_member_tag_is_reported() {
         .map(|volume| volume.with_tag("k8s.io/etcd/main", ""))
         .collect();
     let lines = describe_plan(&plan_scheduled(all_unreadable, Vec::new()));
-    assert_eq!(lines.len(), 3, "the etcd cluster still shows: {lines:?}");
+    assert_eq!(lines.len(), 3, "the etcd cluster should be listed: {lines:?}");
 }
 
 #[test]
@@ -244,7 +244,7 @@ fn replaced_volume_warns_until_backed_up() {
         );
         assert_eq!(
             plan.etcd_clusters[0].lost, None,
-            "it is older than the snapshots, so kops did not make it now"
+            "a volume older than the snapshots should not count as a blank replacement"
         );
     }
 }

@@ -185,7 +185,7 @@ impl fmt::Debug for RunInput {
 /// or late delivery).
 pub(crate) fn run_inputs() -> impl Strategy<Value = RunInput> {
     let index = prop_oneof![2 => Just(None), 1 => any::<prop::sample::Index>().prop_map(Some)];
-    (histories(), index).prop_filter_map("a history has a point", |(points, index)| {
+    (histories(), index).prop_filter_map("the history must have a point", |(points, index)| {
         let newest = points.first()?.slot;
         let slot = index.map_or(
             Slot::at(newest.time() + SignedDuration::from_hours(1)),

@@ -52,9 +52,15 @@ proptest! {
         prop_assert!(others.starts_with(&now));
         let later = &others[now.len()..];
         if let Some(next) = later.first() {
-            prop_assert!(now.last().is_none_or(|last| last.slot < next.slot), "a point is cut in two");
+            prop_assert!(
+                now.last().is_none_or(|last| last.slot < next.slot),
+                "a point should not be partly pruned"
+            );
             let next_point_size = later.iter().filter(|deletion| deletion.slot == next.slot).count();
-            prop_assert!(capped.deletions.len() + next_point_size > max, "there was room for one more point");
+            prop_assert!(
+                capped.deletions.len() + next_point_size > max,
+                "pruning should include every point that fits the limit"
+            );
         }
         let deferred: BTreeMap<Slot, bool> =
             capped.points.iter().map(|point| (point.slot, point.reasons.contains(&KeepReason::MaxPrune))).collect();

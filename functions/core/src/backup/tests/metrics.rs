@@ -49,7 +49,7 @@ fn prune_only_run_reports_metrics() {
     };
     let snapshots = complete_snapshots(&["2026-11-23T01:00:00Z", "2026-11-23T00:00:00Z"]);
     let report = successful_report(&plan_request(&request, three_volumes(), snapshots));
-    assert_eq!(report.result.recovery_points, [], "it works on no point");
+    assert_eq!(report.result.recovery_points, [], "no point should be reported");
     let metrics = &report.metrics[0];
     assert_eq!(
         (
@@ -85,7 +85,7 @@ fn only_two_metrics_are_published_per_cluster() {
     assert_eq!(
         metrics.per_cluster_values(),
         per_cluster,
-        "each costs $0.30 a month"
+        "only these metrics should be per cluster, since each costs $0.30 a month"
     );
     let others = [
         (Metric::MembersStalled, 9.0),
@@ -162,7 +162,7 @@ fn backlog_counts_capped_failed_and_skipped_deletions() {
     assert_eq!(
         (metrics.pruned, metrics.backlog),
         (1, 5),
-        "three over MAX_PRUNE, one refused, one not tried"
+        "the backlog should be three over MAX_PRUNE, one refused and one not tried"
     );
 }
 
@@ -284,10 +284,10 @@ fn first_pending_point_sets_age_unless_failed() {
     assert_eq!(
         age(three_volumes(), earlier(Pending)),
         Some(1),
-        "what never ends becomes too old"
+        "a point that stays pending should age"
     );
     let volume_age = age(vec![Volume::for_member("a")], Vec::new());
-    assert!(volume_age > Some(1), "a partial point is none");
+    assert!(volume_age > Some(1), "a partial point should not count");
     assert_eq!(age(three_volumes(), earlier(Error)), volume_age);
 }
 

@@ -43,7 +43,7 @@ proptest! {
         for point in &points {
             let selected: Vec<Timestamp> = point.selected_snapshots().values().map(|snapshot| snapshot.started).collect();
             let sets = all_sets(point);
-            prop_assert_eq!(selected.len(), sets[0].len(), "one snapshot of every member");
+            prop_assert_eq!(selected.len(), sets[0].len(), "each member should have one snapshot");
             prop_assert_eq!(skew(&selected), sets.iter().filter_map(|set| skew(set)).min());
         }
     }

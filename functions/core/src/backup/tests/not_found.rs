@@ -205,7 +205,7 @@ fn old_points_do_not_hide_newer_ignored_snapshots() {
         ignored_snapshot_messages(&BackupRunRequest::scheduled(SLOT), Vec::new(), snapshots);
     assert!(
         cause
-            .expect("it fails")
+            .expect("the backup should fail")
             .contains("its recovery points are kept. Some snapshots are ignored")
     );
 }

@@ -45,7 +45,7 @@ fn snapshots_start_together_without_contention() {
     assert_eq!(skewed, 0);
     assert!(
         elapsed < 1.1 * 60.0 * 17.0,
-        "{elapsed} s for 18 times a hundred snapshots"
+        "{elapsed} s is too slow for 18 batches of 100 snapshots"
     );
 }
 
@@ -55,7 +55,7 @@ fn contention_skews_few_points_and_uses_free_capacity() {
     assert!(skewed <= 50, "{skewed} of 200");
     assert!(
         elapsed < 1.2 * 60.0 * 11.0,
-        "{elapsed} s for 12 times fifty snapshots"
+        "{elapsed} s is too slow for 12 batches of 50 snapshots"
     );
 
     let (elapsed, _) = simulate(30, |now| {
@@ -67,6 +67,6 @@ fn contention_skews_few_points_and_uses_free_capacity() {
     });
     assert!(
         (60.0..100.0).contains(&elapsed),
-        "{elapsed} s: others have every place for a minute"
+        "{elapsed} s: the run should wait a minute for the pending snapshot quota"
     );
 }

@@ -131,7 +131,7 @@ proptest! {
     ) {
         for planned in plan_now(to_listing(&clusters), &request, policy).etcd_clusters {
             let cluster = clusters.iter().find(|cluster| cluster.etcd_cluster == planned.etcd_cluster);
-            let volumes = &cluster.expect("it was observed").volumes;
+            let volumes = &cluster.expect("a listed etcd cluster").volumes;
             let usable = volumes.iter().filter(|volume| volume.state.can_be_snapshotted()).count();
             let has_finding = planned.members.iter().any(|member| member.problem.is_some());
             if usable < MEMBERS.len() {

@@ -180,7 +180,7 @@ proptest! {
         for before in complete_points(&points) {
             let is_kept = plan.points.iter().any(|point| point.slot == before.slot && !point.reasons.is_empty());
             if is_kept {
-                let after = find_point(&remaining, before.slot).expect("a point that stays");
+                let after = find_point(&remaining, before.slot).expect("a retained point");
                 prop_assert_eq!((after.state(), after.skew()), (PointState::Complete, before.skew()));
                 let is_settled = intact.contains(&before) && before.snapshots.iter().all(|snapshot| snapshot.state != Pending);
                 let loses_surplus = is_settled && !before.is_pinned() && before.slot != slot;

@@ -89,7 +89,7 @@ fn pinned_old_point_keeps_only_first_replacement_point() {
     assert_eq!(
         held.map(|point| point.slot).collect::<Vec<_>>(),
         [slot(0)],
-        "a later one is not where it was replaced"
+        "only the first point after the replacement should be kept"
     );
 }
 
@@ -98,7 +98,7 @@ fn pinned_old_point_keeps_only_first_replacement_point() {
 fn replaced_data_point_expires_after_thirty_days() {
     for (policy, new_cluster) in [("keep-last=1", "c1"), ("keep-daily=3,keep-within=5h", "c2")] {
         let emptied = |hour, point: RecoveryPoint| {
-            let revision = 10 + u64::try_from(hour).expect("after the replacement");
+            let revision = 10 + u64::try_from(hour).expect("a non-negative hour");
             if hour % 3 == 2 {
                 point.with_etcd_state(new_cluster, revision)
             } else {

@@ -162,7 +162,7 @@ fn failure_lists_at_most_three_causes() {
     );
     let mut outcomes = successful_outcomes(&plan);
     outcomes[0].members[..2].fill(MemberBackupOutcome::Failed("no".into()));
-    let failure = build_report(&plan, &outcomes).failure.expect("it failed");
+    let failure = build_report(&plan, &outcomes).failure.expect("the backup should fail");
     let prefix = "slot 2026-11-23T02:00:00Z: 2 of 3 members have no usable snapshot: member a of \
                   main of k8s.example.com: no; member b of main of k8s.example.com: no; member \
                   (unreadable) of main of other: volume vol-o: tag ";
@@ -170,7 +170,7 @@ fn failure_lists_at_most_three_causes() {
         failure.starts_with(prefix) && failure.ends_with("; and 1 more"),
         "{failure:?}"
     );
-    assert!(!failure.contains('\n'), "one sentence, one line");
+    assert!(!failure.contains('\n'), "the failure should be one line");
 }
 
 /// `main` and `events` have each lost one member, and a third etcd cluster has lost two.
@@ -187,7 +187,7 @@ fn failure_reports_most_urgent_loss_without_commands() {
         Volume::for_member(member).with_etcd_cluster(&etcd_cluster("k8s.example.com", name))
     });
     let plan = plan_scheduled(surviving.to_vec(), Vec::new());
-    let failure = successful_report(&plan).failure.expect("members are lost");
+    let failure = successful_report(&plan).failure.expect("lost members should fail the backup");
     let most_urgent = ". etcd cilium of k8s.example.com has lost quorum. Before you run kops";
     assert!(failure.contains(most_urgent), "{failure:?}");
     assert_eq!(failure.parts().next(), None);
@@ -249,7 +249,7 @@ fn ignored_snapshots_are_reported_last() {
         three_volumes()[1..].to_vec(),
         untrusted.collect(),
     ));
-    let failure = report.failure.expect("it failed");
+    let failure = report.failure.expect("the backup should fail");
     let causes = [
         "member a of main of k8s.example.com",
         "for cluster gone",
@@ -268,7 +268,7 @@ fn skewed_point_causes_warning() {
     let mut outcomes = successful_outcomes(&plan);
     let mut warnings_at = |delay_ms: i64| {
         let MemberBackupOutcome::Created(snapshot) = &mut outcomes[0].members[2] else {
-            panic!("it was taken")
+            panic!("expected a created snapshot")
         };
         snapshot.started = plan.slot.time() + SignedDuration::from_millis(delay_ms);
         render_warnings(&build_report(&plan, &outcomes).result.warnings)

@@ -121,7 +121,7 @@ fn dry_run_lists_kept_points_with_reasons() {
     assert_eq!((result.kept, result.pruned.len()), (2, 6));
     let kept = result
         .kept_points
-        .expect("a dry run lists them")
+        .expect("a dry run should list the points")
         .into_iter();
     assert_eq!(
         kept.map(|kept| (kept.recovery_point.to_string(), kept.reasons))

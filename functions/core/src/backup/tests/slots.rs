@@ -46,7 +46,7 @@ fn scheduled_run_ends_when_next_starts() {
     assert_eq!(
         time_left(scheduled(), "2026-11-20T08:00:01Z"),
         None,
-        "the next one runs already"
+        "no time should be left once the next run starts"
     );
     assert_eq!(
         time_left(BackupRunRequest::manual("1"), "2026-11-20T07:58:30Z"),
@@ -116,7 +116,7 @@ fn late_manual_redelivery_creates_no_snapshots() {
         plan_request(&BackupRunRequest::manual("1"), three_volumes(), vec![first])
     };
     let plan = redelivered("2026-11-23T01:47:00Z");
-    let (_, new) = plan.etcd_clusters[0].new_snapshots().next().expect("b's");
+    let (_, new) = plan.etcd_clusters[0].new_snapshots().next().expect("a snapshot of b");
     let too_late = |time: &str| new.check_deadline(time.parse().expect("a time"));
     assert_eq!(too_late("2026-11-23T02:01:30Z"), None);
     let reason = MemberProblem::OutsideSlotWindow.message();
@@ -306,7 +306,7 @@ fn untrusted_snapshot_pauses_pruning_of_original_cluster() {
     assert_eq!(
         deleted_ids(&plan_scheduled(three_volumes(), snapshots.clone())).len(),
         3,
-        "all but the newest point"
+        "all but the newest point should be pruned"
     );
     let volume = VolumeId::parse("vol-gone").expect("an id");
     snapshots.push(Snapshot {
@@ -352,7 +352,7 @@ fn pin_request_warns_if_snapshot_already_exists() {
             .with_request_id(request);
         render_warnings(&plan_request(&keep, three_volumes(), vec![snapshot]).warnings)
     };
-    assert!(existing("1").is_empty(), "this run took it");
+    assert!(existing("1").is_empty(), "the run's own snapshot should not warn");
     let expected = "SnapshotNotPinned: snapshot snap-a-2026-11-23T02:00:40Z already existed for \
                     this slot and is not pinned. To pin it, add the `etcd-backup/keep` tag";
     assert_eq!(existing("2"), [expected]);

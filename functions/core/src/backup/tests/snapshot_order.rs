@@ -47,7 +47,7 @@ fn current_slot_is_not_previous_backup() {
     );
     let PreviousBackup { slot, .. } = plan.etcd_clusters[0]
         .previous_backup
-        .expect("it has a point");
+        .expect("a previous backup");
     assert_eq!(slot, before.slot);
 }
 

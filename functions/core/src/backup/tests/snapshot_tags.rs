@@ -128,7 +128,7 @@ fn case_variants_of_reserved_keys_are_only_encoded() {
     };
     let plan = plan_scheduled(modify_volume_a(tagged), Vec::new());
     let tags = member_a_tags(&plan);
-    let decoded = decode_volume_tags(tags).expect("packed");
+    let decoded = decode_volume_tags(tags).expect("encoded tags");
     for key in keys {
         assert!(!tags.contains_key(key), "{key}");
         assert_eq!(decoded[key], "k8s.example.com", "{key}");
@@ -151,7 +151,7 @@ fn custom_tags_leave_room_for_pin_and_verdict() {
     assert_eq!(
         (member_a_tags(&plan).len(), plan.warnings.len()),
         (48, 0),
-        "AWS's tags take no room"
+        "AWS tags should not count toward the limit"
     );
 
     let full = || modify_volume_a(with_custom_tags_up_to(50));
@@ -163,10 +163,10 @@ fn custom_tags_leave_room_for_pin_and_verdict() {
     assert_eq!(render_warnings(&plan.warnings), [expected]);
     assert_eq!(
         decode_volume_tags(member_a_tags(&plan))
-            .expect("packed")
+            .expect("encoded tags")
             .len(),
         50,
-        "a restore gives back all of them"
+        "all tags should be saved for a restore"
     );
 
     let plan = plan_request(
@@ -177,7 +177,7 @@ fn custom_tags_leave_room_for_pin_and_verdict() {
         full(),
         Vec::new(),
     );
-    assert_eq!(member_a_tags(&plan).len(), 49, "the pin takes its room");
+    assert_eq!(member_a_tags(&plan).len(), 49, "the pin should add one tag");
 }
 
 /// Returns a function that adds kops and custom tags of the maximum length that EC2 allows.
@@ -198,7 +198,7 @@ fn kops_tags_are_never_omitted() {
     let plan = plan_scheduled(modify_volume_a(with_long_tags(26, 4)), Vec::new());
     let tags = member_a_tags(&plan);
     assert!(tags.len() <= 48);
-    let kept = decode_volume_tags(tags).expect("packed");
+    let kept = decode_volume_tags(tags).expect("encoded tags");
     assert_eq!(kept.keys().filter(|key| tags::is_kops(key)).count(), 28);
     let expected = "too many tags. These custom tags are not copied back by a restore: label-00";
     assert!(
@@ -269,7 +269,7 @@ fn required_tags_override_custom_tags_case_insensitively() {
         ["42", "platform", "live"]
     );
     assert!(!tags.contains_key("costcenter"));
-    let decoded = decode_volume_tags(tags).expect("packed");
+    let decoded = decode_volume_tags(tags).expect("encoded tags");
     assert_eq!(
         (decoded["team"].as_str(), decoded["costcenter"].as_str()),
         ("etcd", "1")
@@ -297,7 +297,7 @@ fn required_tags_displace_custom_tags_at_limit() {
     assert_eq!(
         member_a_tags(&plan).len(),
         48,
-        "two are left for `keep` and `verified`"
+        "two tags should be reserved for `keep` and `verified`"
     );
     let expected = "These custom tags are not copied to the snapshot: label-02, label-03, label-04";
     assert!(
@@ -308,7 +308,7 @@ fn required_tags_displace_custom_tags_at_limit() {
     assert_eq!(
         plan_with_required_tags(&required(3), false, full()).warnings,
         [],
-        "no label is copied"
+        "uncopied custom tags should cause no warning"
     );
     let lines = describe_plan(&plan_with_required_tags(
         &required(42),

@@ -240,7 +240,7 @@ proptest! {
 
 /// Forges a snapshot of an unrelated volume, with the same slot and member as `snapshot`.
 fn forge_snapshot(n: usize, snapshot: &Snapshot) -> Snapshot {
-    let mut forged = snapshot.to_managed().expect("ours");
+    let mut forged = snapshot.to_managed().expect("a managed snapshot");
     forged.id = SnapshotId::parse(&format!("snap-stranger-{n}")).expect("an id");
     Arc::make_mut(&mut forged.volume).id =
         VolumeId::parse(&format!("vol-stranger-{n}")).expect("an id");

@@ -110,7 +110,7 @@ fn contended_caller_uses_remaining_rate() {
         );
         assert!(
             run.skewed * 20 <= etcd_clusters,
-            "{} of {etcd_clusters} were taken apart",
+            "{} of {etcd_clusters} points were skewed",
             run.skewed
         );
     }
@@ -136,7 +136,7 @@ fn batch_larger_than_bucket_is_admitted() {
     let wait = bucket.try_acquire(1, Duration::ZERO).unwrap_err();
     assert!(
         (6.0..8.0).contains(&wait.as_secs_f64()),
-        "{wait:?}: what was taken ahead is paid back"
+        "{wait:?}: the wait should repay the borrowed tokens"
     );
 }
 

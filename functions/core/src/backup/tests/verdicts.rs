@@ -18,7 +18,7 @@ fn reasons<'a>(plan: &'a PrunePlan, point: &RecoveryPoint) -> &'a BTreeSet<KeepR
         .points
         .iter()
         .find(|planned| planned.slot == point.slot);
-    &planned.expect("every point is there").reasons
+    &planned.expect("every point should be in the plan").reasons
 }
 
 /// Adds the points one at a time, oldest first, pruning after each. Returns the points that remain.

@@ -32,7 +32,7 @@ pub(super) fn now() -> Timestamp {
 pub(super) fn viewer(theme: &str, event: &Value) -> ViewContext {
     let mut event = event.clone();
     event["widgetContext"] = json!({"theme": theme});
-    ViewContext::extract(&mut event, ARN, now()).expect("a dashboard's")
+    ViewContext::extract(&mut event, ARN, now()).expect("a dashboard event")
 }
 
 #[derive(Default)]

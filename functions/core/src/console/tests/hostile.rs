@@ -102,7 +102,7 @@ fn recover_views() -> Vec<String> {
     };
     let mut views = vec![
         render_recovery_error(&viewer, &printable_payload().into()),
-        render_unconfirmed_recovery(&viewer, &event).expect("another name"),
+        render_unconfirmed_recovery(&viewer, &event).expect("a name mismatch"),
     ];
     let group = recover::GroupReport {
         launched: None,
@@ -181,7 +181,7 @@ fn untrusted_text_is_escaped_in_every_view() {
     for (n, view) in views.iter().chain(&recover_views()).enumerate() {
         assert!(
             view.contains("onerror") || n == 1,
-            "{n}: nothing hostile got so far"
+            "view {n} should contain the injected text"
         );
         for element in ["<img", "<script", "\u{202e}"] {
             assert!(!view.contains(element), "{n}: {element} in {view}");

@@ -35,7 +35,7 @@ fn recover_arn() -> String {
 pub(super) fn with_typed_name(name: &str, event: &Value) -> ViewContext {
     let mut event = event.clone();
     event["widgetContext"] = json!({"forms": {"all": {"typed_name": name}}});
-    ViewContext::extract(&mut event, &recover_arn(), now()).expect("a dashboard's")
+    ViewContext::extract(&mut event, &recover_arn(), now()).expect("a dashboard event")
 }
 
 fn rollback_event() -> Value {
@@ -167,7 +167,7 @@ fn progress_shows_last_milestone_of_current_direction() {
         .only_etcd_cluster()
         .health
         .recovery
-        .expect("it is unfinished");
+        .expect("an unfinished recovery");
     assert_eq!(recovery.last_milestone, Some(Milestone::Cutover));
     assert_eq!(
         recovery.last_progress_at.to_string(),

@@ -36,7 +36,7 @@ fn large_overview_fits_and_lists_problems_first() {
     let view = render_overview(&viewer("light", &json!({})), &assessment);
     assert!(view.len() < MAX_VIEW_BYTES, "{} bytes", view.len());
     assert!(view.contains("160 more etcd clusters"));
-    let position = |cluster: &str| view.find(cluster).expect("it is shown");
+    let position = |cluster: &str| view.find(cluster).expect("a listed etcd cluster");
     assert!(position(&format!("150.{long}")) < position(&format!("000.{long}")));
 }
 

@@ -39,7 +39,7 @@ fn selected_members(event: &Value, snapshots: Vec<Snapshot>) -> Result<Vec<Strin
 #[track_caller]
 fn refusal_kind(event: &Value, snapshots: Vec<Snapshot>) -> &'static str {
     selected_members(event, snapshots)
-        .expect_err("it is refused")
+        .expect_err("expected a refusal")
         .kind
         .name()
 }
@@ -105,7 +105,7 @@ fn events_parse_or_report_invalid_field() {
     }
     assert!(
         parse_event(&json!({"clusters": "x"}))
-            .expect_err("unknown")
+            .expect_err("an unknown field should be rejected")
             .contains("unknown field `clusters`")
     );
 }

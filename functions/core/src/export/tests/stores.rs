@@ -121,7 +121,7 @@ fn backups_and_points_are_listed_newest_first() {
     assert_eq!(
         result.backups.len(),
         1,
-        "the points are listed all the same"
+        "points should be listed even if the store is unreadable"
     );
 }
 
@@ -546,12 +546,12 @@ fn listing_error_fails_run_after_checking_others() {
     assert_eq!(
         watch_stores([("main", denied())], LATEST_SLOT).max_age(),
         None,
-        "it is not known"
+        "an unreadable store should have no age"
     );
     assert_eq!(
         watch_stores([], LATEST_SLOT).max_age(),
         Some(0),
-        "the alarm also fires without data"
+        "the age should be 0 without stores, because missing data triggers the alarm"
     );
 }
 
@@ -562,7 +562,7 @@ fn store_is_ignored_after_week_without_points() {
     assert_eq!(
         (report.max_age(), &report.error),
         (Some(0), &None),
-        "the alarm must not fire for ever"
+        "an abandoned store should not trigger the alarm"
     );
     let expected = "no recovery point since 2026-11-23T00:00:00Z";
     assert!(

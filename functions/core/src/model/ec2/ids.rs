@@ -183,7 +183,7 @@ mod tests {
     #[test]
     fn invalid_id_error_describes_accepted_format() {
         let error = VolumeId::parse("snap-1")
-            .expect_err("not a volume")
+            .expect_err("a snapshot ID should be rejected")
             .to_string();
         assert_eq!(
             error,

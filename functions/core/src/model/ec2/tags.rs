@@ -342,7 +342,7 @@ mod tests {
     #[test]
     fn invalid_membership_error_shows_expected_format() {
         let error = Membership::parse("a/b,c")
-            .expect_err("a is not listed")
+            .expect_err("an unlisted member should be rejected")
             .to_string();
         assert_eq!(
             error,
@@ -383,7 +383,7 @@ mod tests {
         }
         assert!(
             !is_discovery_key("kubernetescluster"),
-            "EC2's filters do tell them apart"
+            "discovery keys should be case-sensitive, like EC2 filters"
         );
     }
 

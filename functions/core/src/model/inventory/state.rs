@@ -33,7 +33,7 @@ use crate::model::settings::BackupSettings;
 
 /// An etcd cluster's state at one slot.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub(crate) struct EtcdClusterState<'a> {
     pub etcd_cluster: EtcdClusterId,
     /// The members that a backup expects: every member in any tag, including on leftover volumes.

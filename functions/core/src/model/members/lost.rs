@@ -160,7 +160,7 @@ mod tests {
             HealthSignals::from_volumes(&volumes),
             &[],
         );
-        health.member_loss().expect("some are lost")
+        health.member_loss().expect("lost members")
     }
 
     fn repair_commands(lost: &MemberLoss) -> Vec<String> {

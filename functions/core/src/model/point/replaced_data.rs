@@ -399,12 +399,12 @@ mod tests {
             assert_eq!(
                 replacement_hours(&[now.clone(), point_at(3), point_at(2), old()]),
                 expected,
-                "unread points say nothing"
+                "unverified points should be ignored"
             );
             assert_eq!(
                 replacement_hours(&[now.clone(), point_at(3).corrupt(), old()]),
                 expected,
-                "nor do corrupt ones"
+                "corrupt points should be ignored"
             );
             let again = point_at(5).with_etcd_state("c3", 1);
             assert_eq!(
@@ -422,7 +422,7 @@ mod tests {
         assert_eq!(
             replacement_hours(&[restored(&["a"]), old()]),
             [(1, 2)],
-            "b and c have their old volumes, and other data"
+            "different data on the old volumes of b and c should count as replaced"
         );
         assert_eq!(
             replacement_hours(&[
@@ -431,7 +431,7 @@ mod tests {
                 old()
             ]),
             [],
-            "after an undo"
+            "an undo should not count as replaced data"
         );
     }
 
@@ -458,7 +458,7 @@ mod tests {
         assert_eq!(
             replacement_hours(&[on_blank(&["b"], "c1"), old()]),
             [],
-            "a member that was lost has joined again"
+            "a rejoined member should not count as replaced data"
         );
     }
 
@@ -478,7 +478,7 @@ mod tests {
         assert_eq!(
             replacement_hours(&[point_at(2).with_position("b", 7, 7), old()]),
             [],
-            "one of three was read"
+            "one verified member of three should not be enough"
         );
         assert_eq!(
             replacement_hours(&[
@@ -488,7 +488,7 @@ mod tests {
                 old()
             ]),
             [(1, 2)],
-            "a quorum was read"
+            "a verified quorum should be enough"
         );
     }
 
@@ -574,7 +574,7 @@ mod tests {
             assert_eq!(
                 warning(&main_etcd_cluster(), &points, &points[2]),
                 None,
-                "it has the old data"
+                "the point with the old data should have no warning"
             );
             warning(&main_etcd_cluster(), &points, &newest).is_some()
         };

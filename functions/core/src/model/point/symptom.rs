@@ -408,13 +408,13 @@ mod tests {
         partial.snapshots.remove(0);
 
         let points = [verified_point(5, [139, 138, 139]), before()];
-        assert_symptom("all grew", &points, None);
+        assert_symptom("all logs grew", &points, None);
 
         let points = [verified_point(5, [93, 93, 93]), before()];
-        assert_symptom("nobody wrote", &points, None);
+        assert_symptom("no log grew", &points, None);
 
         let points = [verified_point(5, [139, 93, 139]), before()];
-        assert_symptom("b stood still", &points, stalled);
+        assert_symptom("b stalled", &points, stalled);
 
         let points = [
             unverified_point(6),
@@ -422,7 +422,7 @@ mod tests {
             unverified_point(3),
             before(),
         ];
-        assert_symptom("unread points say nothing", &points, stalled);
+        assert_symptom("unread points are ignored", &points, stalled);
 
         let points = [partial, before()];
         assert_symptom("a point that lacks a member", &points, stalled);
@@ -445,7 +445,7 @@ mod tests {
             verified_point(5, [93, 93, 94]).with_skew_ms(60_000),
             before(),
         ];
-        assert_symptom("c alone grew, after b's snapshot", &points, None);
+        assert_symptom("only c grew, after b's snapshot", &points, None);
 
         let points = [
             verified_point(5, [139, 93, 139]),
@@ -461,14 +461,14 @@ mod tests {
         );
 
         let points = [verified_point(5, [139, 0, 139]).corrupt()];
-        assert_symptom("b never had an etcd", &points, None);
+        assert_symptom("b never had data", &points, None);
 
         let points = [
             verified_point(5, [139, 0, 139]).with_verdict("b", &empty_state),
             before(),
         ];
         assert_symptom(
-            "b cannot start, which explains why it stood still",
+            "b stalled because it cannot start",
             &points,
             Some(MemberSymptom::Unstartable { point: slot(5) }),
         );
@@ -492,7 +492,7 @@ mod tests {
             before(),
         ];
         assert_symptom(
-            "NOSPACE after a sound point",
+            "NOSPACE after an intact point",
             &points,
             Some(MemberSymptom::DatabaseFull),
         );
@@ -501,11 +501,11 @@ mod tests {
             verified_point(5, [139, 0, 139]).with_verdict("b", &alarm(93)),
             before(),
         ];
-        assert_symptom("b has missed the end of the alarm", &points, stalled);
+        assert_symptom("b missed the alarm's end", &points, stalled);
 
         let points = [verified_point(5, [139, 0, 139]).with_verdict("b", &full)];
         assert_symptom(
-            "b is full",
+            "b's volume is full",
             &points,
             Some(MemberSymptom::Full { size_gib: 20 }),
         );

@@ -44,7 +44,7 @@ fn record_round_trips_through_tags() {
     ];
     let [record] = &RecoveryRecord::parse_all(&with_record(anchor_snapshot(), ID, &extra_tags))[..]
     else {
-        panic!("one record")
+        panic!("expected one record")
     };
     assert_eq!(
         record
@@ -84,7 +84,7 @@ fn record_round_trips_through_tags() {
     );
     assert!(
         rewritten.to_managed().is_some(),
-        "the snapshot still counts"
+        "the snapshot should still be managed"
     );
 }
 

@@ -16,7 +16,7 @@ use crate::model::raft::verdict::{self, Verdict, VerdictTag};
 /// shared by several snapshots are behind an [`Arc`] (see
 /// [`crate::model::inventory::classified`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a fact by itself")]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub struct ManagedSnapshot {
     /// The snapshot ID.
     pub id: SnapshotId,

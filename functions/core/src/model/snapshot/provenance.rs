@@ -467,7 +467,7 @@ mod tests {
             assert_eq!(snapshot_deadline(slot, manual), at(until));
             assert!(
                 is_within_slot_window(slot, manual, at(until) + SignedDuration::from_secs(20)),
-                "EC2 has as long to take it"
+                "the window should allow for EC2's delay after the deadline"
             );
         }
     }

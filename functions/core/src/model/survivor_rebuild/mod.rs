@@ -102,7 +102,7 @@ pub enum RebuildBlocker {
 /// The reason why a member cannot take part in a survivor rebuild. Each message is worded to follow
 /// the member's name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[expect(missing_docs, reason = "the text of each says it")]
+#[expect(missing_docs, reason = "each variant's message documents it")]
 pub enum IneligibleReason {
     #[error("has the verdict {0}")]
     Damaged(Verdict),

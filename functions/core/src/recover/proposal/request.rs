@@ -15,7 +15,7 @@ use crate::recover::points::MAIN;
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a flag by its own name"
+    reason = "each bool mirrors a command-line flag"
 )]
 pub struct RecoveryRequest {
     /// The etcd clusters to restore. If empty, defaults to the lost ones, or to `main` for a

@@ -147,7 +147,7 @@ fn nodes_keep_running_until_preparation_succeeds() {
             expected: "record recover-down",
         },
         ActionCase {
-            description: "a volume is never made",
+            description: "a volume is never created",
             after: "record volumes",
             change: |sim| {
                 sim.inject_fault(ZoneFault::VolumeCreationHangs, "b");
@@ -231,13 +231,13 @@ fn cutover_waits_until_old_nodes_terminate() {
             expected: "wait: i-a1 in eu-central-1a is",
         },
         ActionCase {
-            description: "all nodes have ended",
+            description: "all nodes have terminated",
             after: "terminate",
             change: |sim| sim.advance_minutes(1),
             expected: "record recover-cut",
         },
         ActionCase {
-            description: "one node never ends",
+            description: "one node never terminates",
             after: "terminate",
             change: |sim| {
                 sim.inject_fault(ZoneFault::TerminationHangs, "c");
@@ -265,7 +265,7 @@ fn cutover_waits_until_old_nodes_terminate() {
             expected: "wait: EC2 does not list i-a2 yet",
         },
         ActionCase {
-            description: "EC2 has forgotten a node that was terminated on standby",
+            description: "EC2 no longer lists a node that was terminated on standby",
             after: "terminate",
             change: |sim| {
                 sim.advance_minutes(1);
@@ -286,13 +286,13 @@ fn cutover_waits_until_old_nodes_terminate() {
             expected: "stop: terminating i-a1 would delete vol-old-main-a",
         },
         ActionCase {
-            description: "kops runs before the cut",
+            description: "kops runs before the cutover",
             after: "terminate",
             change: scale_up_group_b,
             expected: "set b to 0",
         },
         ActionCase {
-            description: "kops runs during the cut",
+            description: "kops runs during the cutover",
             after: "save tags",
             change: scale_up_group_b,
             expected: "set b to 0",
@@ -315,7 +315,7 @@ fn second_stage_awaits_leader_without_stopping_nodes() {
             expected: "stop: an etcd-manager command is pending",
         },
         ActionCase {
-            description: "kops runs after the cut",
+            description: "kops runs after the cutover",
             after: "untag vol-new",
             change: scale_up_group_b,
             expected: "record recover-started",
@@ -367,7 +367,7 @@ fn second_stage_awaits_leader_without_stopping_nodes() {
             expected: "probe vol-new-main-b, probe vol-new-main-c",
         },
         ActionCase {
-            description: "the first probes came before the election",
+            description: "the first temporary snapshots predate the election",
             after: "probe vol-new",
             change: |sim| sim.advance_seconds(5),
             expected: "wait: member b of main has not seen a leader",
@@ -389,19 +389,19 @@ fn undo_checks_old_volumes_before_stopping_nodes() {
     };
     let cases = [
         ActionCase {
-            description: "the probes are pending",
+            description: "the temporary snapshots are pending",
             after: "probe vol-old",
             change: |_| {},
             expected: "wait: EBS is copying",
         },
         ActionCase {
-            description: "the probes show an etcd",
+            description: "the temporary snapshots have etcd data",
             after: "probe vol-old",
             change: |sim| sim.advance_minutes(1),
             expected: "record undo",
         },
         ActionCase {
-            description: "two probes show no etcd",
+            description: "two temporary snapshots are corrupt",
             after: "probe vol-old",
             change: |sim| {
                 sim.advance_minutes(1);
@@ -413,7 +413,7 @@ fn undo_checks_old_volumes_before_stopping_nodes() {
             expected: "stop: too few of the old volumes of main have an etcd that could start",
         },
         ActionCase {
-            description: "a node that ran restored data has not ended",
+            description: "a node that ran restored data has not terminated",
             after: "terminate",
             change: |sim| {
                 sim.advance_minutes(1);

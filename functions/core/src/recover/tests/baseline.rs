@@ -55,27 +55,27 @@ fn quorum_requires_majority_in_same_new_term() {
         |(volume, position), change: fn(RaftPosition) -> RaftPosition| (volume, change(position));
     for (description, positions, expected) in [
         (
-            "two have a new leader's entry",
+            "two members have a new leader's entry",
             vec![member_at(2, 6, 101), member_at(3, 6, 96)],
             Some((6, 96)),
         ),
         (
-            "nobody has written",
+            "no member has new entries",
             vec![member_at(2, 4, 100), member_at(3, 5, 95)],
             None,
         ),
         (
-            "one has only caught up with an old log",
+            "one member has only caught up with an old log",
             vec![member_at(1, 5, 95), member_at(3, 5, 95)],
             None,
         ),
         (
-            "one alone",
+            "only one member has a new entry",
             vec![member_at(2, 4, 100), member_at(3, 6, 96)],
             None,
         ),
         (
-            "one, twice",
+            "the same member is read twice",
             vec![member_at(3, 6, 96), member_at(3, 6, 97)],
             None,
         ),
@@ -106,7 +106,7 @@ fn quorum_requires_majority_in_same_new_term() {
             None,
         ),
         (
-            "another member",
+            "a different member ID",
             vec![
                 member_at(2, 6, 96),
                 changed(member_at(3, 6, 96), |position| RaftPosition {

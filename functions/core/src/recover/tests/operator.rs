@@ -139,7 +139,7 @@ impl RecoverySimulation {
             ProposalOutcome::AlreadyFinished(record) => {
                 recover::already_finished_response(&self.aws, &record)
             }
-            ProposalOutcome::NeedsReads(_) => unreachable!("all was read"),
+            ProposalOutcome::NeedsReads(_) => unreachable!("all snapshots were read"),
         }
     }
 
@@ -156,7 +156,7 @@ impl RecoverySimulation {
                         | RecoveryAction::Refuse { .. }
                         | RecoveryAction::Done
                 ),
-                "never `{prefix}`: {action:?} after {:#?}",
+                "the run ended before `{prefix}`: {action:?} after {:#?}",
                 run.log
             );
             run.execute(self, &action);
@@ -303,7 +303,7 @@ impl SimulatedRun {
             }
         }
         panic!(
-            "it never ends: {:#?}",
+            "the run never ends: {:#?}",
             &self.log[self.log.len().saturating_sub(10)..]
         );
     }

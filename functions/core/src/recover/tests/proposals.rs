@@ -104,7 +104,7 @@ fn default_request_restores_only_lost_quorums() {
             expected: "NothingLost: vol-old-main-a of member a of main of k8s.example.com is not lost",
         },
         ProposalCase {
-            description: "a roll-back",
+            description: "a rollback",
             change: |_| {},
             request: rollback_request(),
             expected: "begin recover, roll-back main to 02:00, restart events",
@@ -125,7 +125,7 @@ fn default_request_restores_only_lost_quorums() {
 fn selects_newest_intact_point_before_requested_time() {
     assert_proposals(&[
         ProposalCase {
-            description: "no time",
+            description: "no time is specified",
             change: RecoverySimulation::back_up,
             request: rollback_request(),
             expected: "begin recover, roll-back main to 02:30",
@@ -188,7 +188,7 @@ fn unusable_groups_or_stores_cause_refusal() {
                    specifies etcd 3.4.13",
         },
         ProposalCase {
-            description: "nobody knows the store",
+            description: "the store's location is unknown",
             change: |sim| sim.aws.stores.clear(),
             request: RecoveryRequest {
                 lacks_store: true,
@@ -212,37 +212,37 @@ fn record_takes_precedence_over_volume_state() {
             expected: "NothingToUndo",
         },
         ProposalCase {
-            description: "a killed roll-back, whose retired volumes look lost",
+            description: "a killed rollback, whose retired volumes look lost",
             change: killed,
             request: RecoveryRequest::default(),
             expected: "go on with recover, roll-back main to 02:00",
         },
         ProposalCase {
-            description: "its undo",
+            description: "an undo of a killed rollback",
             change: killed,
             request: undo_request(),
             expected: "begin undo, roll-back main",
         },
         ProposalCase {
-            description: "another time",
+            description: "a different time during a rollback",
             change: killed,
             request: rollback_to("01:00"),
             expected: "RestoreInProgress",
         },
         ProposalCase {
-            description: "the same command after the end",
+            description: "the same command after the recovery finished",
             change: finished,
             request: rollback_request(),
             expected: "report",
         },
         ProposalCase {
-            description: "another command after the end",
+            description: "a different command after the recovery finished",
             change: finished,
             request: rollback_to("02:00"),
             expected: "AlreadyApplied",
         },
         ProposalCase {
-            description: "the same with --again",
+            description: "a rollback with --again",
             change: finished,
             request: RecoveryRequest {
                 again: true,

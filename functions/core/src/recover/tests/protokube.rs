@@ -137,7 +137,7 @@ fn pending_point_blocks_only_new_recovery() {
     let mut started = sim.clone();
     create_pending_point(&mut sim);
     let ProposalOutcome::Refused(refusals) = sim.propose(&rollback_request()) else {
-        panic!("it is not refused")
+        panic!("expected a refusal")
     };
     assert_eq!(refusals[0].kind, RefusalKind::SnapshotNotCompleted);
 

@@ -149,7 +149,7 @@ fn dry_run_skips_snapshot_and_describes_fallback() {
     let mut sim = with_survivor_c();
     sim.create_blank_volume("a");
     let ProposalOutcome::Ready(proposal) = sim.dry_run(&RecoveryRequest::default()) else {
-        panic!("it is refused")
+        panic!("expected a refusal")
     };
     let response = proposal.response;
     assert_eq!(
@@ -188,7 +188,7 @@ fn late_survivor_candidate_is_not_skipped() {
     sim.create_blank_volume("a");
     let ProposalOutcome::Refused(refusals) = sim.read_and_propose(&RecoveryRequest::default())
     else {
-        panic!("it goes on without a probe of member a")
+        panic!("member a should need a temporary snapshot")
     };
     assert_eq!(refusals[0].kind, RefusalKind::SnapshotNotCompleted);
     assert!(sim.recover(&RecoveryRequest::default()).is_success());
@@ -235,7 +235,7 @@ fn unusable_survivor_causes_rollback_with_reason() {
     let mut run = sim.start_run(&RecoveryRequest::default());
     assert_eq!(
         sim.temp_snapshots_created, 1,
-        "the second run uses the probe of the first"
+        "the second run should reuse the first run's temporary snapshot"
     );
     assert!(run.finish(&mut sim).is_success());
     assert!(sim.volume("vol-old-main-a").is_retired());

@@ -53,7 +53,7 @@ fn abort_before_cutover_restores_group_sizes() {
         assert_eq!(
             sim.recover(&rollback_request()).outcome,
             Outcome::Recovered,
-            "{fault:?}: the next recovery"
+            "{fault:?}: the next recovery should succeed"
         );
     }
 }
@@ -253,7 +253,7 @@ fn slow_snapshots_do_not_misreport_etcd_health() {
         );
         assert!(
             sim.temp_snapshots_created <= 50,
-            "{seconds} s: {} probes of two members",
+            "{seconds} s: {} temporary snapshots are too many for two members",
             sim.temp_snapshots_created
         );
     }

@@ -94,7 +94,7 @@ fn undo_refused_if_spec_older_than_old_volumes() {
         assert_eq!(
             sim.temp_snapshots_created == temp_snapshots,
             has_later_point,
-            "a point shows it to a dry run too"
+            "temporary snapshots should be needed only without a later point"
         );
 
         for etcd in ["events", "main"] {

@@ -30,7 +30,7 @@ pub enum RestoreOperation {
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each comes from its own field of the event"
+    reason = "each bool mirrors an event field"
 )]
 pub struct RestoreRequest {
     /// The restore ID. Requests with the same ID refer to the same restore.

@@ -99,11 +99,11 @@ impl FakeRestoreAccount {
     ) -> Result<(), CallLimitReached> {
         self.assert_can_proceed(plan, created, ApplyPhase::Created);
         let retirements = plan.retirement_changes(created, &self.volumes, now());
-        self.apply_tag_changes(&retirements.expect("nothing is attached"))?;
+        self.apply_tag_changes(&retirements.expect("no volume should be attached"))?;
 
         self.assert_can_proceed(plan, created, ApplyPhase::Retired);
         let tag_changes = plan.kops_tag_changes(created, &self.volumes);
-        self.apply_tag_changes(&tag_changes.expect("nothing is attached"))?;
+        self.apply_tag_changes(&tag_changes.expect("no volume should be attached"))?;
 
         self.assert_can_proceed(plan, created, ApplyPhase::Tagged);
         let result = check_acceptance(&self.volumes, &plan.expected_discovery(created));
@@ -134,12 +134,12 @@ impl FakeRestoreAccount {
         self.apply_tag_changes(
             &plan
                 .retirement_changes(&self.volumes, now())
-                .expect("they fit"),
+                .expect("the tags should fit"),
         )?;
         self.apply_tag_changes(
             &plan
                 .reinstatement_changes(&self.volumes)
-                .expect("nobody is in the way"),
+                .expect("no volume should conflict"),
         )?;
         // An undo brings back any earlier conflict: two volumes that claim one member, or differing
         // member lists.
@@ -260,7 +260,7 @@ impl FakeRestoreAccount {
         self.volumes
             .iter_mut()
             .find(|volume| volume.id == *id)
-            .expect("it is listed")
+            .expect("a listed volume")
     }
 
     /// Returns the restored member that this volume claims, if any.
@@ -286,12 +286,12 @@ impl FakeRestoreAccount {
         let new: Vec<Member> = self.new_volumes().iter().filter_map(claimed_by).collect();
         assert!(
             old.is_empty() || new.is_empty(),
-            "found together: old {old:?}, new {new:?}"
+            "old and new volumes are both discoverable: old {old:?}, new {new:?}"
         );
         assert_eq!(
             new.len(),
             new.iter().collect::<BTreeSet<_>>().len(),
-            "two of one member"
+            "a member should have at most one new volume"
         );
         for volume in self.new_volumes() {
             assert!(claimed_by(&volume).is_none() || volume.state == VolumeState::Available);

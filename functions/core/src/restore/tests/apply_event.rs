@@ -154,7 +154,7 @@ proptest! {
         };
         let resolved = match &request.selector {
             SourceSelector::Point { etcd_cluster, members, .. } => {
-                let point = RestorePointSelector::Slot(planned.slot.expect("a point has a time"));
+                let point = RestorePointSelector::Slot(planned.slot.expect("the point's slot"));
                 let etcd_cluster = etcd_cluster.clone();
                 SourceSelector::Point { etcd_cluster, point, members: members.clone() }
             }
@@ -162,7 +162,7 @@ proptest! {
         };
         let stages = planned.stages.iter().map(|stage| stage.iter().cloned().collect());
         let listed_stages = if planned.apply.stages.is_some() { stages.collect() } else { Vec::new() };
-        let confirmed = apply_request.apply.as_ref().expect("an apply").confirmed.clone();
+        let confirmed = apply_request.apply.as_ref().expect("an apply request").confirmed.clone();
         let apply = Some(ApplyParams { stages: listed_stages, stage: 1, confirmed });
         prop_assert_eq!(&apply_request, &RestoreRequest { selector: resolved, apply, ..request });
         // The apply request also produces the same plan.

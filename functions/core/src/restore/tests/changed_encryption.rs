@@ -186,7 +186,7 @@ fn missing_volume_falls_back_to_same_cluster_peer() {
             AccountDefault::Unencrypted
         ),
         accepted(&[]),
-        "the snapshots' records"
+        "the encryption recorded in the snapshots should apply"
     );
 }
 
@@ -256,7 +256,7 @@ fn key_chosen_by_ec2_is_reported_after_restore() {
         old_volumes(),
         snapshots_with_key(Some("arn:own")),
     );
-    assert_eq!(key_warnings(&known), [], "the plan named the key");
+    assert_eq!(key_warnings(&known), [], "a planned key should cause no warning");
 }
 
 #[test]

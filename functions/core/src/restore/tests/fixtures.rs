@@ -232,12 +232,12 @@ impl Volume {
             Some(&volume_id(new)),
             now(),
         );
-        self.with_tag_change(&retirement.expect("it fits"))
+        self.with_tag_change(&retirement.expect("the tags should fit"))
     }
 
     /// Retires the volume without a replacement, as an undo or a withdrawal would.
     pub(super) fn withdrawn(self) -> Self {
-        let retirement = retirement::retire(&self, None, None, now()).expect("it fits");
+        let retirement = retirement::retire(&self, None, None, now()).expect("the tags should fit");
         self.with_tag_change(&retirement)
     }
 
@@ -297,7 +297,7 @@ impl RestoreRequest {
 
     pub(super) fn with_members(mut self, names: &[&str]) -> Self {
         let SourceSelector::Point { members, .. } = &mut self.selector else {
-            panic!("of a snapshot")
+            panic!("expected a recovery point selector")
         };
         *members = Some(names.iter().map(|name| member(name)).collect());
         self
@@ -454,7 +454,7 @@ pub(super) fn apply_changes(
         let volume = volumes
             .iter_mut()
             .find(|volume| volume.id == change.volume)
-            .expect("it is listed");
+            .expect("a listed volume");
         *volume = volume.clone().with_tag_change(&change);
     }
     volumes
@@ -462,11 +462,11 @@ pub(super) fn apply_changes(
 
 /// Executes an undo like the `restore` function, and returns the resulting volumes.
 pub(super) fn execute_undo(plan: &UndoPlan, volumes: Vec<Volume>) -> Vec<Volume> {
-    let retirements = plan.retirement_changes(&volumes, now()).expect("they fit");
+    let retirements = plan.retirement_changes(&volumes, now()).expect("the tags should fit");
     let volumes = apply_changes(volumes, retirements.into_iter().map(|(_, change)| change));
     let reinstatements = plan
         .reinstatement_changes(&volumes)
-        .expect("nobody is in the way");
+        .expect("no volume should conflict");
     apply_changes(
         volumes,
         reinstatements.into_iter().map(|(_, change)| change),
@@ -499,7 +499,7 @@ pub(super) fn expect_plan_error(
     request: &RestoreRequest,
     snapshots: Vec<Snapshot>,
 ) -> (RefusalKind, String) {
-    let refusal = try_plan(request, Vec::new(), snapshots).expect_err("nothing to plan");
+    let refusal = try_plan(request, Vec::new(), snapshots).expect_err("planning should fail");
     (refusal.kind, refusal.message.to_string())
 }
 

@@ -43,7 +43,7 @@ fn advice_between_stages_includes_second_stage_event() {
     let (_, events) = advice
         .split_once("To undo it, send this to the `restore` function: ")
         .expect("an event");
-    let (undo, rest) = events.split_once(". To continue ").expect("more");
+    let (undo, rest) = events.split_once(". To continue ").expect("advice to continue");
     let (_, next_stage) = rest
         .split_once("send this to the `restore` function: ")
         .expect("another event");
@@ -212,7 +212,7 @@ fn undo_event_infers_volumes_that_replaced_nothing() {
         .expect("one restore");
     assert!(
         undo.contains(r#""volumes": {"c": "vol-new-c"}"#),
-        "another restore made a's volume: {undo}"
+        "the undo should omit a's volume, which another restore created: {undo}"
     );
 }
 

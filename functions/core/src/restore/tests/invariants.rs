@@ -51,7 +51,7 @@ fn retry_until_done(
         if send(&mut account).is_ok() {
             break;
         }
-        assert!(calls.is_some(), "it goes through if nothing cuts it off");
+        assert!(calls.is_some(), "an uninterrupted apply should succeed");
     }
     account.remaining_calls = None;
     account
@@ -133,7 +133,7 @@ fn inspection_volumes_are_created_only_once() {
             (account.volumes.clone(), 3)
         );
         done.remaining_calls = Some(0);
-        assert!(done.apply(&request).is_ok(), "there is nothing left to do");
+        assert!(done.apply(&request).is_ok(), "a repeated apply should need no calls");
     }
 }
 

@@ -56,7 +56,7 @@ fn partial_point_restores_if_missing_member_rejoins_empty() {
         let joins = step_index("are healthy, replace a");
         assert!(
             joins < step_index("Replace all nodes"),
-            "two members cannot spare one"
+            "a should join before the nodes are replaced, to keep quorum"
         );
         let joins = &plan.render_steps_after()[joins];
         assert!(
@@ -73,7 +73,7 @@ fn partial_point_restores_if_missing_member_rejoins_empty() {
     assert_eq!(
         refusal_kinds(&without_flag),
         ["MemberRollback"],
-        "without it some members are some members"
+        "restoring only some members should be refused without `others`"
     );
 }
 
@@ -81,7 +81,7 @@ fn partial_point_restores_if_missing_member_rejoins_empty() {
 fn empty_others_requires_quorum() {
     let request = replace_request().with_members(&["b"]).with_empty_others();
     let refusal = try_plan(&request, old_volumes(), snapshots())
-        .expect_err("one is no quorum")
+        .expect_err("less than a quorum should be refused")
         .message;
     assert!(
         refusal.starts_with("others: `empty` needs at least a quorum in `members`, 2 of a, b, c"),
@@ -119,7 +119,7 @@ fn retired_unrestored_volume() -> Volume {
         Some(&volume_id("vol-new-b")),
         now(),
     )
-    .expect("it fits");
+    .expect("the tags should fit");
     old_volume("a").with_tag_change(&change)
 }
 
@@ -130,11 +130,11 @@ fn resume_keeps_blank_volume_of_rejoining_member() {
     let plan = plan_restore(&request, volumes.clone(), snapshots_with_a_failed());
     let retirements = plan
         .retirement_changes(&plan.created_volumes(), &volumes, now())
-        .expect("they can be");
+        .expect("the volumes should be retirable");
     let retirement_a = retirements
         .iter()
         .find(|(owner, _)| *owner == member("a"))
-        .expect("a's");
+        .expect("an entry for member a");
     assert_eq!(
         retirement_a.1.write.get(tags::REPLACED_BY),
         Some(&"vol-new-b".to_owned())
@@ -262,7 +262,7 @@ fn undo_rejects_peer_volume_without_joins_empty_tag() {
     unrelated.tags.remove(tags::JOINS_EMPTY);
     let refusals = try_undo(&undo_request_for(&["b"]), vec![unrelated, live_volume("b")]);
     assert_eq!(
-        refusals.expect_err("a is not b")[0].kind,
+        refusals.expect_err("a peer's volume should be refused")[0].kind,
         RefusalKind::NotOurs
     );
 }

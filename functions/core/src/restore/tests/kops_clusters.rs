@@ -74,7 +74,7 @@ fn snapshots(volumes: &[Volume]) -> Vec<Snapshot> {
         let volume = volumes
             .iter()
             .find(|volume| volume.id == new.volume)
-            .expect("it is of one of them");
+            .expect("the source volume should be listed");
         Snapshot {
             id: SnapshotId::parse(&format!("snap-{}", new.volume)).expect("an id"),
             volume: new.volume.clone(),
@@ -162,7 +162,7 @@ impl KopsTestCluster {
             self.name(),
             plan.forecast
         );
-        let created = self.account.apply(&request).expect("no call is cut off");
+        let created = self.account.apply(&request).expect("no call should be interrupted");
         let progress = ApplyProgress {
             created,
             ..ApplyProgress::default()
@@ -177,7 +177,7 @@ impl KopsTestCluster {
             .plan_undo(created.clone())
             .steps_after
             .to_strings();
-        self.account.undo(created).expect("no call is cut off");
+        self.account.undo(created).expect("no call should be interrupted");
         self.run_terraform_commands(&steps);
     }
 
@@ -185,7 +185,7 @@ impl KopsTestCluster {
         let commands = terraform::state_commands(steps.iter().map(String::as_str));
         assert!(
             !commands.is_empty(),
-            "{}: nothing is said about Terraform",
+            "{}: the steps should include Terraform commands",
             self.name()
         );
         for command in commands {

@@ -98,12 +98,12 @@ fn point_shows_age_skew_pin_and_verdict() {
     let result = run_list(&all, &all_clusters(), 10);
     assert_eq!(
         result.recovery_points[0].verified, None,
-        "it tells no position"
+        "a verdict without a Raft position should not count"
     );
     assert_eq!(
         result.recovery_points[0].members[2].verified.as_deref(),
         Some("ok at=then"),
-        "as it was written"
+        "the verdict tag should be listed unchanged"
     );
     let verified = verified_point().to_ec2_snapshots();
     assert_eq!(
@@ -181,7 +181,7 @@ fn empty_list_explains_why_points_are_missing() {
     assert_eq!(
         run_list(&snapshots(), &all_clusters(), 10).warnings,
         [],
-        "nothing is missing"
+        "a complete listing should have no warnings"
     );
     let untrusted = [snapshots().remove(0).with_tag(tags::SNAPSHOT_MEMBER, "a")];
     let result = run_list(&untrusted, &all_clusters(), 10);

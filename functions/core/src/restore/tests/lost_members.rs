@@ -63,7 +63,7 @@ fn plan_advises_against_restore_while_quorum_holds() {
         );
         assert!(
             !has_blank_volume_warning(&rollback),
-            "a member on a blank volume has joined the others"
+            "a member that joined on a blank volume should cause no warning"
         );
         let steps = rollback.next_steps().to_strings();
         let first = "Follow the next steps only if you need to roll etcd back. Otherwise: ";
@@ -71,7 +71,7 @@ fn plan_advises_against_restore_while_quorum_holds() {
         assert_eq!(
             steps.len(),
             1 + rollback.render_steps_before().len() + rollback.outline.len(),
-            "the rest is as without a loss"
+            "the loss should not change the remaining steps"
         );
     }
 }
@@ -117,7 +117,7 @@ fn no_loss_advice_when_healthy_restoring_or_inspecting() {
             &latest,
             Some(blank_volume("c").with_source_snapshot("snap-1"))
         ),
-        "a volume from a snapshot is not blank"
+        "a volume created from a snapshot should not count as blank"
     );
     assert!(!advised(&latest, Some(new_volume("c", LATER_ID))));
     assert!(!advised(&latest.clone().for_inspection(), None));

@@ -94,7 +94,7 @@ proptest! {
         };
         let plan = try_plan(&request, volumes.clone(), snapshots.clone());
         if !plan.is_ok_and(|plan| plan.refusals.is_empty()) {
-            prop_assert!(subset.is_some(), "all members together can always be restored");
+            prop_assert!(subset.is_some(), "restoring all members should be allowed");
             return Ok(());
         }
         let warns_of_short_list = |plan: RestorePlan| {
@@ -109,14 +109,14 @@ proptest! {
         account.remaining_calls = call_limit;
         let _maybe_interrupted = account.apply(&request);
         account.remaining_calls = None;
-        let created = account.apply(&request).expect("nothing cuts it off");
+        let created = account.apply(&request).expect("no call should be interrupted");
 
         let lists: BTreeSet<&str> = live_etcd_tags(&account)
             .into_iter()
             .filter_map(|tag| Some(tag.split_once('/')?.1))
             .collect();
         prop_assert_eq!(Vec::from_iter(lists), [at_backup.join(",")]);
-        account.undo(created).expect("nothing cuts it off");
+        account.undo(created).expect("no call should be interrupted");
         prop_assert_eq!(account.old_volumes(), volumes);
         prop_assert!(all_undiscoverable(&account.new_volumes()));
     }
@@ -304,7 +304,7 @@ fn undo_is_refused_after_members_were_added() {
         &undo_request_for(&MEMBERS),
         [restored, vec![joined]].concat(),
     )
-    .expect_err("d would stay");
+    .expect_err("d's remaining volume should cause a refusal");
     assert!(
         refusals[0]
             .message

@@ -52,7 +52,7 @@ fn two_volumes_with_restore_tags_are_ambiguous() {
         describe_progress(&volumes),
         "unclear: vol-planted vol-new-a"
     );
-    let refusal = try_plan(&replace_request(), volumes, snapshots()).expect_err("unclear");
+    let refusal = try_plan(&replace_request(), volumes, snapshots()).expect_err("ambiguous volumes should be refused");
     assert_eq!(refusal.kind, RefusalKind::InvalidRequest);
     assert!(
         refusal
@@ -136,7 +136,7 @@ fn volume_with_restore_tags_is_resumed() {
     assert_eq!(
         describe_progress(&[retired_volume("a"), tagged]),
         "made vol-new-a",
-        "tagged, its mark not yet taken"
+        "a volume that still has its restore tags should not count as live"
     );
 }
 
@@ -264,7 +264,7 @@ fn undone_failed_or_missing_volume_prevents_resume() {
             volumes,
             vec![single_member_cluster().1],
         )
-        .expect_err("it is over");
+        .expect_err("an aborted restore should be refused");
         assert_eq!(refused.kind, RefusalKind::InvalidRequest);
         assert!(
             refused.message.starts_with("id: ") && refused.message.ends_with("plan again"),
@@ -281,7 +281,7 @@ fn lost_volume_is_not_recreated_beside_live_members() {
             .into_iter()
             .chain([live_volume("a"), live_volume("b")])
             .collect();
-        let refused = try_plan(&request, volumes, snapshots()).expect_err("it is over");
+        let refused = try_plan(&request, volumes, snapshots()).expect_err("an aborted restore should be refused");
         assert_eq!(refused.kind, RefusalKind::InvalidRequest);
         let reason = refused.message;
         assert!(
@@ -307,7 +307,7 @@ fn started_retirement_resumes_without_replace_flag() {
             Some(&volume_id("vol-new-a")),
             now(),
         );
-        old.write_tags(&retirement.expect("it fits"));
+        old.write_tags(&retirement.expect("the tags should fit"));
         old
     };
     let plan = |old: &Volume| {
@@ -340,7 +340,7 @@ fn started_retirement_resumes_without_replace_flag() {
                 &[old.clone(), new_volume("a", ID)],
                 now(),
             )
-            .expect("it can be done");
+            .expect("valid tag changes");
         assert_eq!(rest.len(), 1);
         assert!(discovery_tags(&old.with_tag_change(&rest[0].1).tags).is_empty());
     }

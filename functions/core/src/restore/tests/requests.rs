@@ -211,7 +211,7 @@ fn later_stage_takes_members_from_stages() {
         ),
     ] {
         let Ok(RestoreOperation::Apply(request)) = parse_event(event) else {
-            panic!("it is accepted")
+            panic!("the event should be accepted")
         };
         assert_eq!(
             request.apply,
@@ -222,7 +222,7 @@ fn later_stage_takes_members_from_stages() {
             })
         );
         let SourceSelector::Point { members, .. } = request.selector else {
-            panic!("a point")
+            panic!("expected a recovery point selector")
         };
         assert_eq!(members, expected);
     }
@@ -433,7 +433,7 @@ fn unconfigured_cluster_is_rejected_in_every_mode() {
         valid_undo_event(),
         by_snapshot,
     ] {
-        let error = parse_for_clusters(event, &other).expect_err("it is not looked after");
+        let error = parse_for_clusters(event, &other).expect_err("the cluster should be out of scope");
         assert_eq!(
             error,
             "cluster: `k8s.example.com` is not one of CLUSTERS (other.example.com)"

@@ -43,7 +43,7 @@ fn required_tags_are_always_set_at_creation() {
     assert_eq!(
         (all["Team"].as_str(), all.get("team")),
         ("platform", None),
-        "IAM takes both for one"
+        "keys that differ only in case should be merged, as in IAM"
     );
     let without_custom_tags = new.without_custom_tags().all_tags();
     assert!(

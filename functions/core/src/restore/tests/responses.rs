@@ -102,7 +102,7 @@ fn inspection_plan_only_creates_volumes() {
     assert_eq!(
         report_applied(&plan, &progress).undo,
         None,
-        "they are nobody's"
+        "inspection volumes should need no undo"
     );
     assert_eq!(
         plan.render_steps_before(),
@@ -230,7 +230,7 @@ fn interrupted_apply_reports_progress_and_undo_event() {
     assert_eq!(
         report_interrupted(&plan, &ApplyProgress::default()).undo,
         None,
-        "there is nothing to take back"
+        "an apply that changed nothing should have no undo"
     );
 }
 
@@ -265,7 +265,7 @@ fn undo_reports_its_steps() {
 
 #[test]
 fn interrupted_undo_repeats_all_requested_volumes() {
-    let reinstatement = restore_original_tags(&retired_volume("b")).expect("it can be read");
+    let reinstatement = restore_original_tags(&retired_volume("b")).expect("readable tags");
     let b = [
         retired_volume("b").with_tag_change(&reinstatement),
         live_volume("b").withdrawn(),
@@ -282,11 +282,11 @@ fn interrupted_undo_repeats_all_requested_volumes() {
             ..undo_request_for(&["a", "b"])
         },
     )
-    .expect("a is left");
+    .expect("an undo plan for member a");
     assert_eq!(plan.members.len(), 1, "{plan:?}");
     let result = report_undo(&plan, &ApplyProgress::default(), UndoOutcome::Interrupted);
     assert_eq!(result.outcome, Outcome::Interrupted);
-    let undo = result.undo.expect("it goes on");
+    let undo = result.undo.expect("an event to resume the undo");
     assert_eq!(undo.volumes.map(|volumes| volumes.len()), Some(2));
     assert_eq!(
         undo.old_volumes,
@@ -434,7 +434,7 @@ fn refused_plan_lists_steps_only_for_attached_volumes() {
     let claimed = steps(&RestoreRequest::for_slot(SLOT));
     assert_eq!(
         claimed, NO_REFUSALS,
-        "the volumes may be sound, so nobody has to stop a control-plane node"
+        "no step should stop a control-plane node whose volume may be intact"
     );
 }
 

@@ -67,7 +67,7 @@ fn tag_sets() -> impl Strategy<Value = Tags> {
             .take(60)
             .collect::<Tags>()
     });
-    sets.prop_filter("EC2 has no such resource", |tags| {
+    sets.prop_filter("the tags must be valid in EC2", |tags| {
         tags::count(tags.keys()) <= tags::MAX_TAGS
     })
 }
@@ -89,7 +89,7 @@ fn after_write(mut volume: Volume, change: &TagChange) -> Volume {
 }
 
 fn reinstate(volume: Volume) -> Volume {
-    let change = restore_original_tags(&volume).expect("it can be read");
+    let change = restore_original_tags(&volume).expect("readable tags");
     volume.with_tag_change(&change)
 }
 
@@ -114,9 +114,13 @@ proptest! {
         let retired = saved.with_tag_change(&retirement);
         prop_assert!(retired.is_retired() && discovery_tags(&retired.tags).is_empty());
         prop_assert!(tag_count(&retired) <= tags::MAX_TAGS, "retired: {}", tag_count(&retired));
-        let reinstatement = restore_original_tags(&retired).expect("what was parked can be read");
+        let reinstatement = restore_original_tags(&retired).expect("readable saved tags");
         let rewritten = after_write(retired.clone(), &reinstatement);
-        prop_assert!(tag_count(&rewritten) <= tags::MAX_TAGS, "given back: {}", tag_count(&rewritten));
+        prop_assert!(
+            tag_count(&rewritten) <= tags::MAX_TAGS,
+            "reinstated: {}",
+            tag_count(&rewritten)
+        );
         // Resume as if the undo had been interrupted here.
         prop_assert_eq!(reinstate(rewritten), before);
     }
@@ -151,8 +155,8 @@ proptest! {
                 half_retired.tags.remove(*index.get(keys.as_slice()));
             }
         }
-        let again = try_retire(&half_retired).expect("it fitted before");
-        prop_assert!(again.write.is_empty(), "what is parked is parked");
+        let again = try_retire(&half_retired).expect("the tags should still fit");
+        prop_assert!(again.write.is_empty(), "saved tags should not be rewritten");
         let retired = half_retired.with_tag_change(&again);
         prop_assert!(discovery_tags(&retired.tags).is_empty());
         prop_assert_eq!(reinstate(retired), before);
@@ -168,7 +172,7 @@ proptest! {
         let keys: Vec<String> =
             retired.tags.keys().filter(|key| key.starts_with(tags::REMOVED_TAGS_PREFIX)).cloned().collect();
         let key = pick.get(keys.as_slice());
-        let value = retired.tags.remove(key).expect("it is there");
+        let value = retired.tags.remove(key).expect("the entry should exist");
         if let Some(truncate_at) = truncate_at {
             let length = truncate_at.index(value.chars().count());
             retired.tags.insert(key.clone(), value.chars().take(length).collect());
@@ -180,7 +184,7 @@ proptest! {
 
 #[test]
 fn saved_kops_tags_are_human_readable() {
-    let retirement = try_retire(&old_volume("a").with_tag("team", "x")).expect("it fits");
+    let retirement = try_retire(&old_volume("a").with_tag("team", "x")).expect("the tags should fit");
     assert_eq!(retirement.remove, kops_tags("a"));
     let encoded = "6;\
                17:15:KubernetesClusterk8s.example.com\
@@ -228,7 +232,7 @@ fn stale_saved_tags_are_ignored_and_removed() {
     let stale = (1..=4).fold(before.clone(), |volume, n| {
         volume.with_tag(&format!("etcd-backup/was/{n}"), "old")
     });
-    let retirement = try_retire(&stale).expect("it fits");
+    let retirement = try_retire(&stale).expect("the tags should fit");
     let written = after_write(stale, &retirement);
     assert_eq!(
         decode_saved_tags(&written.tags),
@@ -239,13 +243,13 @@ fn stale_saved_tags_are_ignored_and_removed() {
 
 #[test]
 fn tags_changed_during_retirement_are_preserved() {
-    let first = try_retire(&old_volume("a")).expect("it fits");
+    let first = try_retire(&old_volume("a")).expect("the tags should fit");
     let half_retired = after_write(old_volume("a"), &first);
     // A tag changed after it was saved is restored with its latest value.
     let renamed = half_retired.clone().with_tag(tags::NAME, "another");
     let retired = renamed
         .clone()
-        .with_tag_change(&try_retire(&renamed).expect("it fits"));
+        .with_tag_change(&try_retire(&renamed).expect("the tags should fit"));
     assert!(discovery_tags(&retired.tags).is_empty());
     assert_eq!(
         reinstate(retired),

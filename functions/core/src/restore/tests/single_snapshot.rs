@@ -299,7 +299,7 @@ fn event_must_not_contradict_snapshot_tags() {
         Vec::new(),
         snapshots(),
     );
-    assert_eq!(refusal_kinds(&plan), ["MemberRollback"], "one of three");
+    assert_eq!(refusal_kinds(&plan), ["MemberRollback"], "restoring one member of three should be refused");
     for (field, other) in [
         (
             "cluster",
@@ -397,7 +397,7 @@ fn snapshot_of_unconfigured_cluster_is_refused() {
         },
         now(),
     );
-    let refusal = refusal.expect_err("it is not looked after");
+    let refusal = refusal.expect_err("the cluster should be out of scope");
     assert_eq!(refusal.kind, RefusalKind::InvalidRequest);
     assert!(
         refusal

@@ -133,7 +133,7 @@ fn latest_skips_unusable_points_with_reason() {
     let explicit = plan_restore(&RestoreRequest::for_slot(SLOT), Vec::new(), all);
     assert!(
         explicit.render_steps_before()[0].starts_with("Pause "),
-        "nobody asked for the newest one"
+        "a newer point should be suggested only for `latest`"
     );
 }
 
@@ -194,7 +194,7 @@ fn latest_warns_about_newer_ignored_snapshots() {
         .into_iter()
         .map(Snapshot::into_copy)
         .collect();
-    assert_eq!(warnings_with(copies), "", "they are nobody's points");
+    assert_eq!(warnings_with(copies), "", "copies should cause no warning");
 }
 
 #[test]

@@ -117,7 +117,7 @@ fn unknown_position_is_refused_with_verify_event() {
         assert_eq!(
             refusal_kinds(&plan(replace_request().for_inspection())),
             NO_REFUSALS,
-            "what is only looked at is not started"
+            "an inspection should need no start order"
         );
     }
 }
@@ -169,7 +169,7 @@ fn contradictory_snapshots_are_refused_with_alternatives() {
     let message = &plan_restore(&replace_request(), old_volumes(), no_majority).refusals[0].message;
     assert!(
         !message.contains("others"),
-        "nothing says who is right: {message:?}"
+        "no subset of members should be suggested: {message:?}"
     );
 }
 
@@ -210,7 +210,7 @@ fn multi_member_apply_requires_complete_stages() {
     assert_eq!(refusal, "InvalidRequest: stages: is missing; plan first");
     let two = replace_request().with_apply_stage(&[&["a", "b"]], 1);
     let refusal = try_plan(&two, old_volumes(), staged_snapshots())
-        .expect_err("c is missing")
+        .expect_err("stages without c should be refused")
         .message;
     let reason = "stages: the plan lists a, b, but this restore has members a, b, c";
     assert!(refusal.starts_with(reason), "{refusal:?}");
@@ -230,13 +230,13 @@ fn first_stage_retires_all_but_tags_only_own() {
     assert_eq!(
         member_names(
             plan.retirement_changes(&plan.created_volumes(), &volumes, now())
-                .expect("they can be")
+                .expect("the volumes should be retirable")
         ),
         MEMBERS
     );
     let tag_changes = plan
         .kops_tag_changes(&plan.created_volumes(), &volumes)
-        .expect("they can be");
+        .expect("the volumes should be retirable");
     assert!(
         tag_changes
             .iter()
@@ -247,7 +247,7 @@ fn first_stage_retires_all_but_tags_only_own() {
     let [waiting_change] = plan
         .later_stage_tag_changes(&plan.created_volumes())
         .try_into()
-        .expect("only b waits");
+        .expect("only b should be waiting");
     assert_eq!(
         (
             waiting_change.volume.as_str(),
@@ -317,7 +317,7 @@ fn first_stage_response_includes_second_stage_event() {
     assert_eq!(
         tagged(&plan_response.steps),
         [Some(1), Some(1), Some(2)],
-        "a plan tells of both"
+        "the plan should list both stages"
     );
 }
 
@@ -417,7 +417,7 @@ fn second_stage_only_tags_waiting_volumes() {
     );
     let tag_changes = plan
         .kops_tag_changes(&plan.created_volumes(), &volumes)
-        .expect("it can be");
+        .expect("the volumes should be taggable");
     assert_eq!(
         tag_changes
             .iter()
@@ -477,7 +477,7 @@ fn failed_second_stage_withdraws_only_its_volume() {
         assert_eq!(
             withdrawn.collect::<Vec<_>>(),
             [volume_id("vol-new-b")],
-            "the others run"
+            "the running members should keep their volumes"
         );
     }
 }

@@ -41,7 +41,7 @@ fn with_modified(
     let volume = volumes
         .iter_mut()
         .find(|volume| volume.id.as_str() == id)
-        .expect("it is listed");
+        .expect("a listed volume");
     *volume = change(volume.clone());
     volumes
 }
@@ -311,7 +311,7 @@ fn volume_attached_after_plan_requires_allow_attached() {
     });
     let error = full_plan()
         .retirement_changes(&all_new_ids(), &volumes, now())
-        .expect_err("it is attached");
+        .expect_err("an attached volume should be rejected");
     assert!(
         error.starts_with("vol-a was attached after the plan"),
         "{error:?}"
@@ -354,7 +354,7 @@ fn attached_retired_volume_blocks_tagging() {
 fn cutover_swaps_tags_only_on_available_volumes() {
     let tag_changes = full_plan()
         .kops_tag_changes(&all_new_ids(), &volumes_at(ApplyPhase::Retired))
-        .expect("it can be done");
+        .expect("valid tag changes");
     assert_eq!(tag_changes.len(), 3);
     for (member, change) in &tag_changes {
         let all_new = Tags::from([(
@@ -389,7 +389,7 @@ fn cutover_swaps_tags_only_on_available_volumes() {
     assert!(with_b(|volume| volume.with_state(VolumeState::Creating)).is_err());
     assert!(
         with_b(|volume| volume.attached_to("i-1").with_state(VolumeState::Available)).is_err(),
-        "it is detaching"
+        "a detaching volume should be rejected"
     );
     // The volume is already tagged and attached to its node, so only the restore tags need
     // removing.
@@ -417,7 +417,7 @@ fn live_volume_is_not_retagged() {
     let plan = plan_restore(&replace_request(), volumes.clone(), with_team_tag);
     let tag_changes = plan
         .kops_tag_changes(&all_new_ids(), &volumes)
-        .expect("it can be done");
+        .expect("valid tag changes");
     let ids: Vec<&str> = tag_changes
         .iter()
         .map(|(_, change)| change.volume.as_str())
@@ -454,6 +454,6 @@ fn withdrawal_retires_only_own_volumes() {
     assert_eq!(
         full_plan().withdrawal_changes(&all_new_ids(), &withdrawn, now()),
         Vec::new(),
-        "once is enough"
+        "volumes should be withdrawn only once"
     );
 }

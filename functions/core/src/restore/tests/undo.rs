@@ -22,7 +22,7 @@ fn undo_as_member_a(volume: &str) -> UndoRequest {
 /// Asserts that the undo is refused, and returns each refusal's kind and message.
 fn undo_refusals(request: &UndoRequest, volumes: Vec<Volume>) -> Vec<String> {
     try_undo(request, volumes)
-        .expect_err("it is refused")
+        .expect_err("expected a refusal")
         .iter()
         .map(ToString::to_string)
         .collect()
@@ -183,7 +183,7 @@ fn attached_restored_volume_blocks_undo() {
     let old_attached = vec![retired_volume("a").attached_to("i-1"), live_volume("a")];
     assert!(
         try_undo(&undo_request_for(&["a"]), old_attached).is_ok(),
-        "its tags may go back to the volume they came from"
+        "an attached old volume should not block the undo"
     );
 }
 
@@ -224,7 +224,7 @@ fn conflicting_volume_blocks_undo() {
     }
     let error = plan
         .reinstatement_changes(&volumes)
-        .expect_err("the new volume still looks live");
+        .expect_err("a new volume that still looks live should block the undo");
     assert!(
         error.contains("EC2 still shows tags that were removed from vol-new-a"),
         "{error:?}"
@@ -265,7 +265,7 @@ fn tag_limit_blocks_undo() {
         try_undo(&undo_request_for(&["a"]), vec![full(live_volume("a"), 48)]).expect("a plan");
     let error = plan
         .retirement_changes(&[full(live_volume("a"), 50)], now())
-        .expect_err("it is full now");
+        .expect_err("the tag limit should be exceeded");
     assert!(
         error.starts_with("vol-new-a: it would temporarily need 52 tags"),
         "{error:?}"
@@ -289,7 +289,7 @@ fn multiple_old_volumes_are_reinstated_with_warning() {
     assert_eq!(
         plan.expected_discovery(),
         Vec::new(),
-        "which of them is found is chance"
+        "discovery should not be predicted for ambiguous volumes"
     );
     assert_eq!(execute_undo(&plan, volumes)[..2], [old_volume("a"), second]);
 }
@@ -297,9 +297,9 @@ fn multiple_old_volumes_are_reinstated_with_warning() {
 #[test]
 fn undo_handles_interrupted_apply_or_undo() {
     let mut half_retired = live_volume("a");
-    half_retired.write_tags(&retire(&half_retired, None, None, now()).expect("it fits"));
+    half_retired.write_tags(&retire(&half_retired, None, None, now()).expect("the tags should fit"));
     let mut half_reinstated = retired_volume("a");
-    half_reinstated.write_tags(&restore_original_tags(&half_reinstated).expect("it can be read"));
+    half_reinstated.write_tags(&restore_original_tags(&half_reinstated).expect("readable tags"));
     for (old, new) in [
         // The apply stopped before the new volume was tagged, or before the old one was retired.
         (retired_volume("a"), new_volume("a", ID)),
@@ -416,7 +416,7 @@ fn missing_listed_old_volume_blocks_undo() {
             )
         };
         let [refusal] = undo_with_old([volume_id("vol-a")].into())
-            .expect_err("it is refused")
+            .expect_err("expected a refusal")
             .try_into()
             .expect("one refusal");
         let reason = refusal.to_string();

@@ -24,14 +24,14 @@ fn legacy_undo_infers_old_volumes_from_snapshots() {
     // the old volume. This happens after a later restore of the same recovery point, or with forged
     // tags.
     let refused = undo([&others[..], &[retired_volume("a").with_id("vol-other")]].concat())
-        .expect_err("nothing proves it");
+        .expect_err("an unconfirmed old volume should be refused");
     assert!(
         refused[0].message.starts_with("old_volumes: is missing"),
         "{}",
         refused[0]
     );
     // The old volume has been deleted, so the undo would leave the member without a volume.
-    let refused = undo(others.to_vec()).expect_err("nothing proves that there was none");
+    let refused = undo(others.to_vec()).expect_err("a missing old volume should be refused");
     assert!(
         refused[0].message.starts_with("old_volumes: is missing"),
         "{}",
@@ -45,13 +45,13 @@ fn legacy_apply_resumes_but_never_starts_restore() {
     request
         .apply
         .as_mut()
-        .expect("an apply")
+        .expect("an apply request")
         .confirmed
         .is_legacy = true;
     let with_created = |members: usize| [old_volumes(), new_volumes()[..members].to_vec()].concat();
     let refused = |members| {
         try_plan(&request, with_created(members), snapshots())
-            .expect_err("refused")
+            .expect_err("expected a refusal")
             .message
     };
     assert!(

@@ -274,7 +274,7 @@ proptest! {
             ..old_volume("a")
         };
         let tag = volume.to_recorded().to_string();
-        let recorded = RecordedVolume::parse(&tag).expect("it can be read");
+        let recorded = RecordedVolume::parse(&tag).expect("readable tags");
         prop_assert_eq!(&recorded.id, &VolumeId::parse("vol-a").expect("an id"));
         prop_assert_eq!(&recorded.zone, &Zone::parse("eu-central-1a").expect("a zone"));
         let snapshot = Snapshot { size_gib, ..snapshot(volume.kms_key.as_deref()) };

@@ -92,7 +92,7 @@ fn assert_in_order(text: &str, parts: &[&str]) {
     for part in parts {
         rest = rest
             .split_once(part)
-            .unwrap_or_else(|| panic!("no `{part}` at its place in:\n{text}"))
+            .unwrap_or_else(|| panic!("`{part}` is missing or out of order in:\n{text}"))
             .1;
     }
 }
@@ -301,7 +301,7 @@ fn empty_group_needs_start_despite_attached_volume() {
     assert_eq!(advice(&observed).0, Need::Start);
 
     observed.groups[0].size.desired = 1;
-    assert_eq!(advice(&observed).0, Need::Nothing, "a rolling update");
+    assert_eq!(advice(&observed).0, Need::Nothing, "a rolling update should need no action");
 }
 
 /// `UpdateAutoScalingGroup` refuses a desired capacity above the maximum (its API reference).
@@ -321,7 +321,7 @@ fn detached_volume_is_tolerated_during_node_replacement() {
     let mut observed = with_stopped_members(&["b"]);
     observed.groups[0].size.desired = 1;
     let (need, steps_text) = advice(&observed);
-    assert_eq!(need, Need::Start, "the group has launched nothing");
+    assert_eq!(need, Need::Start, "an empty group should need a start");
     assert_in_order(&steps_text, &["describe-scaling-activities", "master-b."]);
 
     observed.groups[0].members.push(GroupMember {
@@ -332,9 +332,9 @@ fn detached_volume_is_tolerated_during_node_replacement() {
     assert_eq!(advice(&observed).0, Need::Nothing);
 
     observed.groups.push(ScalingGroup::stopped("b"));
-    assert_eq!(advice(&observed).0, Need::Nothing, "a spare group");
+    assert_eq!(advice(&observed).0, Need::Nothing, "a spare group should be ignored");
     observed.groups[0].members[0].id = node("a");
-    assert_eq!(advice(&observed).0, Need::Start, "another member's node");
+    assert_eq!(advice(&observed).0, Need::Start, "another member's node should not count");
 }
 
 #[test]

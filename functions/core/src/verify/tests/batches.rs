@@ -49,7 +49,7 @@ fn batch_uses_one_deduplicated_query() {
     assert_eq!(
         query(VerifyPolicy::Off),
         snapshots(&["snap-2"]),
-        "of failed ones is told all the same"
+        "failed snapshots should be queried even if verification is off"
     );
     assert_eq!(
         batch(&notices[..1]).initial_query(&settings_with_policy(VerifyPolicy::Off)),
@@ -141,7 +141,7 @@ fn duplicate_messages_verify_point_once() {
     assert_eq!(
         (read.len(), read[8].slot.to_string().as_str()),
         (9, OLDER_SLOT),
-        "the newest points first"
+        "the newest points should come first"
     );
 }
 
@@ -164,7 +164,7 @@ fn duplicate_messages_report_failure_once() {
     assert_eq!(
         plan.inspections().list.len(),
         2,
-        "the others of its point are read"
+        "the point's other snapshots should be read"
     );
 }
 
@@ -218,25 +218,25 @@ fn only_unread_point_is_redelivered_once() {
     assert_eq!(
         batch_failures(&Findings::unreadable().into_outcome(), FIRST_TRY),
         (Vec::new(), 0),
-        "a verdict is an end"
+        "a snapshot with a verdict should not be retried"
     );
     assert_eq!(batch_failures(&failed, FIRST_TRY), (newer_messages(), 1));
     assert_eq!(
         batch_failures(&failed, RETRY),
         (Vec::new(), 1),
-        "then it is the sweep's"
+        "a failed retry should be left to the sweep"
     );
     let refused = InspectionOutcome::Refused("AccessDenied".to_owned());
     assert_eq!(
         batch_failures(&refused, FIRST_TRY),
         (Vec::new(), 1),
-        "coming again cannot help"
+        "a refused read should not be retried"
     );
     for is_retry in [false, true] {
         assert_eq!(
             batch_failures(&InspectionOutcome::NotStarted, is_retry),
             (newer_messages(), 0),
-            "it was never begun"
+            "a read that never started should be retried"
         );
     }
 }

@@ -71,7 +71,7 @@ fn startup_order_follows_log_positions() {
     ])
     .set
     .set
-    .expect("all are known");
+    .expect("all members should have findings");
     assert_eq!(
         (set.order, set.any_order),
         (
@@ -128,14 +128,14 @@ fn only_restorable_members_are_compared() {
     assert_eq!(
         best_member(&result),
         Some("a"),
-        "as far as the other, and lacking nothing"
+        "an intact member should beat a degraded one at the same revision"
     );
     let corrupt = || c(Verdict::Corrupt);
     let result = compare_members([a(), Findings::unreadable(), corrupt()]);
     assert_eq!(
         (result.spread, best_member(&result)),
         (None, Some("a")),
-        "the others were looked at"
+        "the only restorable member should be the best"
     );
     let result = compare_members([
         corrupt(),
@@ -187,7 +187,7 @@ fn foreign_member_is_reported_and_never_best() {
     assert_eq!(
         (best_member(&result), result.warnings.len()),
         (Some("c"), 0),
-        "what is not known differs from nothing"
+        "an unknown value should not count as a mismatch"
     );
 }
 
@@ -263,7 +263,7 @@ fn surplus_snapshot_is_verified_but_not_compared() {
     assert_eq!(
         (result.members.len(), result.warnings.len()),
         (4, 0),
-        "one member id twice is no wonder"
+        "a surplus snapshot should not count as a duplicate member ID"
     );
     assert_eq!(
         (result.spread, best_member(result)),
@@ -340,7 +340,7 @@ proptest! {
             })
             .collect();
         let ids: std::collections::BTreeSet<u64> = values.iter().filter_map(|(_, _, id)| *id).collect();
-        let result = compare_members(findings.try_into().expect("three"));
+        let result = compare_members(findings.try_into().expect("three items"));
         let contradiction = contradiction(&result);
         prop_assert_eq!(result.warnings.len(), usize::from(contradiction.is_some()));
         prop_assert!(result.spread.is_none() || ids.len() < 2);

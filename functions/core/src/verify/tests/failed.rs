@@ -27,7 +27,7 @@ fn expect_failure_report(notice: &SnapshotNotice, snapshots: Vec<Snapshot>) -> B
     } = plan_batch(std::slice::from_ref(notice), snapshots);
     assert_eq!((points, skipped), (Vec::new(), Vec::new()));
     let [FailedSnapshotReport { report, messages }] =
-        <[FailedSnapshotReport; 1]>::try_from(failed).expect("one announcement");
+        <[FailedSnapshotReport; 1]>::try_from(failed).expect("one failure report");
     assert_eq!(messages, ["1"]);
     report
 }

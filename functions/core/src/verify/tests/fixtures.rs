@@ -22,7 +22,7 @@ pub(super) const SLOT: &str = "2026-11-23T02:00:00Z";
 pub(super) const OLDER_SLOT: &str = "2026-11-23T01:00:00Z";
 
 pub(super) const HOUR: SlotInterval =
-    SlotInterval::new(SignedDuration::from_hours(1)).expect("it divides a day");
+    SlotInterval::new(SignedDuration::from_hours(1)).expect("a valid interval");
 pub(super) const DAILY: VerifyPolicy = VerifyPolicy::Periodic(VerifySchedule {
     every: SlotInterval::DAY,
     slot: HOUR,
@@ -173,7 +173,7 @@ impl FindingsFixture for Findings {
             .into_iter()
             .position(|name| name == member)
             .expect("a member");
-        let index = u64::try_from(revision).expect("not below zero") + 400;
+        let index = u64::try_from(revision).expect("a non-negative revision") + 400;
         let ids = [
             0x8e9e_05c5_2164_694d,
             0x8e9e_05c5_2164_694e,

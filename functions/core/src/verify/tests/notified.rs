@@ -85,7 +85,7 @@ fn failed_or_missing_snapshots_are_not_awaited() {
     assert_eq!(
         read_with_states(&[Completed, Other]),
         ("a".to_owned(), 2),
-        "the second in the Recycle Bin, the third never taken"
+        "a snapshot that is missing or in the Recycle Bin should not be awaited"
     );
     let pending = Snapshot {
         state: Pending,
@@ -95,7 +95,7 @@ fn failed_or_missing_snapshots_are_not_awaited() {
     assert_eq!(
         read(all),
         ("a b c".to_owned(), 0),
-        "its member has a complete one"
+        "a pending snapshot should not be awaited if its member has a completed one"
     );
     let events_snapshots = point(SLOT, &[Pending; 3])
         .to_ec2_snapshots()
@@ -112,7 +112,7 @@ fn failed_or_missing_snapshots_are_not_awaited() {
     assert_eq!(
         read(all.collect()),
         ("a".to_owned(), 2),
-        "others are of other points"
+        "snapshots of other points should be ignored"
     );
 }
 
@@ -128,7 +128,7 @@ fn partly_verified_point_is_reread_in_full() {
                 .list
                 .len(),
             3,
-            "a run that failed in part is tried again"
+            "a partly failed run should be retried"
         );
     }
     for snapshot in &mut all {
@@ -138,7 +138,7 @@ fn partly_verified_point_is_reread_in_full() {
     }
     assert!(
         expect_skipped(&[member_completed("a")], all).ends_with("already has a verdict"),
-        "it came twice, or a sweep came first"
+        "an already verified point should be skipped"
     );
 }
 
@@ -165,7 +165,7 @@ fn point_being_verified_elsewhere_is_skipped() {
             .map(|inspection| inspection.is_retry)
             .collect::<Vec<_>>(),
         [false, false, true],
-        "that run has failed"
+        "a read that an earlier run abandoned should be retried"
     );
 }
 

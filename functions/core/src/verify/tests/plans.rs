@@ -80,12 +80,12 @@ fn sweep_skips_unreadable_and_verified_snapshots() {
     assert_eq!(
         sweep_counts(|snapshot| snapshot.without_tag(tags::RECOVERY_POINT)),
         (0, 3),
-        "its mark was taken away"
+        "a snapshot without its recovery point tag should be skipped"
     );
     assert_eq!(
         sweep_counts(|snapshot| snapshot.without_tag(tags::SNAPSHOT_CLUSTER)),
         (0, 3),
-        "it cannot be placed"
+        "a snapshot without its cluster tag should be skipped"
     );
     for state in [Pending, Error, Other] {
         let all = snapshots()
@@ -110,7 +110,7 @@ fn sweep_skips_unreadable_and_verified_snapshots() {
 #[test]
 fn snapshot_that_may_have_crashed_verify_is_read_last() {
     let mut all = point(OLDER_SLOT, &[Completed; 3]).to_ec2_snapshots();
-    let [a, b, c] = <[Snapshot; 3]>::try_from(snapshots()).expect("three");
+    let [a, b, c] = <[Snapshot; 3]>::try_from(snapshots()).expect("three items");
     let tag_started =
         |snapshot: Snapshot| snapshot.with_tag(tags::VERIFIED, &verdict::in_progress_tag(now()));
     all.extend([tag_started(a), b, tag_started(c)]);
@@ -137,7 +137,7 @@ fn snapshot_that_may_have_crashed_verify_is_read_last() {
         .iter()
         .map(|inspection| inspection.is_retry)
         .collect();
-    assert_eq!(is_retry, [true, false, true], "in the order of the members");
+    assert_eq!(is_retry, [true, false, true], "the reads should be in member order");
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn surplus_snapshot_is_read_after_preferred_one() {
     assert_eq!(
         ids(&expect_inspections(&latest_request(), all())).len(),
         3,
-        "by hand the set that a restore would take"
+        "a manual run should read only the snapshots that a restore would use"
     );
 }
 

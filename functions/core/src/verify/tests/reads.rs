@@ -119,7 +119,7 @@ fn daily_notification_reads_first_complete_point_of_interval() {
             complete_points(&[PREVIOUS_SLOT, FIRST_SLOT, SECOND_SLOT])
         ),
         Ok(slots(&[FIRST_SLOT])),
-        "it came late"
+        "the first point should be read even if its notification is late"
     );
     for before in [
         point_snapshots(FIRST_SLOT, [Completed, Error, Completed]),
@@ -143,7 +143,7 @@ fn daily_notification_reads_first_complete_point_of_interval() {
             [events, complete_points(&[SECOND_SLOT])].concat()
         ),
         Ok(slots(&[SECOND_SLOT])),
-        "each etcd cluster by itself"
+        "each etcd cluster should be scheduled separately"
     );
     let partial = daily(
         FIRST_SLOT,
@@ -162,7 +162,7 @@ fn daily_notification_reads_first_complete_point_of_interval() {
         SECOND_SLOT,
         corrupt.chain(complete_points(&[SECOND_SLOT])).collect(),
     );
-    assert_eq!(again, skipped_for(FIRST_SLOT), "whatever was found of it");
+    assert_eq!(again, skipped_for(FIRST_SLOT), "a corrupt first point should count");
 }
 
 /// Automatic exports depend on `verify`, so without this rule they would stop during a zone outage.
@@ -182,7 +182,7 @@ fn without_complete_point_first_with_quorum_is_read() {
     assert_eq!(
         sweep_after(5, stuck()),
         Ok(slots(&[])),
-        "it may still complete"
+        "a point that may still complete should be skipped"
     );
     assert_eq!(sweep_after(45, stuck()), Ok(slots(&[SECOND_SLOT])));
     assert_eq!(
@@ -191,7 +191,7 @@ fn without_complete_point_first_with_quorum_is_read() {
             point_snapshots(SECOND_SLOT, [Completed, Error, Pending])
         ),
         Ok(slots(&[])),
-        "no quorum"
+        "a point without a quorum should be skipped"
     );
     assert_eq!(
         slots_after_notification(DAILY, FIRST_SLOT, failed(FIRST_SLOT)),
@@ -206,7 +206,7 @@ fn daily_sweep_covers_only_current_day() {
     assert_eq!(
         daily([complete_points(&[PREVIOUS_SLOT]), pending].concat()),
         Ok(slots(&[])),
-        "today has none yet"
+        "nothing should be read until today has a complete point"
     );
     let events = complete_points(&[SECOND_SLOT])
         .into_iter()
@@ -220,13 +220,13 @@ fn daily_sweep_covers_only_current_day() {
     assert_eq!(
         daily(all),
         Ok(slots(&[SECOND_SLOT, FIRST_SLOT])),
-        "each by itself"
+        "each etcd cluster should be scheduled separately"
     );
 }
 
 #[test]
 fn long_slot_stays_eligible_until_next_slot() {
-    let slot = SlotInterval::new(SignedDuration::from_hours(8)).expect("a third of a day");
+    let slot = SlotInterval::new(SignedDuration::from_hours(8)).expect("a valid interval");
     let reads = VerifyPolicy::Periodic(VerifySchedule {
         every: SlotInterval::THREE_HOURS,
         slot,
@@ -300,7 +300,7 @@ proptest! {
         let mut reads = Vec::new();
         let periodic = VerifySchedule { every, slot: HOUR };
         for (hour, complete) in complete.into_iter().enumerate() {
-            let slot = start + SignedDuration::from_hours(i64::try_from(hour).expect("few"));
+            let slot = start + SignedDuration::from_hours(i64::try_from(hour).expect("an hour"));
             existing.push((slot.to_string(), complete, false));
             if existing.len() > pruned_after {
                 existing.remove(0);

@@ -14,7 +14,7 @@ use crate::model::snapshot::SnapshotState::{Completed, Error, Other, Pending};
 
 #[track_caller]
 fn expect_refusal(request: &VerifyRequest, snapshots: Vec<Snapshot>) -> (RefusalKind, String) {
-    let refusal = plan_request(request, snapshots).expect_err("it cannot be done");
+    let refusal = plan_request(request, snapshots).expect_err("expected a refusal");
     (refusal.kind, refusal.message.to_string())
 }
 
@@ -103,7 +103,7 @@ fn missing_unmanaged_or_unreadable_snapshot_is_refused() {
         &settings_for_cluster("other"),
         now(),
     )
-    .expect_err("it is not looked after");
+    .expect_err("the cluster should be out of scope");
     assert_eq!(refusal.kind, RefusalKind::InvalidRequest);
     assert_eq!(
         refusal.message,

@@ -97,12 +97,12 @@ fn replacement_is_reported_once() {
     assert_eq!(
         run.read_members("02", &ALL_MEMBERS, blank_findings),
         [""; 0],
-        "it was earlier than it seemed"
+        "a replacement found to be earlier should not be reported again"
     );
     assert_eq!(
         run.read_members("03", &ALL_MEMBERS, blank_findings),
         [""; 0],
-        "read once more"
+        "a second read should not report the replacement again"
     );
     let mut run = VerifyRunFixture::new();
     assert_eq!(
@@ -112,12 +112,12 @@ fn replacement_is_reported_once() {
     assert_eq!(
         run.read_members("02", &ALL_MEMBERS, original_findings),
         [""; 0],
-        "it was later than it seemed"
+        "a replacement found to be later should not be reported again"
     );
     assert_eq!(
         VerifyRunFixture::new().read_members("03", &ALL_MEMBERS, original_findings),
         [""; 0],
-        "the same etcd"
+        "unchanged data should not be reported"
     );
 }
 
@@ -137,14 +137,14 @@ fn replacement_is_reported_by_point_that_reveals_it() {
     assert_eq!(
         run.read_members("02", &["a"], blank_findings),
         [""; 0],
-        "one member may have lost its data alone"
+        "one blank member should not count as replaced data"
     );
     assert_eq!(run.read_members("02", &["b"], blank_findings), ["01 02"]);
     assert_eq!(run.read_members("02", &["c"], blank_findings), [""; 0]);
     assert_eq!(
         run.read_members("03", &ALL_MEMBERS, original_findings),
         ["02 03"],
-        "and back again"
+        "a return to the original data should be reported"
     );
 }
 

@@ -275,7 +275,7 @@ fn sweep_error_becomes_warning_after_seven_days() {
         assert_eq!(
             response["warnings"].as_array().map(Vec::len),
             Some(1),
-            "it is told all the same"
+            "the error should always produce a warning"
         );
         let manual = VerifyRequest::Snapshot {
             id: id(&format!("snap-a-{slot}")),
@@ -285,7 +285,7 @@ fn sweep_error_becomes_warning_after_seven_days() {
             report(&expect_inspections(&manual, all()), &[failed_outcome()])
                 .error
                 .is_some(),
-            "it was asked for"
+            "an error in a requested read should fail the run"
         );
     }
 }
@@ -429,7 +429,7 @@ fn metrics_count_verdicts_per_etcd_cluster() {
         .map(|point| (point.etcd_cluster.as_str(), point.members.len()));
     assert!(
         points.eq([("events", 3), ("main", 3)]),
-        "of one slot, and two points: {response:?}"
+        "each etcd cluster should have its own point in the slot: {response:?}"
     );
     let counted = metrics
         .iter()

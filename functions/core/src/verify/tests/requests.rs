@@ -99,7 +99,7 @@ fn invalid_event_error_names_field() {
         json!({"snapshot": "snap-1", "depe": true}),
         json!({"deep": "yes"}),
     ] {
-        accept(event).expect_err("it is no event of ours");
+        accept(event).expect_err("an unknown event should be rejected");
     }
     let event = Event {
         cluster: Some("other".to_owned()),
@@ -110,7 +110,7 @@ fn invalid_event_error_names_field() {
         &settings_for_cluster("k8s.example.com").clusters,
         Timestamp::UNIX_EPOCH,
     )
-    .expect_err("it is not looked after");
+    .expect_err("the cluster should be out of scope");
     assert_eq!(
         error,
         "cluster: `other` is not one of CLUSTERS (k8s.example.com)"

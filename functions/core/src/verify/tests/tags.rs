@@ -113,7 +113,7 @@ fn only_deep_verification_overrides_corrupt_verdict() {
         assert_eq!(
             !inspection(None, deep).may_replace_corrupt(&findings),
             !overwrites,
-            "{deep} {verdict}: it is seen again"
+            "{deep} {verdict}: `may_replace_corrupt` should agree with the written tag"
         );
         for earlier_verdict in [None, Some(Verdict::Ok), Some(Verdict::Degraded)] {
             assert!(
@@ -148,7 +148,7 @@ fn concurrent_corrupt_verdict_is_kept() {
         ("degraded", true),
         ("?", true),
     ] {
-        let inspection = recheck_with_tag(tag_value).expect("it is there");
+        let inspection = recheck_with_tag(tag_value).expect("the entry should exist");
         assert_eq!(
             inspection.tag_after_reading(&intact(), now()).is_some(),
             is_written,
@@ -222,7 +222,7 @@ fn interim_tag_tracks_attempts() {
     );
     assert!(
         crash_tag.ends_with("have `verify` read it by its id"),
-        "not cut off: {crash_tag}"
+        "the reason should not be truncated: {crash_tag}"
     );
     for (earlier_verdict, is_retry) in [
         (Verdict::Ok, false),
@@ -232,7 +232,7 @@ fn interim_tag_tracks_attempts() {
         assert_eq!(
             attempt(Some(earlier_verdict), is_retry).tag_before_reading(now()),
             None,
-            "a verdict stays"
+            "an existing verdict should be kept"
         );
     }
     for (earlier_verdict, is_retry, is_reverted) in [

@@ -53,7 +53,7 @@ fn build_hints(snapshots: &[Snapshot]) -> NotFoundHints {
 fn hint_text(snapshots: &[Snapshot]) -> String {
     build_hints(snapshots)
         .hint_for(&main_etcd_cluster())
-        .expect("something is there")
+        .expect("a hint about ignored snapshots")
         .to_string()
 }
 
@@ -102,7 +102,7 @@ fn hint_reports_count_latest_snapshot_and_remedy() {
     assert_eq!(
         build_hints(&snapshots_with(|listed| listed)).hint_for(&main_etcd_cluster()),
         None,
-        "these are recovery points"
+        "valid recovery points should produce no hint"
     );
 }
 
@@ -204,7 +204,7 @@ fn attribution_falls_back_to_kops_tags_or_description() {
     mixed.push(snapshots_with(|snapshot| snapshot).remove(0));
     assert!(
         hint_text(&mixed).contains("Untrusted: 6"),
-        "another snapshot shows whose digest the description has"
+        "the digest should be attributed through another snapshot"
     );
 }
 

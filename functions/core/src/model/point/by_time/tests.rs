@@ -71,10 +71,10 @@ fn parses_times_printed_by_other_tools() {
         ("date", "Fri Dec 25 20:00:00 CET 2026"),
         ("date +%s", "1798225200"),
         ("date -d", "@1798225200"),
-        ("an address of Grafana", "1798225200000"),
+        ("a Grafana URL", "1798225200000"),
         ("Grafana", "now-450m"),
         ("kubectl logs --since", "7h30m"),
-        ("our screens", "2026-12-25 19:00 UTC (7h ago)"),
+        ("this tool's output", "2026-12-25 19:00 UTC (7h ago)"),
     ] {
         let parsed = parse_in_zone(printed, "2026-12-26T02:30Z", BERLIN);
         assert_eq!(

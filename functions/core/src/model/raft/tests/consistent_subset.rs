@@ -166,7 +166,7 @@ fn fixture_member_missing_keys_is_inconsistent() {
         ("c", torn.clone()),
     ];
     let StartOrderResult::Inconsistent(reasons) = plan_start_order(3, &member_map(members)) else {
-        panic!("c lacks keys")
+        panic!("c's missing keys should be an inconsistency")
     };
     assert_eq!(reasons.len(), 1, "{reasons:?}");
     assert!(
@@ -182,7 +182,7 @@ fn fixture_member_missing_keys_is_inconsistent() {
     let members = member_map([("a", three), ("b", fourth)]);
     assert!(
         matches!(plan_start_order(3, &members), StartOrderResult::Ordered(_)),
-        "without it they are sound"
+        "the members should be consistent without c"
     );
 }
 
@@ -201,7 +201,7 @@ proptest! {
             ["a", "b", "c", "d", "e"].iter().map(|name| super::member(name)).zip(members).collect();
         let StartOrderResult::Inconsistent(_) = plan_start_order(members.len(), &members) else { return Ok(()) };
         let ConsistentSubset { best, quorum } = find_consistent_subset(members.len(), &members);
-        let best = best.expect("none contradicts itself");
+        let best = best.expect("a self-consistent member");
         if !quorum.is_empty() {
             let subset = members.clone().into_iter().filter(|(member, _)| quorum.contains(member)).collect();
             prop_assert!(matches!(plan_start_order(members.len(), &subset), StartOrderResult::Ordered(_)));
@@ -213,7 +213,7 @@ proptest! {
                 }
             }
             let max_revision = subset.values().map(|position| position.revision).max();
-            prop_assert_eq!(members[&best].revision, max_revision.expect("some"));
+            prop_assert_eq!(members[&best].revision, max_revision.expect("a member"));
         }
     }
 }

@@ -180,7 +180,7 @@ impl SimulatedRaftCluster {
                 .count();
             assert!(
                 same >= disk.commit,
-                "raft never takes back what is committed"
+                "Raft must never discard committed entries"
             );
             disk.log = sent.to_vec();
         }
@@ -229,7 +229,7 @@ pub(super) fn run_history(members: usize, events: &[RaftHistoryEvent]) -> Vec<Ra
 
 fn events(members: usize, with_copies: bool) -> impl Strategy<Value = Vec<RaftHistoryEvent>> {
     let member = move || 0..members;
-    let replications = u32::try_from(3 * members).expect("a few");
+    let replications = u32::try_from(3 * members).expect("a small count");
     let event = prop_oneof![
         2 => (member(), any::<u8>()).prop_map(|(candidate, voter_mask)| RaftHistoryEvent::Campaign(candidate, voter_mask)),
         5 => member().prop_map(RaftHistoryEvent::Append),

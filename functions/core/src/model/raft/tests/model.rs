@@ -47,7 +47,7 @@ fn stage_indexes(order: &StartOrder) -> Vec<Vec<usize>> {
         MEMBER_NAMES
             .iter()
             .position(|name| *name == member.as_str())
-            .expect("one of them")
+            .expect("a known member")
     };
     order
         .stages
@@ -82,9 +82,9 @@ fn assert_orders_are_safe(disks: &[RaftDisk]) -> Result<(), TestCaseError> {
             continue;
         }
         if let StartOrderResult::Ordered(order) = plan_subset(disks, &subset) {
-            prop_assert_eq!(order.stages.len(), 1, "a bare quorum has one stage");
+            prop_assert_eq!(order.stages.len(), 1, "a bare quorum should have one stage");
             let stuck = can_get_stuck(disks, disks.len(), &stage_indexes(&order));
-            prop_assert!(!stuck, "{subset:?} alone");
+            prop_assert!(!stuck, "subset {subset:?} should not get stuck");
         }
     }
     Ok(())
@@ -101,7 +101,7 @@ proptest! {
     #[test]
     fn simultaneous_snapshots_are_safe_in_any_order(disks in simultaneous_disks(3)) {
         let StartOrderResult::Ordered(order) = plan_subset(&disks, &all_indexes(&disks)) else {
-            return Err(TestCaseError::fail("it contradicts itself"));
+            return Err(TestCaseError::fail("the members should be consistent"));
         };
         prop_assert!(!can_get_stuck(&disks, 3, &stage_indexes(&order)));
         prop_assert!(!can_get_stuck_unordered(&disks));
@@ -126,7 +126,7 @@ fn tally_outcomes(members: usize, samples: usize) -> [usize; 4] {
     for _ in 0..samples {
         let disks = skewed_disks(members)
             .new_tree(&mut runner)
-            .expect("a set")
+            .expect("generated disks")
             .current();
         match plan_subset(&disks, &all_indexes(&disks)) {
             StartOrderResult::Ordered(order) if order.any_order => tally[0] += 1,
@@ -135,7 +135,7 @@ fn tally_outcomes(members: usize, samples: usize) -> [usize; 4] {
                 tally[3] += usize::from(can_get_stuck_unordered(&disks));
             }
             StartOrderResult::Inconsistent(_) => tally[2] += 1,
-            StartOrderResult::TooFewMembers { .. } => panic!("they are all there"),
+            StartOrderResult::TooFewMembers { .. } => panic!("no member should be missing"),
         }
     }
     tally
@@ -147,11 +147,11 @@ fn unordered_start_can_get_stuck() {
         let [any, staged, contradicting, stuck] = tally_outcomes(members, samples);
         assert!(
             any > samples / 10 && staged > samples / 20,
-            "the histories are of all kinds: {any}, {staged}"
+            "both unordered and staged starts should be common: {any}, {staged}"
         );
         assert!(
             stuck * 3 > staged,
-            "{stuck} of {staged}: the rule is not much stricter than what can happen"
+            "over a third of staged starts should need their order: {stuck} of {staged}"
         );
         assert!(contradicting * 10 < samples, "{contradicting} of {samples}");
     }
@@ -174,7 +174,7 @@ fn ignoring_terms_would_leave_member_stuck() {
     ];
     assert!(can_get_stuck_unordered(&disks));
     let StartOrderResult::Ordered(order) = plan_subset(&disks, &[0, 1, 2]) else {
-        panic!("it has an order")
+        panic!("expected a start order")
     };
     assert_eq!(stage_indexes(&order), [vec![2, 0], vec![1]]);
     assert!(!can_get_stuck(&disks, 3, &stage_indexes(&order)));

@@ -99,7 +99,7 @@ fn longer_log_from_older_term_is_unsafe() {
     ];
     let StartOrderResult::Inconsistent(reasons) = plan_start_order(3, &member_map(unsure.clone()))
     else {
-        panic!("a may lack 50")
+        panic!("expected an inconsistency, because a may lack entry 50")
     };
     assert!(
         reasons[0].ends_with(
@@ -124,7 +124,7 @@ fn longer_log_from_older_term_is_unsafe() {
     assert_eq!(
         expect_order(3, learned).reason,
         reason,
-        "b could be elected in term 4 once more"
+        "the reason should be that b could be elected in term 4 again"
     );
 }
 
@@ -227,7 +227,7 @@ fn database_voter_count_overrides_tags() {
     assert_eq!(
         render_stages(3, three.clone()),
         "c b a",
-        "three of five are a bare quorum"
+        "a bare quorum of three out of five should start in one stage"
     );
     let [a, b, _] = three;
     assert_eq!(
@@ -261,7 +261,7 @@ fn logs_are_ordered_by_term_then_index() {
             .into(),
     );
     let StartOrderResult::Ordered(order) = by_name else {
-        panic!("sound")
+        panic!("expected a start order")
     };
     assert_eq!(order.stages[0], ["a", "b", "c", "d", "e"].map(member));
 }
@@ -299,6 +299,6 @@ fn db_ahead_of_log_needs_peer_with_entries() {
             plan_start_order(1, &member_map([("a", ahead)])),
             StartOrderResult::Inconsistent(_)
         ),
-        "nobody sends them"
+        "a member should be inconsistent if no peer has its missing entries"
     );
 }

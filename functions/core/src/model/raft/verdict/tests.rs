@@ -126,7 +126,7 @@ fn full_volume_is_stored_as_separate_key() {
         !VerdictTag::parse("degraded reason=the disk was full=yes")
             .expect("a verdict")
             .full,
-        "free text"
+        "the reason should not be parsed for fields"
     );
 }
 
@@ -249,7 +249,7 @@ fn unknown_keys_and_invalid_values_are_ignored() {
     assert_eq!(
         (parsed.at, parsed.position),
         (None, None),
-        "a reason is free text"
+        "the reason should not be parsed for fields"
     );
     assert_eq!(
         parsed.reason.as_deref(),

@@ -107,7 +107,7 @@ mod tests {
                 accepts_members,
             };
             let text = description.to_string();
-            assert!(text.len() <= 255, "EC2 takes no more");
+            assert!(text.len() <= 255, "the description should fit EC2's limit");
             let (legacy, rest) = text.split_at(text.find(" etcd-cluster").expect("a digest"));
             let migrated = Tags::from([(tags::MIGRATED.to_owned(), rest.trim().to_owned())]);
             assert_eq!(

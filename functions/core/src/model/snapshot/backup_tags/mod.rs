@@ -141,7 +141,7 @@ mod tests {
     fn parse_error_names_missing_or_invalid_tag() {
         assert_eq!(
             BackupTags::parse(&valid_tags())
-                .expect("marks")
+                .expect("valid backup tags")
                 .member_ref
                 .to_string(),
             "member a of main of k8s.example.com"
@@ -177,6 +177,6 @@ mod tests {
         );
         assert_eq!(digest(&tags), before);
         tags.insert("etcd-backup/tags/2".to_owned(), String::new());
-        assert_ne!(digest(&tags), before, "one was added");
+        assert_ne!(digest(&tags), before, "a new tag should change the digest");
     }
 }

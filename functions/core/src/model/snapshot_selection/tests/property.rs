@@ -270,7 +270,7 @@ proptest! {
         let mut readable: Vec<SimulatedContents> = etcd.contents.values().copied().collect();
         readable.retain(|data| !data.is_damaged);
         let Some(selected) = etcd.read_latest() else {
-            prop_assert!(readable.is_empty(), "nothing is read of {readable:?}");
+            prop_assert!(readable.is_empty(), "one of {readable:?} should be selected");
             return Ok(());
         };
         // A member that missed a restore is detectable only if enough snapshots have completed.

@@ -45,7 +45,7 @@ impl ClusterLifecycle {
 
     fn back_up_manually(&mut self) -> LifecycleResult {
         let keep = Some(self.one_in(3));
-        self.log("a backup by hand");
+        self.log("manual backup");
         self.invoke_backup(&backup::Event {
             keep,
             ..backup::Event::default()

@@ -111,7 +111,7 @@ impl ClusterLifecycle {
             .flat_map(Text::parts)
             .any(|part| matches!(part, Part::Run(_) | Part::Do(_)))
         {
-            return Err("a failed backup has steps of its own".to_owned());
+            return Err("a failed backup must not suggest its own steps".to_owned());
         }
         Ok(())
     }

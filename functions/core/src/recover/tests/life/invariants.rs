@@ -138,7 +138,7 @@ impl ClusterLifecycle {
                     .iter()
                     .any(|id| self.sim.aws.snapshot(id).is_none())
             {
-                return Err("the last point before a loss is pruned".to_owned());
+                return Err("the last point before a loss was pruned".to_owned());
             }
         }
         Ok(())
@@ -190,7 +190,7 @@ impl ClusterLifecycle {
                 return Err("etcd has older data than the last good point".to_owned());
             }
             if data.survivor_write.is_some_and(lacks) && (data.can_rebuild || !self.was_warned) {
-                return Err("the data of a sound member are discarded".to_owned());
+                return Err("an intact member's data was discarded".to_owned());
             }
         }
         self.emptied.clear();
@@ -201,13 +201,13 @@ impl ClusterLifecycle {
     pub(super) fn check_no_alarms(&self) -> LifecycleResult {
         for metrics in self.metrics() {
             if metrics.stalled + metrics.not_working > 0 {
-                return Err(format!("a false alarm: {metrics:?}"));
+                return Err(format!("the metrics raise a false alarm: {metrics:?}"));
             }
         }
         self.check_quorum_alarm()?;
         let need = self.status().etcd_clusters[0].need;
         if need.is_urgent() {
-            return Err(format!("a false alarm of `status`: {need}"));
+            return Err(format!("`status` raises a false alarm: {need}"));
         }
         Ok(())
     }
@@ -237,7 +237,7 @@ impl ClusterLifecycle {
             let is_exempt = health.need == Need::Deleted
                 || (health.need == Need::FinishRestore && !self.has_expired_restore());
             if !health.raises_quorum_alarm && !is_majority(volumes.len()) && !is_exempt {
-                return Err("`quorum-lost` stays quiet".to_owned());
+                return Err("the `quorum-lost` alarm should fire".to_owned());
             }
         }
         Ok(())
@@ -262,7 +262,7 @@ impl ClusterLifecycle {
             members.all(|member| self.member_volume(etcd, member).is_some())
         });
         if !has_all_volumes || self.sim.sizes().contains(&0) {
-            return Err("all is said to be well, and AWS shows that it is not".to_owned());
+            return Err("`status` misses a fault that is visible in AWS".to_owned());
         }
         Ok(())
     }
@@ -276,7 +276,7 @@ impl ClusterLifecycle {
             _ => false,
         };
         if advised.iter().any(is_rollback) {
-            return Err("a healthy etcd is advised to go back in time".to_owned());
+            return Err("a rollback is suggested for a healthy etcd cluster".to_owned());
         }
         Ok(())
     }

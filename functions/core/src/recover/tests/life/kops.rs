@@ -137,7 +137,7 @@ impl ClusterLifecycle {
 
     pub(super) fn start_resize(&mut self, size: usize) {
         let before = self.sim.members.len();
-        self.log(format!("{before} members become {size}"));
+        self.log(format!("resize from {before} to {size} members"));
         // A member that returns needs a blank volume.
         for member in MEMBERS.iter().take(size).skip(before) {
             self.sim

@@ -25,7 +25,7 @@ impl ClusterLifecycle {
     }
 
     pub(super) fn shut_down_overnight(&mut self) -> LifecycleResult {
-        self.log("the groups are at 0 overnight");
+        self.log("the groups are scaled to 0 overnight");
         self.sim.stop_all_nodes();
         self.wait_hours(7)?;
         self.check_quorum_alarm()?;

@@ -135,7 +135,7 @@ impl ClusterLifecycle {
     }
 
     fn random_below(&mut self, limit: usize) -> usize {
-        let rng = self.rng.as_mut().expect("only a seeded life is random");
+        let rng = self.rng.as_mut().expect("random choices require a seed");
         rng.random_range(0..limit)
     }
 
@@ -150,7 +150,7 @@ impl ClusterLifecycle {
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "only the choice of seeds comes from outside"
+    reason = "the environment only selects the seeds"
 )]
 fn env_number(variable: &str) -> Option<u64> {
     Some(std::env::var(variable).ok()?.parse().expect(variable))
@@ -163,7 +163,7 @@ fn simulate_each_seed(simulate: impl Fn(&mut ClusterLifecycle) -> LifecycleResul
     for seed in first..first + seed_count {
         let mut lifecycle = ClusterLifecycle::from_seed(seed);
         let outcome = catch_unwind(AssertUnwindSafe(|| simulate(&mut lifecycle)));
-        if let Err(violation) = outcome.unwrap_or_else(|_| Err("it panics".to_owned())) {
+        if let Err(violation) = outcome.unwrap_or_else(|_| Err("panicked".to_owned())) {
             failures.push(format!(
                 "LIFE_SEED={seed}: {violation}\n{}",
                 lifecycle.event_log.join("\n")

@@ -62,7 +62,7 @@ impl ClusterLifecycle {
         let proposed = match sim.dry_run(&RecoveryRequest::readiness_check(id.name.clone(), true)) {
             ProposalOutcome::Ready(proposal) => Ok(*proposal),
             ProposalOutcome::Refused(refusals) => Err(refusals),
-            other => panic!("a check is never {other:?}"),
+            other => panic!("unexpected check outcome: {other:?}"),
         };
         let proposal = proposal_to_check(id, proposed, &sim.aws, self.period, sim.now)?;
         Ok(check_report(id, proposal, Vec::new()))
@@ -131,7 +131,7 @@ impl ClusterLifecycle {
         // A cluster that has had no volumes for a week counts as deleted, and has no metrics.
         if all_work != (reported == removed) && !metrics.is_empty() {
             return Err(format!(
-                "the metrics are wrong (all work: {all_work}): {metrics:?}"
+                "the metrics are wrong (all members working: {all_work}): {metrics:?}"
             ));
         }
         Ok(())

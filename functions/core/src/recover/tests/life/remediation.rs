@@ -69,7 +69,7 @@ impl ClusterLifecycle {
             self.follow_status()?;
         }
         if !self.is_fully_healthy() {
-            return Err("`status` says that all is well".to_owned());
+            return Err("`status` reports no problem for an unhealthy cluster".to_owned());
         }
         self.check_readiness()?;
         self.check_no_data_lost(&recoverable)
@@ -98,12 +98,12 @@ impl ClusterLifecycle {
                     .parts()
                     .try_for_each(|command| self.follow(command))?;
             } else {
-                self.log("status is content");
+                self.log("status reports nothing to do");
                 return Ok(());
             }
             self.settle();
         }
-        Err("the advice has a circle".to_owned())
+        Err("the suggested steps form a loop".to_owned())
     }
 
     pub(super) fn follow_steps(&mut self, status: &EtcdClusterStatus) -> LifecycleResult {
@@ -174,7 +174,7 @@ impl ClusterLifecycle {
                 Request::Restore(event) => self.restore_manually(event),
                 Request::Export(_) | Request::Objects(_) => Ok(()),
             },
-            _ => Err("she cannot follow that".to_owned()),
+            _ => Err("the simulation does not support this remedy".to_owned()),
         }
     }
 
@@ -207,7 +207,7 @@ impl ClusterLifecycle {
             }
             self.settle();
         }
-        Err("the refusals of `recover` have a circle".to_owned())
+        Err("the refusals of `recover` form a loop".to_owned())
     }
 
     /// Runs `recover --replace-member`. If it refuses or stops, follows its manual steps, and
@@ -311,7 +311,7 @@ impl ClusterLifecycle {
         ));
         // An undo stops before it begins if the old volumes are damaged.
         if response.outcome == Outcome::Stopped && planned.way == recover::Way::Forward {
-            return Err("a confirmed recovery stops".to_owned());
+            return Err("a confirmed recovery must not stop".to_owned());
         }
         Ok(())
     }

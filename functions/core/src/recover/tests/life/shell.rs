@@ -83,7 +83,7 @@ impl ClusterLifecycle {
             }
             // The model has no Terraform state.
             (Tool::Terraform, _) => {}
-            _ => return Err("she cannot run that".to_owned()),
+            _ => return Err("the simulation does not support this command".to_owned()),
         }
         Ok(())
     }
@@ -92,7 +92,7 @@ impl ClusterLifecycle {
     /// always avoid that.
     fn terminate(&mut self, nodes: &[&str]) -> LifecycleResult {
         if self.has_quorum("main") && !self.has_quorum_without("main", nodes) {
-            return Err("a step costs `main` its quorum".to_owned());
+            return Err("a step makes `main` lose quorum".to_owned());
         }
         for node in nodes {
             self.sim.shut_down(&InstanceId::parse(node).unwrap());
@@ -135,7 +135,7 @@ impl ClusterLifecycle {
         if let Some(member) = self.member_to_remove(command) {
             let id = self
                 .old_id(etcd, member)
-                .ok_or("that member has no old id to remove")?;
+                .ok_or("the member has no old ID to remove")?;
             for volume in self.etcds().serving[etcd].clone() {
                 let disk = self.sim.disks.get_mut(&volume).unwrap();
                 disk.voters.as_mut().unwrap().retain(|voter| *voter != id);
@@ -149,7 +149,7 @@ impl ClusterLifecycle {
                 self.settle();
             }
             (_, ["member", "list"]) | (false, ["snapshot", "save", _]) => {}
-            _ => return Err("her etcdctl has no such command".to_owned()),
+            _ => return Err("unsupported etcdctl command".to_owned()),
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ pub(crate) fn policies() -> impl Strategy<Value = RetentionPolicy> {
                 hours,
             },
         })
-        .prop_filter("a policy keeps something", |policy| {
+        .prop_filter("the policy must keep something", |policy| {
             *policy != RetentionPolicy::default()
         })
 }

@@ -20,7 +20,7 @@ struct ResticResults {
 #[test]
 fn retention_decisions_match_restic() {
     let restic: ResticResults =
-        serde_json::from_str(include_str!("restic.json")).expect("restic's answers");
+        serde_json::from_str(include_str!("restic.json")).expect("valid restic results");
     for (n, minutes) in restic.histories.iter().enumerate() {
         let points: Vec<_> = minutes
             .iter()

@@ -70,14 +70,14 @@ impl ClusterLifecycle {
     fn expect_plan(&mut self, request: &RecoveryRequest) -> Response {
         match self.sim.dry_run(request) {
             ProposalOutcome::Ready(proposal) => proposal.response,
-            other => panic!("it is not ready: {other:?}"),
+            other => panic!("expected a ready proposal: {other:?}"),
         }
     }
 
     fn expect_refusal(&mut self, request: &RecoveryRequest) -> RefusalKind {
         match self.sim.propose(request) {
             ProposalOutcome::Refused(refusals) => refusals[0].kind,
-            other => panic!("it is not refused: {other:?}"),
+            other => panic!("expected a refusal: {other:?}"),
         }
     }
 

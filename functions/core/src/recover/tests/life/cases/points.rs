@@ -33,7 +33,7 @@ fn last_good_and_last_verified_points_are_retained() {
         incident(&mut lifecycle);
         lifecycle.wait_days(3).unwrap();
         assert!(lifecycle.has_point("05:00:00") && lifecycle.has_point("07:00:00"));
-        assert!(lifecycle.has_point("08:00:00"), "it shows the incident");
+        assert!(lifecycle.has_point("08:00:00"), "the incident's point should be kept");
         lifecycle.assert_recovers();
     }
 }
@@ -93,7 +93,7 @@ fn suggested_rollback_skips_points_of_blank_volumes() {
     lifecycle.advance_hours(1);
     let ProposalOutcome::Ready(proposal) = lifecycle.sim.dry_run(&RecoveryRequest::default())
     else {
-        panic!("it is refused");
+        panic!("expected a refusal");
     };
     let notice = proposal.unverified.unwrap().notice(&lifecycle.sim.aws);
     let Some(Part::Do(Remedy::Recover(offered))) = notice.parts().last() else {

@@ -65,7 +65,7 @@ fn offered_replacement_repairs_lost_or_damaged_member() {
         let volume = lifecycle.member_volume("main", "b").unwrap();
         assert!(
             volume.as_str().starts_with("vol-empty"),
-            "kops made {volume}"
+            "{volume} should not be a kops volume"
         );
         assert_eq!(lifecycle.most_urgent().need, Need::Nothing);
     }

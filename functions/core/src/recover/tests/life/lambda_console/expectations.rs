@@ -103,7 +103,7 @@ impl Expectations {
             return Ok(());
         };
         if point > self.time_limit() {
-            return Err("the time limit is forgotten".to_owned());
+            return Err("the plan ignores the time limit".to_owned());
         }
         match self.chosen.replace(point) {
             Some(chosen) if point > chosen => {
@@ -118,7 +118,7 @@ impl Expectations {
 
     fn check_options(&self, result: &RestoreResult) -> LifecycleResult {
         if result.apply.as_ref().unwrap().size != self.typed.size {
-            return Err("the options are not the operator's".to_owned());
+            return Err("the plan changes the operator's options".to_owned());
         }
         let names_etcd_cluster = self.typed.etcd_cluster.is_some() || self.typed.snapshot.is_some();
         let mut etcd_clusters = self.start.etcd_clusters.iter();
