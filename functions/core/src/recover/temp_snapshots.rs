@@ -9,7 +9,6 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{AwsCall, CreateSnapshotParams, RecoveryAction, StepStatus, try_calls};
 use super::observed::{ObservedCluster, RecoverySettings};
-use super::survivors::inspection;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::required_tags::compatible_custom_tags;
 use crate::model::ec2::tags::{self, Tags};
@@ -153,19 +152,6 @@ pub(super) fn is_temp_snapshot(snapshot: &Snapshot, description: &str) -> bool {
             .tags
             .keys()
             .any(|key| tags::grants_node_access(key))
-}
-
-/// Returns the temporary snapshots of all the cluster's recoveries and member replacements,
-/// including killed and aborted ones.
-pub(super) fn all(observed: &ObservedCluster) -> Vec<SnapshotId> {
-    let mut temp_snapshots = inspection::all(observed);
-    temp_snapshots.extend(of_replacements(observed).map(|snapshot| snapshot.id.clone()));
-    for record in &observed.records() {
-        for direction in Way::ALL {
-            temp_snapshots.extend(for_recovery(observed, record, *direction));
-        }
-    }
-    temp_snapshots
 }
 
 /// Returns the temporary snapshots of all plans and runs of member replacements.

@@ -10,7 +10,8 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use super::health::{HealthAssessor, HealthReport};
+use super::health::HealthAssessor;
+use super::health_report::HealthReport;
 use super::report::statuses;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};

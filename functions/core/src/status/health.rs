@@ -1,9 +1,8 @@
 //! Diagnoses one etcd cluster and its members, and determines the most urgent action.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::{Remedy, Step, Text};
-use etcd_backup_contract::diagnosis::Diagnosis;
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
@@ -11,10 +10,11 @@ use etcd_backup_contract::warning::dedup_warnings;
 use jiff::{SignedDuration, Timestamp};
 
 use super::alarm::raises_quorum_alarm;
+use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
 use super::next_steps::next_steps;
-use super::restores::{RestoreIndex, UnfinishedRestore};
-use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
+use super::restores::RestoreIndex;
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::ec2::tags::Tags;
@@ -33,125 +33,13 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal;
 use crate::model::point::replaced_data::source_volumes;
 use crate::model::point::symptom::latest_inspected_snapshot;
-use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::finished::{FinishedRecovery, last_finished_recovery};
-use crate::model::recovery::unfinished::{ExecutionState, UnfinishedRecovery};
-use crate::model::restores::finished::FinishedRestore;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 
 /// Time after which a pending recovery point may be stuck.
 const SNAPSHOT_COPY_TIMEOUT: SignedDuration = SignedDuration::from_hours(1);
-
-/// The health of one etcd cluster.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
-pub struct HealthReport {
-    /// The etcd cluster being described.
-    pub etcd_cluster: EtcdClusterId,
-    /// The most urgent required action.
-    pub need: Need,
-    /// The cluster-wide cause of `need`, if no single member explains it.
-    pub finding: Option<FindingKind>,
-    /// The operator's next steps, in order. Every front end shows these.
-    pub steps: Vec<Step>,
-    /// The newest complete and usable recovery point.
-    pub newest: Option<Slot>,
-    /// The newest recovery point that is verified and restorable.
-    pub verified: Option<Slot>,
-    /// Details of the problem. For [`Need::Migrate`], [`Need::Compare`] and [`Need::Recount`], this
-    /// is the warning text with its remedy. For [`Need::Verify`], it holds the findings for the
-    /// newest point, if that was read. For [`Need::Correct`], it holds the latest findings. For
-    /// [`Need::Backup`], it says why the latest points are unusable, if they are.
-    pub(super) explanation: Option<Text>,
-    /// The state of each expected member.
-    pub members: Vec<MemberHealth>,
-    /// The members that have lost their data, with the remedy.
-    pub lost: Option<MemberLoss>,
-    /// The lost members that may have joined on new volumes since the last verified backup.
-    pub(super) may_have_joined: BTreeSet<Member>,
-    /// Problems of members that still have their volumes.
-    pub faults: Vec<HealthFault>,
-    /// The steps to repair the members, if that is the most urgent action.
-    pub(super) repair: Vec<Text>,
-    /// The sort key for lists of etcd clusters.
-    pub(super) urgency: Urgency,
-    /// Instructions to verify a recovery point, if no other step is safe before that.
-    pub(super) verify_first: Option<Text>,
-    /// The newest point, if it is partial and unverified. See [`unread_partial_point`].
-    pub(super) unread_partial: Option<Slot>,
-    /// The command that accepts the deletion as intentional, if all data is gone.
-    pub(super) accept_deletion: Option<Remedy>,
-    /// Whether an operator has accepted the etcd cluster's deletion.
-    pub(super) is_deletion_accepted: bool,
-    /// Whether recent points have members that no tag lists any more.
-    pub(super) has_unlisted_members: bool,
-    /// The unfinished recovery of this etcd cluster, if any.
-    pub recovery: Option<UnfinishedRecovery>,
-    /// Whether the stack's state machine is running the recovery.
-    pub execution: ExecutionState,
-    /// Unfinished manual restores.
-    pub restores: Vec<UnfinishedRestore>,
-    /// The cluster's last recovery, if it has finished and restored this etcd cluster.
-    pub last_recovery: Option<FinishedRecovery>,
-    /// Finished restores that can still be undone manually.
-    pub finished: Vec<FinishedRestore>,
-    /// Whether this etcd cluster triggers the `quorum-lost` alarm.
-    pub raises_quorum_alarm: bool,
-    pub(super) etcdctl: EtcdctlVersion,
-    /// The time of the next scheduled backup.
-    pub(super) next_backup: Timestamp,
-    /// Whether a backup would fail for any member.
-    pub(super) has_member_problem: bool,
-    /// The number of members that count toward the quorum.
-    pub(super) member_count: usize,
-    /// The number of recovery points.
-    pub(super) point_count: usize,
-    /// Whether the newest recovery point is still pending and not overdue.
-    pub(super) is_being_copied: bool,
-    /// Whether `verify` cannot read the newest complete recovery point.
-    pub(super) is_unsupported: bool,
-}
-
-/// A sort key that puts the most urgent etcd cluster first.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Urgency {
-    /// The required action. If this etcd cluster must wait for another etcd cluster's repair, it is
-    /// ranked no more urgent than the other etcd cluster.
-    need: Need,
-    cluster: Cluster,
-    /// Whether another etcd cluster must be repaired first.
-    is_waiting: bool,
-    is_not_main: bool,
-}
-
-impl HealthReport {
-    pub(crate) fn diagnosis(&self) -> Diagnosis {
-        Diagnosis {
-            need: self.need,
-            finding: self.finding,
-        }
-    }
-
-    pub(crate) fn headline(&self) -> String {
-        let EtcdClusterId { cluster, name } = &self.etcd_cluster;
-        self.diagnosis().headline(cluster.as_str(), name.as_str())
-    }
-}
-
-/// A member's current state.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberHealth {
-    /// The member, if its volume's tag names one.
-    pub member: Option<Member>,
-    /// The member's volume.
-    pub volume: Option<VolumeId>,
-    /// The volume's availability zone.
-    pub zone: Option<Zone>,
-    /// A description of the member's problem, if any.
-    pub problem: Option<Text>,
-}
 
 /// Determines the health of the etcd clusters in a listing.
 pub(super) struct HealthAssessor<'a> {

@@ -6,6 +6,7 @@
 // Diagnosis of one etcd cluster.
 mod alarm;
 mod health;
+mod health_report;
 mod need;
 mod restores;
 
@@ -26,7 +27,7 @@ pub use assessment::{
     Assessment, EtcdClusterDetails, PointDetails, UntrustedSnapshotDetails, assess,
 };
 pub use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
-pub use health::{HealthReport, MemberHealth};
+pub use health_report::{HealthReport, MemberHealth};
 pub use report::list_statuses;
 pub use restores::UnfinishedRestore;
 pub use store::{ListedStores, add_store_risks, stores_to_list, unchecked_stores_warning};

@@ -5,7 +5,7 @@ use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::{backup, humanize, links, printable, text};
 
-use super::health::HealthReport;
+use super::health_report::HealthReport;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::members::{confirm_fix_step, unverified_volumes_advice};

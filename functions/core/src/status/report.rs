@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::status::EtcdClusterStatus;
 use jiff::Timestamp;
 
-use super::health::{HealthAssessor, HealthReport, MemberHealth};
+use super::health::HealthAssessor;
+use super::health_report::{HealthReport, MemberHealth};
 
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::scope::Scope;

@@ -11,6 +11,7 @@ use super::health_check::confirm_health;
 use super::job::{PHASE_TIMEOUT, RecoveryJob};
 use super::start_undo::{UndoInitiator, start_undo};
 use super::undo::advance_undo;
+use crate::model::ec2::ids::SnapshotId;
 use crate::model::recovery::consistency::MAX_LISTING_LAG;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
@@ -19,6 +20,7 @@ use crate::recover::action::{
     AwsCall, NextAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
 };
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
+use crate::recover::survivors::inspection;
 use crate::recover::temp_snapshots;
 
 /// Decides the next action of a recovery or undo.
@@ -184,9 +186,22 @@ fn clean_up(run: RecoveryContext<'_>, records: &[RecoveryRecord]) -> StepStatus 
     let is_another_open =
         history::active_record(records).is_some_and(|open| open.id != run.record.id);
     if !is_another_open {
-        temp_snapshots::delete(run.observed, temp_snapshots::all(run.observed))?;
+        temp_snapshots::delete(run.observed, all_temp_snapshots(run.observed))?;
     }
     run.record_milestone(Milestone::Finished)
+}
+
+/// Returns the temporary snapshots of all the cluster's recoveries and member replacements,
+/// including killed and aborted ones.
+fn all_temp_snapshots(observed: &ObservedCluster) -> Vec<SnapshotId> {
+    let mut ids = inspection::all(observed);
+    ids.extend(temp_snapshots::of_replacements(observed).map(|snapshot| snapshot.id.clone()));
+    for record in &observed.records() {
+        for direction in Way::ALL {
+            ids.extend(temp_snapshots::for_recovery(observed, record, *direction));
+        }
+    }
+    ids
 }
 
 /// Stops the run if the volumes contradict its record. All later steps assume that the volumes and
