@@ -65,7 +65,7 @@ async fn assert_snapshots_exist(account: &LocalAccount, managed: &[String]) {
         .map(|snapshot| snapshot.id)
         .collect();
     let gone: Vec<&String> = managed.iter().filter(|id| !existing.contains(id)).collect();
-    assert!(gone.is_empty(), "{gone:?} are gone");
+    assert!(gone.is_empty(), "the backups {gone:?} should still exist");
 }
 
 #[tokio::test]
@@ -76,14 +76,14 @@ async fn attacker_has_only_kops_permissions() {
     let volume = cluster.volume("main", "a");
     assert!(
         attacker.tag(volume, &[("team", "x")]).await,
-        "kops lets masters tag the cluster's volumes"
+        "the kops policy should let control-plane nodes tag the cluster's volumes"
     );
     assert!(
         attacker
             .snapshot(volume, "mine", &[("team", "x")])
             .await
             .is_none(),
-        "only with the cluster's tag"
+        "creating a snapshot should require the cluster tag"
     );
     let created = attacker
         .snapshot(volume, "mine", &[("KubernetesCluster", CLUSTER)])
@@ -91,12 +91,12 @@ async fn attacker_has_only_kops_permissions() {
         .unwrap();
     assert!(
         !attacker.untag(&created, "KubernetesCluster").await,
-        "the tag that betrays a forgery stays"
+        "the attacker should not be able to remove the tag that identifies a forgery"
     );
     for id in &managed {
         assert!(
             !attacker.delete(id).await,
-            "none of ours bears the tag that gives rights"
+            "the attacker should not be able to delete a managed snapshot"
         );
         assert!(!attacker.untag(id, "etcd-backup/recovery-point").await);
         for tag in [

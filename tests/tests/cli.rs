@@ -80,7 +80,7 @@ async fn cli_backs_up_restores_and_undoes() {
         .await;
     assert!(
         again.next_command().ends_with("--save plan.applied-2.json"),
-        "the first file has an undo: {again:?}"
+        "the command should not overwrite the file with the `undo` event: {again:?}"
     );
 }
 
@@ -116,7 +116,7 @@ async fn apply_accepts_utf16_bom_and_crlf_plans() {
         assert_eq!(
             shell.run_json("apply plan.json").await["outcome"],
             "applied",
-            "the second is the same restore"
+            "the same plan should apply in either encoding"
         );
     }
 }
@@ -305,7 +305,7 @@ async fn cli_matches_deployed_functions_and_uses_their_settings() {
     let local_verify = shell.run(&format!("verify {MAIN_FLAGS}")).await;
     assert!(
         local_verify.code == 2 && local_verify.stderr.contains("add --invoke"),
-        "its alarms would not learn of it: {local_verify:?}"
+        "a local verify bypasses the stack's alarms and should be refused: {local_verify:?}"
     );
 
     cluster.seed_hourly_points("main", POINT, 3).await;
@@ -313,7 +313,7 @@ async fn cli_matches_deployed_functions_and_uses_their_settings() {
     assert_eq!(
         pruned(shell.run_json("backup --dry-run --prune").await),
         9,
-        "the stack keeps one point"
+        "the stack's retention policy should keep one recovery point"
     );
     assert_eq!(
         pruned(
@@ -411,7 +411,7 @@ async fn disabled_metadata_service_is_not_queried() {
     let shell = shell.env("AWS_EC2_METADATA_SERVICE_ENDPOINT", &address);
     tokio::select! {
         output = shell.run("list") => assert!(output.code == 1 && output.stderr.contains("No AWS credentials"), "{output:?}"),
-        _ = service.accept() => panic!("it was asked"),
+        _ = service.accept() => panic!("the CLI should not contact the instance metadata service"),
     }
 }
 

@@ -22,7 +22,7 @@ async fn render_with_form(function: &RunningFunction, event: &Value, form: Value
     event["widgetContext"] = json!({"theme": "dark", "forms": {"all": form}, "params": {}});
     let view = function.invoke(event).await.unwrap();
     view.as_str()
-        .unwrap_or_else(|| panic!("no view: {view}"))
+        .unwrap_or_else(|| panic!("the view should be a string: {view}"))
         .to_owned()
 }
 
@@ -30,7 +30,7 @@ async fn render_with_form(function: &RunningFunction, event: &Value, form: Value
 fn button_event(view: &str, label: &str) -> Value {
     let (_, rest) = view
         .split_once(&format!(">{label}</button><cwdb-action "))
-        .unwrap_or_else(|| panic!("no {label}: {view}"));
+        .unwrap_or_else(|| panic!("the view should have a `{label}` button: {view}"));
     let parameters = rest
         .split_once('>')
         .unwrap()
@@ -188,7 +188,7 @@ async fn restore_can_be_undone_without_its_response() {
     let after = account.volumes().await;
     assert!(
         before.iter().all(|old| after.contains(old)),
-        "every tag is as it was"
+        "the original volumes should have their original tags"
     );
 }
 
@@ -239,7 +239,7 @@ async fn interrupted_restore_resumes_from_dashboard() {
 
     assert!(done.contains("Restored: the volumes of main"), "{done}");
     let volumes = account.volumes().await;
-    assert_eq!(volumes.len(), 3, "one a member: {volumes:#?}");
+    assert_eq!(volumes.len(), 3, "each member should have one volume: {volumes:#?}");
 }
 
 #[tokio::test]
@@ -288,7 +288,7 @@ async fn undoing_recovery_requires_typed_cluster_name() {
     .await;
     assert!(
         !view.contains(":function:etcd-volume-backup-restore"),
-        "it offers the undo by hand: {view}"
+        "the view should not offer a manual undo: {view}"
     );
     let plan = render(&recover, &button_event(&view, "Undo the recovery")).await;
     let apply = button_event(&plan, "Start");

@@ -55,7 +55,7 @@ async fn assert_all_functions_time_out(mode: HangMode) {
     assert_eq!(
         tested.collect::<BTreeSet<_>>(),
         TestFunction::names().into_iter().collect(),
-        "each function is tested"
+        "every function should be tested"
     );
     let runs = functions().map(async |(function, event, timeout)| {
         let function = function

@@ -38,7 +38,7 @@ async fn start_plan(account: &LocalAccount) -> RunningFunction {
 fn parse_delete_tags_command(message: &str) -> (&str, Vec<&str>, Vec<&str>) {
     let (_, command) = message
         .split_once("`aws ec2 delete-tags ")
-        .expect("the command");
+        .expect("the message should include a delete-tags command");
     let command = command.split('`').next().unwrap();
     let (ids, keys) = command
         .strip_prefix("--resources ")
@@ -77,13 +77,13 @@ async fn every_function_suggests_fix_for_copied_tags() {
     let (first, last) = error
         .summary()
         .split_once("; main of k8s.example.com has no volumes")
-        .expect("it comes last");
+        .expect("the summary should say that main has no volumes");
     assert!(
         first.contains("member c of main of other.example.com"),
         "{error}"
     );
     let (command, ids, keys) = parse_delete_tags_command(last);
-    assert_eq!(ids.len(), 3, "the newest point: {last}");
+    assert_eq!(ids.len(), 3, "the command should cover one recovery point: {last}");
 
     let plan = start_plan(&account).await;
     let listed = plan.invoke(json!({"mode": "list"})).await.unwrap();

@@ -148,8 +148,7 @@ impl BackupModel<'_> {
                         second.slot == first.slot
                             || is_harmless
                             || !first.creates.iter().any(|call| call.performed),
-                        "promise 1: the same invocation by hand, delivered again, took another \
-                         slot"
+                        "a redelivered manual invocation should use the same slot"
                     );
                 }
             }

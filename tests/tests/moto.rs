@@ -228,7 +228,7 @@ async fn functions_back_up_prune_restore_and_undo() {
                         let error = send(&verify, response["verify"].clone()).await.unwrap_err();
                         error
                             .suggested_event("plan")
-                            .unwrap_or_else(|| panic!("expected a last resort: {error}"))
+                            .unwrap_or_else(|| panic!("expected a `plan` event: {error}"))
                     };
                     event = last_resort.get_or_init(from_error).await.clone();
                 } else if response["apply"].is_object() {

@@ -45,7 +45,7 @@ async fn objects_and_verify_finish_at_2_mbit() {
             .await;
         let calls = account.calls("GetSnapshotBlock").await;
         let blocks: BTreeSet<_> = calls.iter().map(|call| call.param("BlockIndex")).collect();
-        assert_eq!(calls.len(), blocks.len(), "{command} repeats no call");
+        assert_eq!(calls.len(), blocks.len(), "{command} should read each block once");
         response
     };
     let (verified, listed) = tokio::join!(run_throttled("verify"), run_throttled("objects list"));
@@ -254,7 +254,7 @@ async fn only_throttled_invocations_are_retried() {
     let output = shell.run(&format!("list --cluster {CLUSTER}")).await;
     assert!(
         output.stderr.contains("is not one of CLUSTERS"),
-        "the stack's settings apply: {output:?}"
+        "the stack's settings should apply: {output:?}"
     );
     assert_eq!(shell.run_json("list --invoke").await["outcome"], "listed");
     assert_eq!(
@@ -291,7 +291,7 @@ async fn undecryptable_settings_warn_and_still_detect_stack() {
             .await
             .stderr
             .contains("add --invoke"),
-        "the stack is there"
+        "the CLI should detect the stack"
     );
 
     for (command, parameter) in [

@@ -123,7 +123,7 @@ async fn deleted_namespace_is_found_and_retrieved() {
     assert_eq!(
         shell.run_shell(found.next_command()).await.stdout,
         yaml.stdout,
-        "it comes with all that was in it"
+        "the suggested command should return the namespace and all of its objects"
     );
     assert!(account.writes().await.is_empty());
 }
@@ -436,7 +436,7 @@ async fn yaml_output_passes_external_validation() {
     assert_eq!(
         shell.file("all.json").metadata().unwrap().mode() & 0o077,
         0,
-        "it has Secrets"
+        "a file with Secrets should be accessible only to its owner"
     );
     std::fs::write(shell.file("all.yaml"), output.stdout).unwrap();
     assert!(validate_output(&shell).await.lines().count() >= 13);

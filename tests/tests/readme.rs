@@ -83,7 +83,7 @@ pub(crate) fn assert_excerpt_in(excerpt: &str, printed: &str) {
     for part in normalize_output(excerpt).split("... ") {
         (_, rest) = rest
             .split_once(part)
-            .unwrap_or_else(|| panic!("not printed, or not here:\n{part}\n{printed}"));
+            .unwrap_or_else(|| panic!("the output should have this part next:\n{part}\n{printed}"));
     }
 }
 
@@ -157,10 +157,10 @@ async fn reference_pages_have_valid_events_and_all_fields() {
         for field in fields.split(", ") {
             let is_documented =
                 page.contains(&format!("`{field}`")) || page.contains(&format!("\"{field}\""));
-            assert!(is_documented, "{name}: {field} is not on its page");
+            assert!(is_documented, "{name}: {field} should be documented");
         }
     }
-    assert!(sent > 3, "{sent} events found: are these all?");
+    assert!(sent > 3, "the docs should have more than 3 events, found {sent}");
 }
 
 /// Returns the runbook's commands, split into words and without trailing comments.
@@ -242,7 +242,7 @@ async fn runbook_commands_restore_lost_cluster_in_stages() {
     {
         assert!(
             volume.tags.contains_key("k8s.io/etcd/main"),
-            "all are the members' now: {volume:?}"
+            "the volume should have a member tag: {volume:?}"
         );
         if volume.instance.is_some() {
             account.detach(&volume.id).await;

@@ -73,7 +73,7 @@ async fn save_never_overwrites_undo_event() {
     let early = shell.run("apply applied.json --save applied.json").await;
     assert!(
         early.code == 1 && shell.file("applied.json").exists(),
-        "the same command needs it again: {early:?}"
+        "the command should fail and keep its input file for a retry: {early:?}"
     );
     let other = shell.run("apply events.json --save applied.json").await;
     assert!(

@@ -108,7 +108,7 @@ impl SequenceTest {
         let tried = schedule.next.load(Ordering::Relaxed) - usize::try_from(THREADS).unwrap();
         let failures = schedule.failures.into_inner().unwrap();
         print_message(&format!(
-            "{tally:#?}\n{}: {tried} schedules tried from seed {}, promises lost in {}",
+            "{tally:#?}\n{}: {tried} schedules tried from seed {}, invariants violated in {}",
             self.name,
             schedule.first_seed,
             failures.len()
@@ -118,7 +118,7 @@ impl SequenceTest {
         for label in self.required_coverage.iter().filter(|_| is_default) {
             assert!(
                 tally.get(*label).is_some_and(|times| *times > 0),
-                "no case had this: {label}"
+                "at least one case should cover `{label}`"
             );
         }
     }
@@ -197,7 +197,7 @@ pub(crate) fn trace_invocation(heading: &str, calls: &[RecordedCall], response: 
         };
         let _ = writeln!(
             text,
-            "  {action}, {done}, made {created_volume:?}, error {error:?}: {}",
+            "  {action}, {done}, created {created_volume:?}, error {error:?}: {}",
             json!(params)
         );
     }
@@ -275,7 +275,7 @@ fn format_case(setup: &impl Debug, operations: &[impl Debug]) -> String {
 }
 
 /// Prints a message, which is visible with `--nocapture` or if the test fails.
-#[expect(clippy::print_stdout, reason = "what happened how often is for people")]
+#[expect(clippy::print_stdout, reason = "developers read the model's report")]
 fn print_message(message: &str) {
     println!("{message}");
 }

@@ -12,7 +12,7 @@ use crate::etcds::CLUSTER;
 async fn assert_clock_is_paused(work: impl Future) {
     tokio::select! {
         biased;
-        () = clock::sleep(Duration::from_millis(1)) => panic!("the clock has moved"),
+        () = clock::sleep(Duration::from_millis(1)) => panic!("the clock should stay paused"),
         _ = work => {}
     }
 }

@@ -276,7 +276,7 @@ async fn stack_trial_covers_notifications_export_and_email() {
     assert_eq!(
         last_steps(&output),
         ["backup failed", "clean-up ok"],
-        "no second backup fails"
+        "the trial should go straight to cleanup after the failed backup"
     );
     assert_untouched(&account, &before).await;
 }
@@ -409,7 +409,7 @@ async fn automatic_export_skips_trial_points() {
     assert_eq!(
         export.invoke(scheduled(point)).await.unwrap()["stores"],
         json!([]),
-        "no alarm about its store"
+        "the store check should skip the trial cluster"
     );
     assert_eq!(bucket.keys().await, [""; 0]);
 }

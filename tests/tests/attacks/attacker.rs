@@ -32,7 +32,7 @@ impl<'a> Attacker<'a> {
             Some(snapshot) => (SNAPSHOT_ARN, snapshot.tags),
             None => (
                 VOLUME_ARN,
-                self.account.volume(id).await.expect("the volume").tags,
+                self.account.volume(id).await.expect("the volume should exist").tags,
             ),
         };
         self.is_allowed(&[iam_request(resource, action, &tags, request_tags)])
@@ -71,7 +71,7 @@ impl<'a> Attacker<'a> {
                 .snapshot_id(snapshot)
                 .send()
                 .await
-                .expect("IAM allows it");
+                .expect("a call that IAM allows should succeed");
         }
         allowed
     }
@@ -84,7 +84,7 @@ impl<'a> Attacker<'a> {
         request_tags: &[(&str, &str)],
     ) -> Option<String> {
         let request_tags = tags::from_pairs(request_tags.iter().copied());
-        let volume_tags = self.account.volume(volume).await.expect("the volume").tags;
+        let volume_tags = self.account.volume(volume).await.expect("the volume should exist").tags;
         let requests = [
             iam_request(
                 VOLUME_ARN,
@@ -130,7 +130,7 @@ impl<'a> Attacker<'a> {
             .tag_specifications(tagged)
             .send()
             .await
-            .expect("IAM allows it");
+            .expect("a call that IAM allows should succeed");
         created.snapshot_id
     }
 }

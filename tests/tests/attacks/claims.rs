@@ -39,7 +39,7 @@ async fn untagged_members_fail_backup_without_pruning() {
     assert_eq!(
         latest_point(&account).await,
         hours_ago(2),
-        "no point of one member"
+        "a single member's snapshot should not count as a recovery point"
     );
     assert_eq!(backup.metric("MembersMissing", &[]), [2.0, 2.0]);
 

@@ -32,7 +32,7 @@ async fn forge(
     attacker
         .snapshot(volume, &description, &forged_tags)
         .await
-        .expect("kops lets masters take snapshots")
+        .expect("the kops policy should let control-plane nodes create snapshots")
 }
 
 /// A forgery for the upcoming slot does not replace the genuine snapshot, and a future-dated one is
@@ -71,12 +71,12 @@ async fn forged_snapshot_is_ignored_and_paused_pruning_reported() {
         assert_eq!(
             latest_point(&account).await,
             hours_ago(2),
-            "the newest that `verify` has read"
+            "`latest` should be the newest verified recovery point"
         );
         assert_eq!(backup.metric("SnapshotsDoubtful", &[]), [1.0, 1.0]);
         assert!(
             backup.metric("PruneBacklog", &[])[1] > 0.0,
-            "its alarm fires"
+            "PruneBacklog should be positive, so that its alarm fires"
         );
     }
 }

@@ -67,7 +67,7 @@ async fn invalid_event_is_rejected_without_calls() {
             .logs()
             .iter()
             .any(|line| line.contains("unknown field `clusters`")),
-        "a refusal is logged"
+        "the refusal should be logged"
     );
 }
 
@@ -115,7 +115,7 @@ async fn invalid_configuration_fails_every_invocation_without_calls() {
         }
         assert!(
             backup.logs().iter().any(|line| line.contains(expected)),
-            "it is logged at the start"
+            "the configuration error should be logged at startup"
         );
     }
     assert!(account.all_calls().await.is_empty());

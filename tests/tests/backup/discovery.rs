@@ -146,6 +146,6 @@ async fn unrelated_resources_with_etcd_in_a_tag_key_change_nothing() {
     assert_eq!(
         account.all_calls().await.len(),
         4,
-        "volumes, locks, and snapshots by tag and by description"
+        "discovery should list only volumes, locks, and snapshots by tag and by description"
     );
 }

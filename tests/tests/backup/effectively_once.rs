@@ -160,18 +160,18 @@ async fn back_up_fleet(
 #[tokio::test]
 async fn pending_snapshot_limit_does_not_reduce_rate() {
     let calls = back_up_fleet(4, (12, 1), "100/1").await;
-    assert!(calls.len() > 24, "the limit was met");
+    assert!(calls.len() > 24, "the backup should hit the limit");
     let elapsed = calls[calls.len() - 1].received_at - calls[0].received_at;
     assert!(
         elapsed < Duration::from_secs(8),
-        "{elapsed:?}: at the slowed pace the others would take a second each"
+        "the pending snapshot limit should not reduce the rate, but the calls took {elapsed:?}"
     );
 }
 
 #[tokio::test]
 async fn etcd_cluster_waits_until_all_snapshots_fit() {
     let calls = back_up_fleet(20, (100, 5), "100/5").await;
-    assert_eq!(calls.len(), 120, "EC2 refused none");
+    assert_eq!(calls.len(), 120, "EC2 should reject no calls");
 }
 
 #[tokio::test]
@@ -181,12 +181,12 @@ async fn waiting_etcd_cluster_blocks_later_clusters() {
         .into_iter()
         .filter_map(|call| call.etcd_cluster)
         .collect();
-    assert!(order.len() > 12, "the limit was met: {order:?}");
+    assert!(order.len() > 12, "the backup should hit the limit: {order:?}");
     order.dedup();
     assert_eq!(
         order.len(),
         4,
-        "one etcd cluster after the other: {order:?}"
+        "the etcd clusters should be backed up one at a time: {order:?}"
     );
 }
 
@@ -216,7 +216,7 @@ async fn throttling_delays_next_etcd_cluster() {
     assert_eq!(
         retry_index,
         Some(3),
-        "before any member of main, so that its members' snapshots stay close together"
+        "the retry should precede main, to keep each etcd cluster's snapshots close in time"
     );
 }
 
@@ -246,7 +246,7 @@ async fn throttled_run_finishes_with_concurrency_of_one() {
     for pair in calls.windows(2) {
         assert!(
             pair[0].ended.unwrap() <= pair[1].started,
-            "two calls were in flight: {pair:?}"
+            "the calls should not overlap: {pair:?}"
         );
     }
 }

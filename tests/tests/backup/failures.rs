@@ -156,7 +156,7 @@ async fn near_deadline_remaining_work_is_skipped_and_reported() {
 
     assert!(
         error.summary().contains("3 of 6 members"),
-        "one etcd cluster has its snapshots: {error}"
+        "only one etcd cluster should lack snapshots: {error}"
     );
     assert!(
         error
@@ -232,7 +232,7 @@ async fn persistent_volume_limit_fails_well_before_deadline() {
     );
     assert!(
         account.calls("CreateSnapshot").await.len() > 4,
-        "it tried again"
+        "the backup should retry CreateSnapshot"
     );
     assert!(
         backup.run_time() < Duration::from_secs(10),

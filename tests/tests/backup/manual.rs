@@ -25,7 +25,7 @@ async fn manual_backup_uses_current_time_and_can_pin() {
     let slot: jiff::Timestamp = result["slot"].as_str().unwrap().parse().unwrap();
     assert!(
         slot.duration_since(before).as_secs().abs() <= 2,
-        "{slot} is not the moment of invocation"
+        "the slot {slot} should be the invocation time"
     );
     assert_eq!(member_fields(&result, "main", "action"), ["created"; 3]);
     for snapshot in account.snapshots().await {
@@ -161,7 +161,7 @@ async fn only_prune_frees_snapshot_quota() {
     assert_eq!(
         account.snapshots().await.len(),
         5,
-        "where a backup failed nothing is pruned"
+        "an etcd cluster whose backup failed should not be pruned"
     );
     account.clear_calls().await;
 
@@ -205,7 +205,7 @@ async fn only_prune_skips_unhealthy_etcd_cluster() {
         assert_eq!(
             account.snapshots().await.len(),
             5,
-            "none is deleted, and none is taken"
+            "no snapshot should be deleted or created"
         );
     };
     assert_not_pruned("all have this member's tag").await;

@@ -48,7 +48,7 @@ async fn only_unhealthy_etcd_clusters_get_own_metrics() {
         );
         assert!(
             backup.metric(name, &MAIN).is_empty(),
-            "{name}: main is well"
+            "{name} should not be emitted for main, which is healthy"
         );
     }
     assert!(is_about_hours(&backup.metric("RecoveryPointAge", &[]), 5));
@@ -142,7 +142,7 @@ async fn json_log_has_one_summary_and_timestamped_errors() {
         summary
             .to_string()
             .contains("aaaaaaaa-0000-4000-8000-000000000001"),
-        "with its request id: {summary}"
+        "the summary should include the request ID: {summary}"
     );
     // The error line needs a valid `timestamp`, or Lambda would treat it as INFO ("Log-level
     // filtering" in its developer guide).

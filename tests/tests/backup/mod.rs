@@ -50,7 +50,7 @@ fn find_point<'a>(result: &'a Value, etcd_cluster: &str) -> &'a Value {
     let mut points = result["recovery_points"].as_array().unwrap().iter();
     points
         .find(|point| point["etcd_cluster"] == etcd_cluster)
-        .unwrap_or_else(|| panic!("no {etcd_cluster}: {result}"))
+        .unwrap_or_else(|| panic!("{etcd_cluster} should have a recovery point: {result}"))
 }
 
 /// Returns `field` for each member of an etcd cluster in a backup result, in member order.

@@ -109,7 +109,7 @@ async fn rejected_tags_are_omitted_for_later_clusters() {
     let elapsed = calls[8].started - calls[0].started;
     assert!(
         elapsed > 0.9,
-        "EC2 accepts four calls at once, and five a second; these nine took {elapsed} s"
+        "nine calls should be limited to a burst of four, then five a second, but took {elapsed} s"
     );
     for cluster in ["one.example.com", "two.example.com"] {
         assert!(
@@ -163,19 +163,19 @@ async fn snapshot_tags_setting_satisfies_required_tag_policy() {
         );
         assert!(
             !snapshot.tags.contains_key("stage"),
-            "no label is copied: {:?}",
+            "custom tags should not be copied to the snapshot: {:?}",
             snapshot.tags
         );
         let encoded = &snapshot.tags["etcd-backup/tags/1"];
         assert!(
             encoded.contains("team=etcd") && encoded.contains("stage=live"),
-            "a restore gives them back: {encoded}"
+            "the custom tags should be encoded for a later restore: {encoded}"
         );
     }
     let again = backup.invoke(scheduled_event(1)).await.unwrap();
     assert_eq!(
         member_fields(&again, "main", "action"),
         ["existing"; 3],
-        "it counts without its labels"
+        "snapshots without custom tags should count as existing"
     );
 }

@@ -48,7 +48,7 @@ async fn similar_foreign_snapshots_are_not_pruned() {
         pruned_fields(&result, "recovery_point"),
         [hours_ago(3), hours_ago(3), hours_ago(3)]
     );
-    assert_eq!(result["kept"], json!(2), "the copies are not counted");
+    assert_eq!(result["kept"], json!(2), "copies should not be counted");
     for id in foreign {
         assert!(account.snapshot(&id).await.is_some(), "{id}");
     }
@@ -97,7 +97,7 @@ async fn locked_or_possibly_locked_snapshots_are_kept() {
     assert_eq!(
         backup.metric("PruneBacklog", &[]),
         [6.0, 3.0],
-        "what may be locked is backlog"
+        "snapshots that may be locked should count toward PruneBacklog"
     );
 }
 
@@ -186,7 +186,7 @@ async fn snapshot_retry_does_not_queue_behind_deletions() {
         .iter()
         .filter(|call| call.action == "DeleteSnapshot")
         .count();
-    assert!(before <= 20, "{before} of 40 deletions came first");
+    assert!(before <= 20, "at most 20 of 40 deletions should come first, got {before}");
 }
 
 /// Failed snapshots count toward `ConcurrentSnapshotLimitExceeded`.

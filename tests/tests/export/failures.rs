@@ -97,7 +97,7 @@ async fn crash_at_any_call_is_safe_to_retry() {
                 || !remaining
                     .iter()
                     .any(|key| key.ends_with("_etcd_backup.meta")),
-            "{action}: it comes last"
+            "{action}: the meta file should be written last"
         );
 
         match start_export(&account)
@@ -292,7 +292,7 @@ async fn incomplete_backup_is_exported_again() {
         assert_eq!(
             bucket.get(&data).await,
             original,
-            "the same db, the same bytes"
+            "exporting the same database should produce the same bytes"
         );
         assert!(has_backup(&bucket).await);
     }

@@ -58,7 +58,7 @@ async fn best_member_is_exported_once_in_etcd_manager_format() {
     assert_eq!(
         truth["export"]["sha256"],
         json!(hash.concat()),
-        "the file that etcdutl has taken"
+        "the export should match the file that etcdutl accepted"
     );
     assert_eq!(
         (&response["bytes"], &response["db_bytes"]),
@@ -67,7 +67,7 @@ async fn best_member_is_exported_once_in_etcd_manager_format() {
     let meta: Value = serde_json::from_slice(&bucket.get(&meta).await.unwrap()).unwrap();
     assert_eq!(
         meta["etcdVersion"], "3.5.16",
-        "the patch level is the spec's"
+        "the patch version should come from the cluster spec"
     );
     assert_eq!(
         meta["clusterSpec"],

@@ -123,7 +123,7 @@ async fn apply_writes_planned_etcd_manager_ctl_command() {
         ),
         "{plan:#}"
     );
-    assert!(account.writes().await.is_empty(), "a plan writes nothing");
+    assert!(account.writes().await.is_empty(), "a plan should write nothing");
 
     let response = export.invoke(plan["apply"].clone()).await.unwrap();
 
@@ -177,7 +177,7 @@ async fn repeated_apply_writes_no_second_command() {
     assert_eq!(
         account.calls("PutObject").await.len(),
         2,
-        "the mark and the command, which the SDK does not repeat"
+        "the marker and the command should each be written once, without SDK retries"
     );
     bucket.delete(&key).await;
     let again = export.invoke(planned["apply"].clone()).await.unwrap_err();

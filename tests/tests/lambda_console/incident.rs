@@ -157,7 +157,7 @@ impl<'a> Incident<'a> {
             let restored = live.filter(|volume| volume.snapshot.is_some()).count();
             assert!(
                 restored >= self.case.quorum() || !self.case.restores(etcd),
-                "the nodes start before the first stage of {etcd}"
+                "the nodes should not start before the first stage of {etcd}"
             );
         }
     }
@@ -175,7 +175,7 @@ impl<'a> Incident<'a> {
             if !self.case.restores(etcd) {
                 let [before, after] = [member.live_volume(&self.initial_volumes), live]
                     .map(|volume| volume.map(|volume| (&volume.id, &volume.tags)));
-                assert_eq!(before, after, "{name} has changed");
+                assert_eq!(before, after, "{name} should be unchanged");
                 continue;
             }
             let omits_corrupt = self.case.omits_corrupt_member(etcd);
@@ -183,7 +183,7 @@ impl<'a> Incident<'a> {
                 assert_eq!(live, None, "{name} should rejoin empty");
                 continue;
             }
-            let live = live.unwrap_or_else(|| panic!("{name} has no volume"));
+            let live = live.unwrap_or_else(|| panic!("{name} should have a volume"));
             let expected = if self.case.is_corrupt(etcd) && !omits_corrupt {
                 &member.older_snapshot
             } else {
@@ -192,18 +192,18 @@ impl<'a> Incident<'a> {
             assert_eq!(
                 live.snapshot.as_ref(),
                 Some(expected),
-                "the source of {name}"
+                "{name} should be restored from the expected snapshot"
             );
-            assert_eq!(live.zone, *zone, "the zone of {name}");
+            assert_eq!(live.zone, *zone, "{name} should keep its zone");
             for (key, value) in tags {
-                assert_eq!(live.tags.get(key), Some(value), "the {key} tag of {name}");
+                assert_eq!(live.tags.get(key), Some(value), "{name} should keep its {key} tag");
             }
             restored += 1;
         }
         let created = volumes.iter().filter(|volume| {
             volume.snapshot.is_some() && volume.tags.contains_key("KubernetesCluster")
         });
-        assert_eq!(created.count(), restored, "some new volumes are unused");
+        assert_eq!(created.count(), restored, "every new volume should be used");
     }
 }
 
@@ -215,7 +215,7 @@ impl BackedUpMember {
             .iter()
             .filter(|volume| claims(&volume.tags, CLUSTER, etcd, member));
         let first = live.next();
-        assert_eq!(live.next(), None, "{member} of {etcd} has two volumes");
+        assert_eq!(live.next(), None, "{member} of {etcd} should have at most one volume");
         first
     }
 }

@@ -88,7 +88,7 @@ fn default_disk(member: &str) -> DiskFixture {
 async fn follow_suggestions(console: &LambdaConsole, mut response: Value) -> Value {
     for _ in 0..8 {
         let next = Invocation::named_in(&response)
-            .unwrap_or_else(|| panic!("no event is named: {}", summary(&response)));
+            .unwrap_or_else(|| panic!("the summary should name an event: {}", summary(&response)));
         let function = match next.function.as_str() {
             "plan" => &console.plan,
             "verify" => &console.verify,
@@ -96,7 +96,7 @@ async fn follow_suggestions(console: &LambdaConsole, mut response: Value) -> Val
         };
         response = function.invoke(next.event).await.unwrap();
     }
-    panic!("the summaries lead in a circle: {response}")
+    panic!("the suggested events should not form a loop: {response}")
 }
 
 #[tokio::test]

@@ -39,8 +39,8 @@ impl Invocation {
             .captures_iter(summary(response))
             .filter(|phrase| &phrase[2] != "recover");
         let (_, [key, function]) = phrases.next()?.extract();
-        assert!(phrases.next().is_none(), "the summary names two events");
-        assert!(response[key].is_object(), "there is no event under `{key}`");
+        assert!(phrases.next().is_none(), "the summary should name only one event");
+        assert!(response[key].is_object(), "`{key}` should contain an event");
         Some(Self {
             function: function.to_owned(),
             event: response[key].clone(),
@@ -85,11 +85,11 @@ impl<'a, 'b> Operator<'a, 'b> {
             let for_lost_cluster = advice.rsplit("If the cluster is down").next().unwrap();
             assert!(
                 !for_lost_cluster.contains("{\""),
-                "the summary quotes a second event"
+                "the summary should not quote a second event"
             );
             self.assert_overrides_explained(&next.event, &advice);
             self.operate_nodes(&advice).await;
-            response = self.send(&next).await.expect("a named event is valid");
+            response = self.send(&next).await.expect("the suggested event should succeed");
             if response["stage"] == 1 {
                 let etcd = response["etcd_cluster"].as_str().unwrap();
                 self.assert_loss_announced(etcd, &advice).await;
@@ -99,7 +99,7 @@ impl<'a, 'b> Operator<'a, 'b> {
                 }
             }
         }
-        panic!("the summaries do not end")
+        panic!("the chain of suggested events should end")
     }
 
     /// Sends the typed event. An error has no summary, so the operator then starts over with `{}`.
@@ -107,12 +107,12 @@ impl<'a, 'b> Operator<'a, 'b> {
         let typed = Invocation::plan(self.incident.first_event());
         let result = self.send(&typed).await;
         if !self.incident.case.is_start_rejected() {
-            return result.expect("the typed event is accepted");
+            return result.expect("the operator's first event should be accepted");
         }
         let error = result.err().map(|error| error.error_type);
         assert!(
             matches!(error.as_deref(), Some("NoSuchRecoveryPoint" | "NotOurs")),
-            "the typed event gave {error:?}"
+            "the first event should fail with NoSuchRecoveryPoint or NotOurs, got {error:?}"
         );
         self.send(&Invocation::plan(json!({}))).await.unwrap()
     }
@@ -120,7 +120,7 @@ impl<'a, 'b> Operator<'a, 'b> {
     async fn send(&mut self, invocation: &Invocation) -> Result<Value, InvocationError> {
         let Invocation { function, event } = invocation;
         self.transcript.push(format!("{function} {event}"));
-        assert!(!self.sent.contains(invocation), "the summaries form a loop");
+        assert!(!self.sent.contains(invocation), "the suggested events should not form a loop");
         if function != "plan" {
             self.forget_plans();
         }

@@ -43,7 +43,7 @@ async fn interrupt_while_reading(
     let elapsed = clock::instant() - started_at;
     assert!(
         elapsed < Duration::from_secs(1),
-        "it waited for the snapshot"
+        "the command should not wait for the snapshot"
     );
     assert_eq!(temporary.read_dir().unwrap().count(), 0);
     output

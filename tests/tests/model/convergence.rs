@@ -36,7 +36,7 @@ impl BackupModel<'_> {
             deliveries += 1;
             prop_assert!(
                 deliveries < MAX_DELIVERIES,
-                "promise 5: the pruning comes to no end"
+                "pruning should finish within the delivery limit"
             );
         }
 
@@ -50,7 +50,7 @@ impl BackupModel<'_> {
             prop_assert_eq!(
                 remaining,
                 expected,
-                "{:?} is not what promises 1, 4 and 5 make of it (right)",
+                "the snapshots of {:?} should converge to the expected set (right)",
                 etcd_cluster
             );
         }
@@ -73,7 +73,7 @@ impl BackupModel<'_> {
         self.check(&run)?;
         prop_assert!(
             run.creates.is_empty(),
-            "promise 1: a redelivery took a snapshot"
+            "a redelivery should not create a snapshot"
         );
         Ok(!run.deletes.is_empty())
     }
@@ -92,9 +92,9 @@ impl BackupModel<'_> {
                 && after.contains_key(&slot)
                 && may_be_kept_for_corruption(after, slot);
             let decision = if is_spared && points[&slot].is_defective() {
-                ExpectedRetention::Keep("it shows where damage began")
+                ExpectedRetention::Keep("its point shows where the corruption began")
             } else if is_spared {
-                ExpectedRetention::Deduplicate("it may be the last good point")
+                ExpectedRetention::Deduplicate("its point may be the last good one")
             } else {
                 decision
             };

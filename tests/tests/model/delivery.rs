@@ -214,7 +214,7 @@ impl BackupModel<'_> {
                 .error
                 .as_ref()
                 .map_or_else(|| response.result.to_string(), ToString::to_string);
-            trace_invocation(&format!("{event} under {:?}", run.faults), &calls, &summary);
+            trace_invocation(&format!("{event} with faults {:?}", run.faults), &calls, &summary);
         }
         self.account.clear_faults().await;
         self.account.stop_injecting_faults().await;
@@ -224,7 +224,7 @@ impl BackupModel<'_> {
         let slot = response_slot(&responses)?;
         prop_assert!(
             run.is_manual || slot == run.slot,
-            "the slot is {}, not {}",
+            "the response has slot {}, expected {}",
             slot_name(slot),
             slot_name(run.slot)
         );
@@ -412,5 +412,5 @@ fn response_slot(responses: &[BackupInvocation]) -> Result<i64, TestCaseError> {
         .and_then(|slot| slot.parse::<Timestamp>().ok());
     let error = responses[0].error.as_ref();
     slot.map(Timestamp::as_second)
-        .ok_or_else(|| TestCaseError::fail(format!("an answer without a slot: {error:?}")))
+        .ok_or_else(|| TestCaseError::fail(format!("the response should have a slot: {error:?}")))
 }

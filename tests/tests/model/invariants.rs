@@ -51,7 +51,8 @@ impl BackupModel<'_> {
                 let slot = slot_name(*slot);
                 prop_assert!(
                     count <= limit,
-                    "promise 1: {count} good snapshots of {source:?} for {slot}, not {limit}"
+                    "{source:?} should have at most {limit} usable snapshots for {slot}, got \
+                     {count}"
                 );
             }
         }
@@ -70,7 +71,7 @@ impl BackupModel<'_> {
                     .is_none_or(|only| only == entry.etcd_cluster.0)
             }) else {
                 return Err(TestCaseError::fail(format!(
-                    "a snapshot of {volume} was asked for: it is out of scope"
+                    "no snapshot should be requested for {volume}, which is out of scope"
                 )));
             };
             let point = run
@@ -84,7 +85,7 @@ impl BackupModel<'_> {
             });
             prop_assert!(
                 !has_snapshot,
-                "promise 1: member {} had its snapshot, another was asked for",
+                "no snapshot should be requested for member {}, which already has one",
                 entry.member
             );
         }
@@ -100,21 +101,21 @@ impl BackupModel<'_> {
             prop_assert_eq!(
                 now,
                 Some(foreign),
-                "promise 2: a snapshot that is not ours is not as it was"
+                "a foreign snapshot should be unchanged"
             );
         }
         let in_scope: BTreeSet<&str> = ids(run.before.values()).collect();
         for id in &run.deletes {
             prop_assert!(
                 in_scope.contains(id.as_str()),
-                "promise 2: {id} was to be deleted, and is not ours, or new"
+                "{id} is foreign or new, so it should not be deleted"
             );
         }
         let remaining: BTreeSet<&str> = ids(run.after.values()).collect();
         for id in in_scope {
             prop_assert!(
                 remaining.contains(id) || run.deletes.contains(id),
-                "{id} is gone and nobody deleted it"
+                "{id} should still exist, because the run did not delete it"
             );
         }
         Ok(())
@@ -124,7 +125,7 @@ impl BackupModel<'_> {
         if !run.prunes {
             prop_assert!(
                 run.deletes.is_empty(),
-                "by hand nothing is pruned unless it is asked for: {:?}",
+                "a manual backup should prune only on request: {:?}",
                 run.deletes
             );
         }
@@ -155,7 +156,7 @@ impl BackupModel<'_> {
                 .find(is_wrong);
             prop_assert!(
                 wrong.is_none(),
-                "promise 3: a member of {etcd_cluster:?} failed, and {wrong:?} was deleted"
+                "{wrong:?} should not be deleted after a member of {etcd_cluster:?} failed"
             );
         }
         Ok(())
@@ -191,7 +192,7 @@ impl BackupModel<'_> {
             let limit = self.setup.max_prune * run.run_count();
             prop_assert!(
                 deleted <= limit,
-                "MAX_PRUNE: {deleted} snapshots of {cluster}/{etcd} were deleted, not {limit}"
+                "MAX_PRUNE should limit {cluster}/{etcd} to {limit} deletions, got {deleted}"
             );
             let mut both = points.clone();
             if run.run_count() > 1
@@ -263,14 +264,15 @@ impl BackupModel<'_> {
                 None => {
                     prop_assert!(
                         missing.is_empty(),
-                        "the answer is success, but these have no snapshot: {missing:?}"
+                        "the backup should fail, because these members have no snapshot: \
+                         {missing:?}"
                     );
                 }
                 Some(error) => {
                     prop_assert_eq!(&error.error_type, "BackupIncomplete", "{}", error);
                     prop_assert!(
                         may_err || !missing.is_empty(),
-                        "every member has its snapshot, but: {error}"
+                        "the backup should succeed, because every member has a snapshot: {error}"
                     );
                 }
             }
@@ -310,8 +312,8 @@ fn check_no_unsafe_retries(run: &DeliveryRecord) -> ModelCheckResult {
         );
         prop_assert!(
             open != Some(true),
-            "promise 1: {etcd_cluster:?} was asked for again, after an answer that was lost or \
-             final"
+            "a snapshot request for {etcd_cluster:?} should not be retried after a lost or final \
+             response"
         );
     }
     Ok(())
@@ -363,7 +365,7 @@ fn check_reported_snapshots(response: &BackupInvocation, run: &DeliveryRecord) -
             let found = actual.and_then(|point| point.0.iter().find(is_reported));
             prop_assert!(
                 found.is_some_and(BackupModelSnapshot::is_usable),
-                "the answer names {member}: {found:?}"
+                "the reported snapshot {member} should be usable: {found:?}"
             );
         }
     }
@@ -371,7 +373,7 @@ fn check_reported_snapshots(response: &BackupInvocation, run: &DeliveryRecord) -
         let is_left = ids(run.after.values()).any(|id| pruned["snapshot"] == *id);
         prop_assert!(
             !is_left,
-            "the answer says pruned, but it is there: {pruned}"
+            "a snapshot reported as pruned should not exist: {pruned}"
         );
     }
     Ok(())
@@ -407,12 +409,12 @@ fn check_deletions(
                 (_, ExpectedRetention::Keep(reason)) => reason,
                 (_, ExpectedRetention::Deduplicate(reason)) if !rest.is_complete() => reason,
                 (_, ExpectedRetention::Deduplicate(_)) if rest.skew() != point.skew() => {
-                    "the closest set is no more"
+                    "that changed its point's skew"
                 }
                 (_, ExpectedRetention::Deduplicate(_))
                     if point.count(&snapshot.member, &["pending"]) > 0 =>
                 {
-                    "its twin is pending"
+                    "its duplicate is pending"
                 }
                 (_, ExpectedRetention::Deduplicate(_)) => continue,
             };

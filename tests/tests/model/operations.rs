@@ -185,7 +185,7 @@ fn arb_setup() -> impl Strategy<Value = BackupModelSetup> {
                 within,
             },
         )
-        .prop_filter("all zero is refused", |rules| {
+        .prop_filter("at least one rule must be above 0", |rules| {
             *rules != ModelRetentionRules::default()
         });
     let past = prop_oneof![

@@ -83,7 +83,7 @@ pub(super) enum ExpectedRetention {
 }
 
 /// The reason given for a point that is kept only because it is the latest verified one.
-pub(super) const LATEST_VERIFIED: &str = "it is the newest verified one";
+pub(super) const LATEST_VERIFIED: &str = "its point is the latest verified one";
 
 /// Returns the slot of the latest complete recovery point that has no defect.
 pub(super) fn newest_complete(points: &PointsBySlot) -> Option<i64> {
@@ -127,7 +127,7 @@ pub(super) fn retention_decisions(
     for (slot, point) in complete() {
         if rules.hourly > 0 && point.is_manual() && newest.is_none_or(|newest| newest - slot < DAY)
         {
-            kept.insert(slot, "it was taken by hand");
+            kept.insert(slot, "its point is a manual backup");
         }
     }
     let decide = |slot: i64, point: &BackupModelPoint| match ignoring_verdicts
@@ -135,16 +135,16 @@ pub(super) fn retention_decisions(
         .or_else(|| kept.get(&slot))
     {
         _ if point.is_pinned() => ExpectedRetention::Keep("it is pinned"),
-        _ if slot == current_slot => ExpectedRetention::Keep("it is the run's own"),
+        _ if slot == current_slot => ExpectedRetention::Keep("it is in the current slot"),
         // Keep all of the point's snapshots, because a member's duplicate may be intact.
         Some(_) if point.is_defective() => {
-            ExpectedRetention::Keep("it would stay had nobody noticed its flaw")
+            ExpectedRetention::Keep("its point would be kept if it had no known defect")
         }
         Some(reason) => ExpectedRetention::Deduplicate(reason),
         None if point.is_complete() => ExpectedRetention::Delete,
         None if point.is_pending() => ExpectedRetention::Keep("its point is pending"),
         None if newest.is_none_or(|newest| newest - slot < DAY) => ExpectedRetention::Keep(
-            "its point is partial, and not a day older than the newest complete one",
+            "its point is partial and less than a day older than the latest complete one",
         ),
         None => ExpectedRetention::Delete,
     };
@@ -170,7 +170,7 @@ fn kept_slots(
     // days, which is longer than any test case.
     for pair in complete.windows(2) {
         let [(before, old), (after, new)] = pair else {
-            unreachable!("windows of two")
+            unreachable!("`windows(2)` yields pairs")
         };
         if old
             .members()
@@ -182,7 +182,7 @@ fn kept_slots(
         }
     }
     if let Some((slot, _)) = complete.last() {
-        kept.insert(*slot, "it is the newest complete one");
+        kept.insert(*slot, "its point is the latest complete one");
     }
     let scheduled = complete.iter().filter(|(_, point)| !point.is_manual());
     for slot in rules.keep(&scheduled.map(|(slot, _)| *slot).collect::<Vec<_>>()) {

@@ -69,7 +69,7 @@ async fn nonexistent_standby_instance_does_not_block_recovery() {
     let started_at = clock::now();
     assert_recover_succeeds(&shell, "--replace", "recovered").await;
     let elapsed = clock::now().duration_since(started_at);
-    assert!(elapsed.as_mins() < 3, "it waited for the instance");
+    assert!(elapsed.as_mins() < 3, "the recovery should not wait for the instance");
     assert_eq!(check_final_state(&account, &plane).await, 1);
 }
 
@@ -88,7 +88,7 @@ async fn expired_credentials_fail_fast_and_rerun_resumes() {
     let started_at = clock::now();
     let output = shell.run("recover --replace --yes").await;
     let elapsed = clock::now().duration_since(started_at);
-    assert!(elapsed.as_mins() < 3, "it kept trying");
+    assert!(elapsed.as_mins() < 3, "the recovery should stop retrying");
     assert!(
         output.code == 1
             && output

@@ -106,7 +106,7 @@ async fn aborted_read_leaves_no_blocks_or_background_calls() {
     let mut plan = Box::pin(function.invoke(json!({"cluster": CLUSTER, "dry_run": true})));
     tokio::select! {
         () = wait::until("a block is on the disk", async || function.temporary_bytes() > 0) => {}
-        ended = &mut plan => panic!("it has kept no block: {ended:?}"),
+        ended = &mut plan => panic!("the plan should cache a block on disk: {ended:?}"),
     }
     assert_eq!(plan.await.unwrap()["outcome"], "refused");
     assert_eq!(function.temporary_bytes(), 0);
@@ -142,7 +142,7 @@ async fn slow_read_may_exceed_fifteen_minutes() {
     expect_outcome(&dry_run_over_link(&link, shell).await, "planned");
     let blocks = count_distinct_calls(&account, GET_BLOCK).await;
     let transfer_seconds = blocks * scenarios::disk::BLOCK_SIZE * 8 / BITS_PER_SEC as usize;
-    assert!(transfer_seconds > 15 * 60, "{blocks} blocks are too few");
+    assert!(transfer_seconds > 15 * 60, "transferring {blocks} blocks should take more than 15 minutes");
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ pub(super) async fn rerun_with_crashes(
     let mut runs = 0;
     while account.run_until_crash(shell, command, 1).await {
         runs += 1;
-        assert!(runs < 100, "it makes no progress");
+        assert!(runs < 100, "the command should finish within 100 runs");
     }
     runs
 }

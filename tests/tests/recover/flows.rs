@@ -96,7 +96,7 @@ async fn lost_clusters_recover_together_without_touching_other_groups() {
         .unwrap();
     assert!(
         last_created < first("UpdateAutoScalingGroup"),
-        "the nodes run until all volumes exist"
+        "the nodes should run until all new volumes exist"
     );
     assert_eq!(
         shell.run("status").await.text().matches("3 of 3").count(),
@@ -128,7 +128,7 @@ async fn second_stage_never_starts_without_leader() {
     assert_eq!(
         (output.code, plane.live_volume("main", "a").await),
         (1, None),
-        "b has raised its term alone"
+        "the recovery should stop before restoring a, because b has not seen a leader"
     );
 
     plane.set_stalled_members(&[]).await;
@@ -147,12 +147,12 @@ async fn rollback_is_idempotent_and_can_be_undone() {
     assert_eq!(
         live_volumes(&plane).await[..3],
         before[..3],
-        "events keeps its volumes"
+        "the `events` etcd cluster should keep its volumes"
     );
     assert_eq!(
         response["etcd_clusters"][1]["unproven"],
         json!([]),
-        "and is proven too"
+        "the second etcd cluster should have no `unproven` members"
     );
 
     account.clear_calls().await;

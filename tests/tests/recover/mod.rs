@@ -73,7 +73,7 @@ async fn has_milestone(account: &LocalAccount, milestone: &str) -> bool {
 }
 
 async fn wait_for_milestone(account: &LocalAccount, milestone: &str) {
-    let description = format!("the record has the mark {milestone}");
+    let description = format!("the recovery record has the milestone {milestone}");
     wait::until(&description, || has_milestone(account, milestone)).await;
 }
 
@@ -183,7 +183,7 @@ pub(crate) async fn check_final_state_per_group(
     assert_eq!(
         groups.mixed_volumes,
         Vec::<[String; 2]>::new(),
-        "a restored member has run beside an old one"
+        "a restored member should never run alongside an old one"
     );
     let control_plane_groups: Vec<_> = groups
         .groups
@@ -205,7 +205,7 @@ pub(crate) async fn check_final_state_per_group(
         let tags = account.volume(&volume).await.unwrap().tags;
         assert!(
             plane.kops.volumes().any(|original| original.tags == tags),
-            "it has other tags than kops wrote: {tags:?}"
+            "the volume should have exactly the tags that kops wrote: {tags:?}"
         );
     }
     for volume in account
@@ -217,7 +217,7 @@ pub(crate) async fn check_final_state_per_group(
         assert_ne!(
             volume.tags.get("KubernetesCluster").map(String::as_str),
             Some(CLUSTER),
-            "it is left over: {volume:?}"
+            "an unused volume should not have the cluster tag: {volume:?}"
         );
     }
     let temp_snapshots: Vec<_> = account

@@ -34,7 +34,7 @@ async fn all_advice_suggests_recover_until_it_finishes() {
             assert_eq!(
                 shell.run(command).await.next_command(),
                 RECOVER_COMMAND,
-                "{command} at {milestone:?}"
+                "{command} should suggest `recover` at {milestone:?}"
             );
         }
         let error = backup.invoke(json!({})).await.unwrap_err();
@@ -49,7 +49,7 @@ async fn all_advice_suggests_recover_until_it_finishes() {
             !error
                 .error_message
                 .contains("send this to the `restore` function"),
-            "{milestone:?}: that would start no node"
+            "{milestone:?}: the error should not suggest `restore`, which starts no nodes"
         );
         assert!(
             console

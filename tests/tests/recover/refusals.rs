@@ -84,7 +84,7 @@ async fn irreplaceable_nodes_are_refused_before_any_change() {
     );
     assert!(
         account.writes().await.is_empty(),
-        "a dry run makes no writing call"
+        "a dry run should make no write calls"
     );
 
     plane

@@ -16,7 +16,7 @@ async fn fail_launches(account: &LocalAccount, plane: &ControlPlane<'_>, member:
         .change_groups(&group, json!({"min": 0, "desired": 0, "hook_seconds": 0}))
         .await;
     let volume = plane.kops.volume("main", member);
-    wait::until("the node has ended", async || {
+    wait::until("the node has terminated", async || {
         account.volume(volume).await.unwrap().instance.is_none()
     })
     .await;

@@ -140,7 +140,7 @@ async fn unconfirmed_run_leaves_no_snapshot() {
     let (_plane, shell, _) = setup_single_survivor(&account).await;
     account.clear_calls().await;
     assert_eq!(shell.run("recover --dry-run").await.code, 0);
-    assert_eq!(shell.run("recover").await.code, 1, "it has no terminal");
+    assert_eq!(shell.run("recover").await.code, 1, "`recover` should fail without a terminal");
     assert!(account.writes().await.is_empty());
 
     let declined = recover_with_input(&shell, "no").await;
@@ -269,7 +269,7 @@ const MILESTONES: [&str; 8] = [
 
 /// Returns the path of the released binary (0.4 or later), from `RELEASED_PROGRAM`.
 pub(crate) fn released_program() -> PathBuf {
-    let program = std::env::var_os("RELEASED_PROGRAM").expect("it names the program");
+    let program = std::env::var_os("RELEASED_PROGRAM").expect("RELEASED_PROGRAM should be set");
     program.into()
 }
 

@@ -97,13 +97,13 @@ pub(super) fn find_equivalent(kind: &str, value: &Value) -> ReleasedCase {
 
 /// The version that `make record` records.
 pub(crate) fn new_version() -> String {
-    std::env::var("RECORD").expect("`make record` names the version")
+    std::env::var("RECORD").expect("`make record` should set RECORD")
 }
 
 /// Records the values that no release has recorded yet.
 pub(crate) fn add(kind: &str, values: impl IntoIterator<Item = Value>) {
     let mut values: Vec<Value> = values.into_iter().collect();
-    assert!(!values.is_empty(), "the recorder has found no {kind}");
+    assert!(!values.is_empty(), "there should be {kind} to record");
     let mut known: BTreeSet<_> = read(kind)
         .iter()
         .map(|case| normalize(&case.value))
@@ -150,7 +150,7 @@ fn versions() -> Vec<String> {
 fn read(kind: &str) -> Vec<ReleasedCase> {
     assert!(
         FIXTURE_KINDS.contains(&kind),
-        "{kind} is not in the list of kinds"
+        "{kind} should be in FIXTURE_KINDS"
     );
     let mut cases = Vec::new();
     for version in versions() {

@@ -68,7 +68,7 @@ pub(super) async fn run_to_completion(function: &RunningFunction, mut event: Val
         }
         event = response["then"].take();
     }
-    panic!("the execution does not end: {event}");
+    panic!("the execution should end: {event}");
 }
 
 #[tokio::test]

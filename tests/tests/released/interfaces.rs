@@ -65,7 +65,7 @@ fn template_keeps_released_parameters_variables_outputs_and_resources() {
     for variable in cases("variables") {
         let (function, name) = (variable.text("function"), variable.text("name"));
         let current = &stack.properties(function)["Environment"]["Variables"];
-        assert!(current.get(name).is_some(), "{name} of {function}");
+        assert!(current.get(name).is_some(), "{function} should still have {name}");
     }
     for output in cases("outputs") {
         let name = output.text("name");
@@ -112,7 +112,7 @@ async fn every_saved_event_is_accepted() {
                 // that do not exist here.
                 assert_ne!(
                     error.error_type, "InvalidRequest",
-                    "{}: {name} of {function}: {error}",
+                    "{}: {function} should accept the event {name}: {error}",
                     saved.version
                 );
             }

@@ -108,11 +108,11 @@ async fn upgrade_keeps_every_recovery_point() {
         let remaining = point_times(&listed);
         assert!(
             remaining.contains(&PINNED_POINT) && remaining.contains(&LATEST_POINT),
-            "the pinned and the newest verified one stay: {remaining:?}"
+            "the pinned and the latest verified recovery points should remain: {remaining:?}"
         );
         assert!(
             remaining.len() < 9,
-            "{}: the policy keeps four: {remaining:?}",
+            "{}: the retention policy should prune some recovery points: {remaining:?}",
             points.version
         );
     }
@@ -219,7 +219,7 @@ async fn backup_after_total_loss_suggests_migration() {
             .await
             .iter()
             .all(|snapshot| snapshot.tags.contains_key("KubernetesCluster")),
-        "nothing has changed"
+        "every snapshot should still have the cluster tag"
     );
     migrate(&account).await;
     let plan = restore
@@ -254,7 +254,7 @@ async fn migration_resumes_after_crash_at_any_call() {
         if has_finished {
             assert!(
                 calls > 12 * 6,
-                "each of the snapshots is tagged twice: {calls}"
+                "the migration should make two tag calls per snapshot, got {calls} calls"
             );
             break;
         }
@@ -276,7 +276,7 @@ async fn migration_resumes_after_crash_at_any_call() {
         };
         assert!(
             pruned.iter().all(|snapshot| pruned_in_point(snapshot) == 3),
-            "after {calls} calls: {pruned:#?}"
+            "only whole recovery points should be pruned after {calls} calls: {pruned:#?}"
         );
         migrate(&account).await;
         let snapshots = account.snapshots().await;
@@ -284,7 +284,7 @@ async fn migration_resumes_after_crash_at_any_call() {
             snapshots
                 .iter()
                 .all(|snapshot| !snapshot.tags.contains_key("KubernetesCluster")),
-            "after {calls} calls"
+            "no snapshot should keep the cluster tag (interrupted after {calls} calls)"
         );
         assert_eq!(snapshots.len() + pruned.len(), 13 * 3);
     }

@@ -19,7 +19,7 @@ const DAY: &str = "2026-11-22T";
 
 /// Returns the directory that contains the binary of the release being recorded.
 fn binaries_dir() -> PathBuf {
-    PathBuf::from(std::env::var_os("BINARIES").expect("the folder of the program"))
+    PathBuf::from(std::env::var_os("BINARIES").expect("BINARIES should be set"))
 }
 
 /// Returns the path of the binary of the release being recorded.
@@ -125,7 +125,7 @@ async fn record() {
 /// Adds the cases printed by the scripts in `tools/stack`. Each line is a JSON object that maps
 /// kinds to cases.
 fn record_source_cases() {
-    let path = std::env::var_os("SOURCE_CASES").expect("`make record` names the file");
+    let path = std::env::var_os("SOURCE_CASES").expect("`make record` should set SOURCE_CASES");
     let printed = std::fs::read_to_string(path).unwrap();
     for line in printed.lines() {
         let kinds: BTreeMap<String, Vec<Value>> = serde_json::from_str(line).unwrap();

@@ -64,7 +64,7 @@ async fn kill_in_each_phase(
 ) -> Vec<Value> {
     let mut states = Vec::new();
     while account.run_until_crash(shell, command, 1).await {
-        assert!(states.len() < 200, "`{command}` makes no progress");
+        assert!(states.len() < 200, "`{command}` should finish within 200 runs");
         let recording = plane.dump_state().await;
         states
             .push(json!({"record": recovery_record_parts(&recording), "control_plane": recording}));
@@ -94,7 +94,7 @@ async fn for_each_recorded_state(
         let states = recorded.list("states");
         assert!(
             states.len() >= 7,
-            "{}: {series} lacks phases",
+            "{}: {series} should have at least 7 recorded states",
             recorded.version
         );
         let check_state = async |state: &Value| {

@@ -92,7 +92,7 @@ fn is_blank_request(request: &Value) -> bool {
 fn blank_request(state: &Value) -> (&Value, &Value) {
     let requests = state["client_tokens"].as_array().unwrap();
     let request = requests.iter().find(|request| is_blank_request(request));
-    let request = request.expect("a blank volume has been created");
+    let request = request.expect("the state should have a request for a blank volume");
     (&request["token"], &request["params"])
 }
 

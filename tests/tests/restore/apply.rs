@@ -31,7 +31,7 @@ async fn rollback_never_mixes_old_and_new_volumes() {
         assert_eq!(
             new.tags,
             cluster.get("main", member).tags,
-            "kops' own tags alone"
+            "the new volume should have only the kops tags"
         );
         let old = account
             .volume(cluster.volume("main", member))
@@ -86,7 +86,7 @@ async fn lost_volume_restore_is_idempotent_and_undoable() {
             "tag a done",
             "accept - done"
         ],
-        "nothing is retired"
+        "no volume should be retired"
     );
     assert_eq!(
         assert_already_applied(&account, &restore, &apply).await["undo"],

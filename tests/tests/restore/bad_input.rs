@@ -66,7 +66,7 @@ async fn invalid_event_is_rejected_without_calls() {
             .logs()
             .iter()
             .any(|line| line.contains("unknown field `clusters`")),
-        "a refusal is logged"
+        "the refusal should be logged"
     );
 }
 

@@ -128,7 +128,7 @@ impl RestoreCrashFixture {
                 let same = created
                     .insert(member.clone(), json!(volume))
                     .is_none_or(|before| before == json!(volume));
-                assert!(same, "member {member} has two volumes");
+                assert!(same, "member {member} should get only one volume");
             }
         }
         Value::Object(created)
@@ -159,7 +159,7 @@ impl RestoreCrashFixture {
             );
             assert!(
                 call.action != "CreateVolume" || call.param("SnapshotId").is_some(),
-                "a blank volume"
+                "a restore should not create a blank volume"
             );
         }
     }
@@ -174,7 +174,7 @@ async fn check_apply_crash(crash: CrashCase) {
         assert_eq!(
             fixture.account.volumes().await.len(),
             6,
-            "one new volume a member"
+            "each member should get one new volume"
         );
         assert_eq!(result["undo"]["volumes"], fixture.created_volumes().await);
         for (volume, old) in member_values(&result, "new_volume")
@@ -199,7 +199,7 @@ async fn check_crash_with_lost_volume(crash: CrashCase) {
     assert_eq!(
         fixture.account.volumes().await.len(),
         fixture.before.len() + 1,
-        "one new volume"
+        "the restore should create one volume"
     );
     assert!(
         new_volume(&fixture.account, &result)
@@ -218,7 +218,7 @@ async fn check_crash_with_empty_member(crash: CrashCase) {
         finish_restore(&restore, &fixture.apply).await;
         assert!(
             claimants(&fixture.account, "a").await.is_empty(),
-            "a joins empty"
+            "member a should have no volume, so that it rejoins empty"
         );
     }
     fixture.undo(&restore).await;
@@ -250,7 +250,7 @@ pub(super) async fn for_each_crash_point<F: Future<Output = ()> + Send + 'static
         .collect();
     assert!(
         all_calls.len() >= min_calls && !changes.is_empty(),
-        "{} calls: is that a whole run?",
+        "a complete run should make changes and reach the minimum call count, got {} calls",
         all_calls.len()
     );
     let semaphore = Arc::new(Semaphore::new(4));
@@ -314,7 +314,7 @@ async fn lost_volume_restore_resumes_after_crash_at_any_call() {
     assert_eq!(
         calls.iter().find(has_label).unwrap().action,
         "CreateTags",
-        "a call of its own writes the labels"
+        "a separate CreateTags call should write the custom tags"
     );
     for_each_crash_point(&calls, 14, &[true], check_crash_with_lost_volume).await;
 }

@@ -121,7 +121,7 @@ async fn failed_volume_aborts_cleanly_and_reports_kms_key() {
             .any(|call| call.action != "CreateVolume");
         assert_eq!(
             tagged, touches_tags,
-            "the role may not touch a volume for inspection, which has no cluster"
+            "tags should change except on inspection volumes, which the role cannot modify"
         );
         plan_restore(&restore, main_event(json!({"replace": true}))).await;
     }

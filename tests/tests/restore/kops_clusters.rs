@@ -89,13 +89,13 @@ impl<'a> BackedUpCluster<'a> {
         assert_eq!(
             update(wanted, &listed),
             Vec::<String>::new(),
-            "{}: kops update cluster",
+            "{}: `kops update cluster` should find no changes",
             self.name()
         );
         assert_eq!(
             self.terraform.plan(wanted, &listed),
             Vec::<String>::new(),
-            "{}: terraform plan",
+            "{}: `terraform plan` should find no changes",
             self.name()
         );
     }

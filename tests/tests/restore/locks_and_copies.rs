@@ -101,7 +101,7 @@ async fn copied_point_restores_with_original_tags() {
         let mut expected = account.snapshot(id).await.unwrap().tags;
         expected.remove(RESERVED_TAG).unwrap();
         let copy = snapshots.iter().find(|copy| copy.tags == expected);
-        event["snapshots"][member] = json!(copy.expect("a copy with the same tags").id);
+        event["snapshots"][member] = json!(copy.expect("a copy should have the same tags").id);
         event["zones"][member] = json!(format!("{DESTINATION}{member}"));
     }
     let function = TestFunction::named("restore").account(&account);

@@ -88,7 +88,7 @@ fn main_event(fields: Value) -> Value {
 fn with_fields(event: &Value, fields: Value) -> Value {
     let mut event = event.clone();
     let Value::Object(fields) = fields else {
-        panic!("no fields: {fields}")
+        panic!("the fields should be a JSON object: {fields}")
     };
     event.as_object_mut().unwrap().extend(fields);
     event
@@ -103,7 +103,7 @@ async fn plan_restore(restore: &RunningFunction, event: Value) -> Value {
     assert_eq!(plan["outcome"], "planned");
     assert!(
         plan["apply"].is_object(),
-        "{event} is refused: {}",
+        "the plan for {event} should have an `apply` event: {}",
         plan["refusals"]
     );
     plan["apply"].clone()
@@ -178,7 +178,7 @@ async fn assert_volumes_unchanged(account: &LocalAccount, before: &[SimulatedVol
     for old in before {
         assert!(
             after.contains(old),
-            "{old:?} is {:?}",
+            "{old:?} should be unchanged, but is {:?}",
             after.iter().find(|volume| volume.id == old.id)
         );
     }
@@ -190,11 +190,11 @@ async fn assert_safe_after_each_call(account: &LocalAccount, before: &[Simulated
     for (step, ledger) in VolumeTagState::from_volumes(before).replay(&account.all_calls().await) {
         for member in MEMBERS {
             let claimants = ledger.claimants(CLUSTER, "main", member);
-            assert!(claimants.len() <= 1, "{step}: {claimants:?} claim {member}");
+            assert!(claimants.len() <= 1, "{step}: at most one volume should claim member {member}: {claimants:?}");
         }
         assert!(
             !ledger.is_mixed(CLUSTER, "main", &MEMBERS),
-            "{step}: old and new side by side"
+            "{step}: old and new volumes should not have member tags at the same time"
         );
     }
 }

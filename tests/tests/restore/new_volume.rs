@@ -144,7 +144,7 @@ async fn default_encryption_warns_about_kops_and_terraform_drift() {
     assert_eq!(
         (new.encrypted, json!(new.kms_key)),
         (true, settings["kms_key"].clone()),
-        "as the plan said"
+        "the volume should be encrypted with the planned key"
     );
 }
 

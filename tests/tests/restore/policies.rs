@@ -85,7 +85,7 @@ async fn rejected_custom_tag_does_not_block_restore() {
     assert_eq!(
         new_volume(&account, &result).await.tags,
         expected,
-        "what kops looks for, and nothing of ours"
+        "the new volume should have the tags that kops expects and no etcd-backup tags"
     );
     assert_already_applied(&account, &restore, &apply).await;
 }

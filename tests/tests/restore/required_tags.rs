@@ -74,7 +74,7 @@ async fn plan_warns_until_volume_tags_satisfy_policy() {
     assert_eq!(
         new.tags,
         cluster.get("main", "a").tags,
-        "what kops gives, the volume's own label among it"
+        "the new volume should have the kops tags, including its original custom tag"
     );
 }
 

@@ -151,7 +151,7 @@ async fn member_with_failed_snapshot_joins_empty() {
     );
     assert!(
         claimants(&account, "a").await.is_empty(),
-        "it must not meet those that went back"
+        "member a should have no volume, so that its old data cannot reach the restored members"
     );
 }
 

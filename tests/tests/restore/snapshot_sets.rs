@@ -14,11 +14,11 @@ use super::*;
 /// with the members' zones added.
 async fn suggested_event(restore: &RunningFunction) -> Value {
     let error = restore.invoke(main_event(json!({}))).await.unwrap_err();
-    let text = &error.summary()[error.summary().find("{\"mode\"").expect("an event")..];
+    let text = &error.summary()[error.summary().find("{\"mode\"").expect("an event should be quoted")..];
     let event: Value = serde_json::Deserializer::from_str(text)
         .into_iter()
         .next()
-        .expect("an event")
+        .expect("the event should be complete")
         .unwrap();
     assert_eq!(
         event["snapshots"].as_object().map(serde_json::Map::len),
@@ -123,7 +123,7 @@ async fn foreign_snapshot_set_requires_allow_unordered() {
     assert_eq!(
         refusal_types(&strict.invoke(event.clone()).await.unwrap())[0],
         "Foreign",
-        "ForeignSnapshots is off"
+        "the plan should be refused when ForeignSnapshots is off"
     );
 
     let permissive = TestFunction::named("restore")

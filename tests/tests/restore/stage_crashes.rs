@@ -19,7 +19,7 @@ async fn check_first_stage_crash(crash: CrashCase) {
         let first = finish_restore(&restore, &fixture.apply).await;
         assert!(
             claimants(&fixture.account, "b").await.is_empty(),
-            "b waits for the second stage"
+            "member b should have no volume until the second stage"
         );
         let second = finish_restore(&restore, &second_stage_event(&first)).await;
         assert_eq!(second["undo"]["volumes"], fixture.created_volumes().await);

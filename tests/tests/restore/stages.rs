@@ -21,7 +21,7 @@ async fn members_are_not_tagged_before_their_stage() {
     );
     assert!(
         claimants(&account, "b").await.is_empty(),
-        "b waits for the second stage"
+        "member b should have no volume until the second stage"
     );
     account
         .attach_backdated(&stage_volumes(&first, 1), 90)

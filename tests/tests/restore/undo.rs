@@ -39,7 +39,7 @@ async fn undo_restores_all_tags_without_mixing_volumes() {
             "team",
             "Ünusual +-=._:/@",
         ];
-        assert_eq!(keys, retired, "retired, not deleted");
+        assert_eq!(keys, retired, "the new volume should be retired");
     }
     assert_refused(&account, &restore, &result["undo"], "NothingToUndo").await;
 }
@@ -111,7 +111,7 @@ async fn attachment_during_undo_never_causes_duplicate_claim() {
         assert_refused(&account, &restore, &result["undo"], "VolumeAttached").await;
         account.detach(new).await;
         let undone = restore.invoke(result["undo"].clone()).await.unwrap();
-        assert_eq!(undone["outcome"], "undone", "the same event goes on");
+        assert_eq!(undone["outcome"], "undone", "resending the event should finish the undo");
     }
 }
 
@@ -146,7 +146,7 @@ async fn undo_includes_volume_that_ec2_lists_late() {
         let new = account.volume(text(new)).await.unwrap();
         assert!(
             new.tags.contains_key("etcd-backup/retired-at"),
-            "member {member} could still start from {new:?}"
+            "the new volume of member {member} should be retired: {new:?}"
         );
     }
 }

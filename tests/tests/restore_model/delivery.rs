@@ -209,7 +209,7 @@ impl RestoreSimulation<'_> {
             .map_or_else(ToString::to_string, ToString::to_string);
         trace_invocation(
             &format!(
-                "{event_kind:?} of {} under {fault:?}",
+                "{event_kind:?} of {} with fault {fault:?}",
                 self.restores[restore].id
             ),
             &calls,
@@ -228,7 +228,7 @@ impl RestoreSimulation<'_> {
             prop_assert_eq!(
                 replayed,
                 actual,
-                "the call log does not tell what happened to {}",
+                "replaying the call log should reproduce the state of {}",
                 volume
             );
         }
@@ -261,7 +261,7 @@ impl RestoreSimulation<'_> {
             };
             let restore = self.restores.iter_mut().find(|restore| restore.id == *id);
             let Some(restore) = restore else {
-                return Err(TestCaseError::fail(format!("who is {id}?")));
+                return Err(TestCaseError::fail(format!("{id} should be a known restore")));
             };
             if let Some(created) = &call.created_volume {
                 let member = tags["etcd-backup/lineage"]
@@ -270,7 +270,7 @@ impl RestoreSimulation<'_> {
                 let before = restore.created.insert(member.clone(), created.clone());
                 prop_assert!(
                     before.as_ref().is_none_or(|before| before == created),
-                    "promise 3: {id} made {before:?} and {created} for {member}"
+                    "{id} should create one volume for {member}, got {before:?} and {created}"
                 );
             } else if call.action == "CreateTags" {
                 restore
@@ -433,7 +433,7 @@ impl RestoreSimulation<'_> {
         }
         // Pick a time between the last call and the next, which comes a millisecond later.
         let settled = clock::now().as_microsecond() + 500;
-        #[expect(clippy::cast_precision_loss, reason = "as the call log has it")]
+        #[expect(clippy::cast_precision_loss, reason = "the call log stores times as f64")]
         let settled = settled as f64 / 1e6;
         interference.creation.usable_at = Some(settled);
         self.account.settle_volumes().await;

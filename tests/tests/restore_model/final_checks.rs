@@ -24,7 +24,7 @@ impl RestoreSimulation<'_> {
         let mut undos = 0;
         while self.undo_one().await? {
             undos += 1;
-            assert!(undos < 100, "the undos do not end");
+            assert!(undos < 100, "undoing all restores should take fewer than 100 undos");
         }
         self.check_initial_tags_restored().await
     }
@@ -62,7 +62,7 @@ impl RestoreSimulation<'_> {
         let is_blocked = is_replaced || self.has_other_pending_restore(restore, &now);
         prop_assert!(
             waiting.is_empty() || is_blocked,
-            "promise 6: {waiting:?} of {} wait for ever",
+            "{waiting:?} of restore {} should no longer be pending",
             restore.id
         );
         self.tally.add("went on", 1);
@@ -109,7 +109,7 @@ impl RestoreSimulation<'_> {
             prop_assert_eq!(
                 now.tags.get(volume),
                 Some(tags),
-                "promise 4: all was undone, and {} is not as at first",
+                "{} should have its initial tags after all restores are undone",
                 volume
             );
         }

@@ -24,7 +24,7 @@ impl RestoreSimulation<'_> {
         let list = self
             .expect_read_only_success(
                 &json!({"mode": "list", "cluster": CLUSTER}),
-                "promise 6: list",
+                "`list` should succeed during an unfinished restore",
             )
             .await?;
         let mut warnings = list["warnings"]
@@ -35,7 +35,7 @@ impl RestoreSimulation<'_> {
         let message = warnings.find(|warning| warning.contains(id));
         prop_assert!(
             message.is_some(),
-            "promise 6: {waiting:?} wait, and `list` does not tell of {id}: {list}"
+            "`list` should report restore {id} while {waiting:?} are pending: {list}"
         );
         let message = message.unwrap_or_default();
         // The `apply` event is the way to resume as long as a first-stage volume is missing or
@@ -52,7 +52,7 @@ impl RestoreSimulation<'_> {
             let is_then = then.is_some_and(|then| then["id"] == id && then["stage"] == 2);
             prop_assert!(
                 is_then,
-                "promise 6: `list` does not give the event of the second stage: {message}"
+                "`list` should include the second-stage event: {message}"
             );
         }
         let undo = parse_event_after(message, "o undo it");
@@ -61,7 +61,7 @@ impl RestoreSimulation<'_> {
         let is_complete = reported_volumes == volumes.as_object();
         prop_assert!(
             is_complete || restore.is_unresumable(&run.end),
-            "promise 6: to be undone is {volumes}, not {undo:?}"
+            "the `undo` event should list {volumes}: {undo:?}"
         );
         let is_replaced = |tags: &TagMap| {
             let by = tags.get("etcd-backup/replaced-by");
@@ -81,7 +81,7 @@ impl RestoreSimulation<'_> {
         prop_assert_eq!(
             reported_old,
             Some(json!(replaced)),
-            "promise 6: what is given back"
+            "the `undo` event should list the replaced volumes"
         );
         self.check_plan_reports_restore(id).await
     }
@@ -89,7 +89,7 @@ impl RestoreSimulation<'_> {
     async fn check_plan_reports_restore(&self, id: &str) -> ModelCheckResult {
         let event = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINTS[0], "replace": true});
         let plan = self
-            .expect_read_only_success(&event, "promise 6: plan")
+            .expect_read_only_success(&event, "`plan` should succeed during an unfinished restore")
             .await?;
         let mentions_restore = |refusal: &Value| {
             refusal["type"] == "RestoreInProgress"
@@ -104,7 +104,7 @@ impl RestoreSimulation<'_> {
             .any(mentions_restore);
         prop_assert!(
             is_reported,
-            "promise 6: `plan` does not tell of {id}: {}",
+            "`plan` should report the unfinished restore {id}: {}",
             plan["refusals"]
         );
         Ok(())

@@ -14,13 +14,13 @@ impl RestoreSimulation<'_> {
     pub(super) fn check_changes(&self, run: &RestoreInvocation) -> ModelCheckResult {
         for call in &run.calls {
             let deletes = call.action.starts_with("Delete") && call.action != "DeleteTags";
-            prop_assert!(!deletes, "promise 3: {} of {:?}", call.action, call.params);
+            prop_assert!(!deletes, "a restore should delete no resources, but called {} with {:?}", call.action, call.params);
         }
         for volume in &self.unrelated_volumes {
             prop_assert_eq!(
                 &run.end.tags[volume],
                 &self.initial_tags[volume],
-                "{} is of another etcd cluster",
+                "{} belongs to another etcd cluster and should be unchanged",
                 volume
             );
         }
@@ -35,7 +35,7 @@ impl RestoreSimulation<'_> {
                 .collect();
             prop_assert!(
                 created.len() <= 1,
-                "promise 1: {created:?} are all member {member}'s"
+                "at most one new volume should claim member {member}: {created:?}"
             );
         }
         Ok(())
@@ -55,7 +55,7 @@ impl RestoreSimulation<'_> {
             let is_repeated = before.tags.contains_key(volume);
             prop_assert!(
                 is_repeated || after.member(volume).is_none(),
-                "{volume} is a member's from the start"
+                "{volume} should be created without member tags"
             );
             return Ok(());
         }
@@ -63,7 +63,7 @@ impl RestoreSimulation<'_> {
             (None, Some(member)) => self.check_claim_added(run, change, member),
             (Some(member), None) => self.check_claim_removed(run, change, member),
             (before, after) => {
-                prop_assert_eq!(before, after, "{} changes its member", volume);
+                prop_assert_eq!(before, after, "{} should keep its member", volume);
                 Ok(())
             }
         }
@@ -90,7 +90,7 @@ impl RestoreSimulation<'_> {
         let creator = self.find_creator(volume);
         prop_assert!(
             creator.is_some_and(|creator| !run.is_exclusive || creator.id == restore.id),
-            "promise 1: an apply tags {volume}, which it has not made"
+            "an apply should not tag {volume}, which it did not create"
         );
         let creator = creator.unwrap_or(restore);
         let others: Vec<&str> = observed
@@ -100,16 +100,16 @@ impl RestoreSimulation<'_> {
             .collect();
         prop_assert!(
             others.is_empty(),
-            "promise 1: {volume} becomes member {member}'s beside {others:?}"
+            "{volume} should not claim member {member} while {others:?} do"
         );
         let is_usable = !observed.attached.contains(volume) && !observed.unusable.contains(volume);
         prop_assert!(
             is_usable,
-            "promise 1: {volume} becomes member {member}'s and is not `available`"
+            "{volume} should be `available` when it is tagged for member {member}"
         );
         prop_assert!(
             !creator.is_for_inspection,
-            "{volume} is for inspection, and becomes member {member}'s"
+            "inspection volume {volume} should not be tagged for member {member}"
         );
         if creator.covers_all_members() {
             self.check_old_volumes_retired(creator, observed)?;
@@ -136,7 +136,7 @@ impl RestoreSimulation<'_> {
                     restore.emptied.contains(&member) && self.foreign.contains_key(other);
                 prop_assert!(
                     is_blank,
-                    "promise 1: {other} is still member {member}'s when {} tags",
+                    "{other} of member {member} should be retired before restore {} tags a volume",
                     restore.id
                 );
             }
@@ -151,19 +151,19 @@ impl RestoreSimulation<'_> {
     ) -> ModelCheckResult {
         let RestoreEventKind::SecondStage { allow_unattached } = run.event_kind else {
             let message = format!(
-                "promise 2: member {member} is of the second stage, and tagged in the first"
+                "second-stage member {member} should not be tagged in the first stage"
             );
             return Err(proptest::prelude::TestCaseError::fail(message));
         };
         for (first, volume) in restore.volumes_through_stage(1) {
             prop_assert!(
                 run.start.claims(volume, first),
-                "promise 2: {volume} is not yet member {first}'s"
+                "{volume} should claim member {first} before the second stage"
             );
             let is_up = allow_unattached || run.long_attached.contains(volume);
             prop_assert!(
                 is_up,
-                "promise 2: {volume} of member {first} has not been attached for a minute"
+                "{volume} of member {first} should be attached for a minute before the second stage"
             );
         }
         Ok(())
@@ -178,12 +178,12 @@ impl RestoreSimulation<'_> {
         let replaced_by = |volume: &str| observed.tag(volume, "etcd-backup/replaced-by");
         prop_assert!(
             restore.retired.contains(volume),
-            "promise 4: {volume} is given back, which it did not retire"
+            "an undo should not reinstate {volume}, which its restore did not retire"
         );
         for other in MEMBERS.iter().flat_map(|member| observed.claimants(member)) {
             prop_assert!(
                 !restore.has_created(other),
-                "promise 1: {volume} is given back, {other} is not yet retired"
+                "{other} should be retired before {volume} is reinstated"
             );
         }
         for other in observed
@@ -195,7 +195,7 @@ impl RestoreSimulation<'_> {
                 replaced_by(other).is_some() && replaced_by(other) == replaced_by(volume);
             prop_assert!(
                 retired_together,
-                "promise 1: {volume} is given back beside {other}"
+                "{volume} should not be reinstated while {other} claims the same member"
             );
         }
         Ok(())
@@ -218,11 +218,11 @@ impl RestoreSimulation<'_> {
         if run.event_kind == RestoreEventKind::Undo {
             prop_assert!(
                 restore.has_created(volume),
-                "promise 4: an undo takes {volume}, which it has not made"
+                "an undo should not retire {volume}, which its restore did not create"
             );
             prop_assert!(
                 !observed.attached.contains(volume),
-                "an undo takes {volume}, which is attached"
+                "an undo should not retire {volume}, which is attached"
             );
             return Ok(());
         }
@@ -236,7 +236,7 @@ impl RestoreSimulation<'_> {
                 !was_live || !run.is_exclusive || Self::has_other_claimants(restore, observed);
             prop_assert!(
                 is_allowed,
-                "an apply takes {volume}, by which member {member} lived before it began"
+                "an apply should not retire {volume}, which was already live for member {member}"
             );
             return Ok(());
         }
@@ -249,17 +249,17 @@ impl RestoreSimulation<'_> {
             retired_by.map(|retired_by| retired_by.replace || !retired_by.retired.is_empty());
         prop_assert!(
             is_allowed.is_some(),
-            "promise 4: {volume} loses the tags of member {member}, and none says to whom"
+            "{volume} should record what replaced it before losing the tags of member {member}"
         );
         prop_assert!(
             is_allowed == Some(true),
-            "{volume} is retired, and nobody allowed it"
+            "{volume} should not be retired without `replace`"
         );
-        prop_assert!(run.stage() == 1, "the second stage retires {volume}");
+        prop_assert!(run.stage() == 1, "the second stage should not retire {volume}");
         let is_allowed = !observed.attached.contains(volume) || restore.allow_attached;
         prop_assert!(
             is_allowed || !run.is_exclusive,
-            "{volume} of member {member} is attached, and retired"
+            "attached {volume} of member {member} should not be retired without `allow_attached`"
         );
         let created: BTreeSet<&str> = restore.created.keys().map(String::as_str).collect();
         for member in restore.members.iter().filter(|_| run.is_exclusive) {
@@ -269,7 +269,7 @@ impl RestoreSimulation<'_> {
                 .is_some_and(|created| !observed.unusable.contains(created));
             prop_assert!(
                 usable,
-                "{volume} is retired, and there are only volumes for {created:?}"
+                "{volume} should not be retired until all new volumes are usable: {created:?}"
             );
         }
         Ok(())

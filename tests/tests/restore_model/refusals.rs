@@ -22,7 +22,7 @@ impl RestoreSimulation<'_> {
         self.tally.add(refusal_name(&error.error_type), 1);
         prop_assert!(
             run.changes.is_empty() || !run.is_exclusive,
-            "{error}, and yet {:?} was changed",
+            "a refused event ({error}) should change nothing: {:?}",
             run.changes
                 .iter()
                 .map(|change| &change.volume)
@@ -35,7 +35,7 @@ impl RestoreSimulation<'_> {
             .any(|now| self.is_justified(run, restore, &error.error_type, now));
         prop_assert!(
             is_expected || !run.is_exclusive,
-            "promise 6: {:?} is refused without a cause: {error}",
+            "{:?} should not be refused in this state: {error}",
             run.event_kind
         );
         Ok(())
@@ -241,7 +241,7 @@ impl RestoreSimulation<'_> {
             };
             prop_assert!(
                 is_expected,
-                "{event} cannot be applied without a cause: {refusal}"
+                "the plan for {event} should not have this refusal: {refusal}"
             );
         }
         Ok(())
@@ -253,6 +253,6 @@ impl RestoreSimulation<'_> {
 fn refusal_name(error_type: &str) -> &'static str {
     let known: Result<RefusalKind, _> = serde_json::from_value(error_type.into());
     known
-        .unwrap_or_else(|_| panic!("promise 7: {error_type} is no type of the contract"))
+        .unwrap_or_else(|_| panic!("{error_type} should be a `RefusalKind`"))
         .name()
 }

@@ -94,7 +94,7 @@ impl RestoreSimulation<'_> {
             Err(error) if error.error_type == "Runtime.ExitError" => {
                 prop_assert!(
                     matches!(run.fault, RestoreModelFault::Crash { .. }),
-                    "it died by itself: {error}"
+                    "the function should exit only on an injected crash: {error}"
                 );
                 Ok(())
             }
@@ -114,7 +114,7 @@ impl RestoreSimulation<'_> {
                     || self.mentions_deleted_volume(restore, &error.error_message);
                 prop_assert!(
                     is_expected,
-                    "{:?} stopped without a cause: {error}",
+                    "{:?} should not be interrupted in this state: {error}",
                     run.event_kind
                 );
                 Ok(())
@@ -167,7 +167,7 @@ impl RestoreSimulation<'_> {
         for member in &restore.members {
             let Some(volume) = new(member) else {
                 return Err(TestCaseError::fail(format!(
-                    "applied, and {member} has no volume: {response}"
+                    "member {member} should have a volume after the apply: {response}"
                 )));
             };
             let is_own = restore
@@ -176,14 +176,14 @@ impl RestoreSimulation<'_> {
                 .is_some_and(|created| created == volume);
             prop_assert!(
                 is_own || self.is_mistaken_for_own(restore, volume),
-                "{volume} is not {}'s",
+                "{volume} should belong to restore {}",
                 restore.id
             );
             let claimants = run.end.claimants(member);
             if restore.is_for_inspection {
                 prop_assert!(
                     !claimants.contains(&volume),
-                    "{volume} is for inspection, and member {member}'s"
+                    "inspection volume {volume} should not claim member {member}"
                 );
             } else if restore.member_stage(member) <= run.stage() && run.is_exclusive {
                 let others = claimants.iter().filter(|other| **other != volume);
@@ -192,11 +192,11 @@ impl RestoreSimulation<'_> {
                     .collect();
                 prop_assert!(
                     claimants.contains(&volume),
-                    "applied, and {volume} is not member {member}'s"
+                    "{volume} should claim member {member} after the apply"
                 );
                 prop_assert!(
                     others.is_empty(),
-                    "applied, and {others:?} are member {member}'s too"
+                    "{others:?} should not claim member {member} after the apply"
                 );
             }
         }
@@ -207,7 +207,7 @@ impl RestoreSimulation<'_> {
                 .all(|change| change.action == "CreateVolume");
             prop_assert!(
                 only_creates || !run.is_exclusive,
-                "for inspection, and something was changed"
+                "a restore for inspection should only create volumes"
             );
             return Ok(());
         }
@@ -231,7 +231,7 @@ impl RestoreSimulation<'_> {
             response["then"].is_object() == restore.pending_volumes(&run.end).next().is_some();
         prop_assert!(
             is_right || !run.is_exclusive,
-            "`then` where a stage is left, and only there: {response}"
+            "the response should have a `then` event if and only if a stage remains: {response}"
         );
         Ok(())
     }
@@ -269,7 +269,7 @@ impl RestoreSimulation<'_> {
                 prop_assert_eq!(
                     tags,
                     before,
-                    "promise 4: {} is not as before {}",
+                    "{} should have the tags that it had before restore {}",
                     volume,
                     restore.id
                 );
@@ -282,7 +282,7 @@ impl RestoreSimulation<'_> {
             let is_found = run.end.claims(volume, member) || tags.contains_key("Name");
             prop_assert!(
                 !is_found,
-                "promise 4: {volume} is found after the undo: {tags:?}"
+                "{volume} should have no member or Name tag after the undo: {tags:?}"
             );
         }
         Ok(())
@@ -302,14 +302,14 @@ impl RestoreSimulation<'_> {
             return Ok(());
         }
         let again = self
-            .expect_read_only_success(event, "promise 5: applied, and then")
+            .expect_read_only_success(event, "a repeated apply should succeed")
             .await?;
         let steps = again["steps"].as_array().unwrap();
         prop_assert!(
             steps.iter().all(|step| step["state"] == "already"),
-            "promise 5: {again}"
+            "a repeated apply should report every step as `already`: {again}"
         );
-        prop_assert_eq!(&again["undo"], &response["undo"], "promise 5: another undo");
+        prop_assert_eq!(&again["undo"], &response["undo"], "a repeated apply should return the same `undo` event");
         let undo = json!(self.restores[run.restore].undo_event()["volumes"]);
         let is_own =
             self.restores[run.restore].created.len() == self.restores[run.restore].members.len();
@@ -343,7 +343,7 @@ impl RestoreSimulation<'_> {
         let writes = self.account.writes().await;
         prop_assert!(
             writes.is_empty(),
-            "promise 8: {event} changed something: {writes:?}"
+            "{event} should make no write calls: {writes:?}"
         );
         prop_assert_eq!(before.tags, self.current_state().await.tags);
         Ok(response)

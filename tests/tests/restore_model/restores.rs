@@ -13,7 +13,7 @@ use super::simulation::{CLUSTER, MEMBERS};
 #[derive(Clone, Debug)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a field of the event, or something that happened"
+    reason = "the booleans are independent event fields and progress flags"
 )]
 pub(super) struct TrackedRestore {
     pub(super) id: String,

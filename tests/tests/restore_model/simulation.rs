@@ -166,7 +166,7 @@ impl<'a> RestoreSimulation<'a> {
                     error
                 );
                 let is_latest = event["recovery_point"] == "latest";
-                proptest::prop_assert!(is_latest, "{event}: there is such a point: {error}");
+                proptest::prop_assert!(is_latest, "{event} should find its recovery point: {error}");
                 return Ok(());
             }
         };
@@ -209,7 +209,7 @@ impl<'a> RestoreSimulation<'a> {
             proptest::prop_assert_eq!(
                 json!(restore.stages),
                 json!([["c", "a"], ["b"]]),
-                "promise 2: in that order"
+                "members c and a should be restored before b"
             );
         }
         if self.setup.points[restore.point] == PointPositions::Unknown && restore.members.len() > 1
@@ -217,7 +217,7 @@ impl<'a> RestoreSimulation<'a> {
             let is_expected = request.allow_unordered || restore.is_for_inspection;
             proptest::prop_assert!(
                 is_expected,
-                "promise 2: nobody knows in which order, and all are tagged at once"
+                "tagging all members at once in an unknown order should require `allow_unordered`"
             );
         }
         Ok(())

@@ -106,7 +106,7 @@ async fn invalid_arguments_show_accepted_values() {
     assert_eq!(
         both["recovery_points"].as_array().unwrap().len(),
         2,
-        "a list needs no cluster"
+        "`list` should cover both clusters without --cluster"
     );
     assert!(account.writes().await.is_empty());
     insta::assert_snapshot!(user.finish());

@@ -133,7 +133,7 @@ async fn suggestions_work_through_deployed_stack() {
             .await
             .stdout
             .starts_with("A backup would take"),
-        "the stack's own policy is shown first"
+        "the command should first preview the backup with the stack's policy"
     );
     assert!(
         user.run_last_suggestion()

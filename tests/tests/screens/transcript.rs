@@ -100,7 +100,7 @@ impl Transcript {
         let last = self
             .suggested
             .last()
-            .expect("a command was suggested")
+            .expect("the output should suggest a command")
             .clone();
         self.run_shell(&last).await
     }
@@ -113,7 +113,7 @@ impl Transcript {
             assert_eq!(output.code, 0, "{command}: {output:?}");
             any = true;
         }
-        assert!(any, "no command has {needle:?}: {}", self.text);
+        assert!(any, "a suggested command should contain {needle:?}: {}", self.text);
         if self.suggested == suggested
             || suggested.last().is_some_and(|last| !last.contains(needle))
         {
@@ -178,7 +178,7 @@ impl Transcript {
                 || text.starts_with("error: ");
             assert!(
                 text.chars().count() <= 80 || is_unwrappable,
-                "more than 80 columns: {text}"
+                "the line should fit in 80 columns: {text}"
             );
         }
         if !commands.is_empty() {
@@ -225,7 +225,7 @@ impl Transcript {
     pub(super) fn finish(self) -> String {
         assert!(
             self.pending.is_empty(),
-            "suggested, but never run: {:#?}\n{}",
+            "the test should run every suggested command: {:#?}\n{}",
             self.pending,
             self.text
         );

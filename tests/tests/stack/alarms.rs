@@ -113,7 +113,7 @@ fn alarms_are_valid_documented_and_notify_topic() {
             let description = properties["AlarmDescription"].as_str().unwrap();
             assert!(
                 (100..1024).contains(&description.len()),
-                "{alarm}: {} characters",
+                "the description of {alarm} should have 100 to 1023 characters, got {}",
                 description.len()
             );
             assert!(
@@ -137,7 +137,7 @@ fn alarms_are_valid_documented_and_notify_topic() {
             let max_seconds = if period < 3600 { 86_400 } else { 604_800 };
             assert!(
                 period % 60 == 0 && period * periods <= max_seconds,
-                "{alarm}: {periods} periods of {period} s"
+                "{alarm}: {periods} periods of {period} s should be within CloudWatch's limits"
             );
         }
     }
@@ -180,7 +180,7 @@ fn alarms_use_full_docs_urls_when_configured() {
             );
             assert!(
                 description.len() < 1024,
-                "{alarm}: {} characters",
+                "the description of {alarm} should fit the length limit, got {} characters",
                 description.len()
             );
         }

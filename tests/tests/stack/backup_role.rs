@@ -172,47 +172,47 @@ fn role_is_limited_to_cluster_volumes_and_unpinned_backups() {
                 "a volume of another cluster",
                 snapshot_volume(&etcd_volume_tags(OTHER_CLUSTER)),
             ),
-            (false, "a volume of no cluster", snapshot_volume(&unrelated)),
-            (true, "a marked snapshot", create_snapshot(&managed)),
-            (false, "an unmarked snapshot", create_snapshot(&volume)),
+            (false, "an unrelated volume", snapshot_volume(&unrelated)),
+            (true, "a managed snapshot", create_snapshot(&managed)),
+            (false, "an unmanaged snapshot", create_snapshot(&volume)),
             (
                 false,
-                "a marked snapshot that bears kops' tag too",
+                "create a managed snapshot with the kops tags",
                 create_snapshot(&merge_tags(&volume, &managed)),
             ),
             (
                 true,
-                "one with a tag that a policy requires",
+                "create a snapshot with a custom tag",
                 create_snapshot(&with_tag("CostCenter")),
             ),
             (
                 false,
-                "one with a tag by which kops gives rights",
+                "create a snapshot with a tag that grants kops access",
                 create_snapshot(&with_tag("kubernetes.io/cluster/k8s.example.com")),
             ),
             (
                 false,
-                "a snapshot marked as another cluster's",
+                "create a snapshot tagged for another cluster",
                 create_snapshot(&backup_snapshot_tags(OTHER_CLUSTER)),
             ),
             (
                 true,
-                "tags in the create call",
+                "tag during CreateSnapshot",
                 tag_on_create("CreateSnapshot"),
             ),
             (
                 false,
-                "tags in a create call of another kind",
+                "tag during CopySnapshot",
                 tag_on_create("CopySnapshot"),
             ),
             (
                 false,
-                "a stranger's snapshot marked as ours",
+                "tag an unrelated snapshot as managed",
                 iam_request(SNAPSHOT_ARN, "ec2:CreateTags", &unrelated, &managed),
             ),
             (
                 false,
-                "a pin taken away",
+                "unpin a snapshot",
                 iam_request(
                     SNAPSHOT_ARN,
                     "ec2:DeleteTags",
@@ -222,29 +222,29 @@ fn role_is_limited_to_cluster_volumes_and_unpinned_backups() {
             ),
             (
                 false,
-                "a volume tagged",
+                "tag a volume",
                 iam_request(VOLUME_ARN, "ec2:CreateTags", &volume, &unrelated),
             ),
-            (true, "a snapshot of ours deleted", delete(&managed)),
+            (true, "delete a managed snapshot", delete(&managed)),
             (
                 false,
-                "one of another cluster",
+                "delete another cluster's snapshot",
                 delete(&backup_snapshot_tags(OTHER_CLUSTER)),
             ),
-            (false, "a stranger's", delete(&unrelated)),
+            (false, "delete an unrelated snapshot", delete(&unrelated)),
             (
                 false,
-                "another tool's, which lacks the mark",
+                "delete another tool's snapshot",
                 delete(&volume),
             ),
             (
                 false,
-                "a pinned one",
+                "delete a pinned snapshot",
                 delete(&merge_tags(&managed, &pin("true"))),
             ),
             (
                 true,
-                "one whose pin was taken back",
+                "delete an unpinned snapshot",
                 delete(&merge_tags(&managed, &pin("false"))),
             ),
         ]);
@@ -253,10 +253,10 @@ fn role_is_limited_to_cluster_volumes_and_unpinned_backups() {
         .assert_decisions(&[
             (
                 true,
-                "a volume of any cluster, if none is named",
+                "snapshot any cluster's volume if no clusters are configured",
                 snapshot_volume(&etcd_volume_tags(OTHER_CLUSTER)),
             ),
-            (false, "a volume of no cluster", snapshot_volume(&unrelated)),
+            (false, "an unrelated volume", snapshot_volume(&unrelated)),
         ]);
 }
 
@@ -273,26 +273,26 @@ fn role_can_add_only_acceptance_tags() {
     let removed = iam_request(SNAPSHOT_ARN, "ec2:DeleteTags", &managed, &accepted);
     let role = TemplateStack::with_parameters(&json!({"Clusters": CLUSTER})).role("BackupRole");
     role.assert_decisions(&[
-        (true, "that key", write(&managed, &accepted)),
-        (false, "another key", write(&managed, &unpinned)),
+        (true, "the acceptance tag", write(&managed, &accepted)),
+        (false, "another tag", write(&managed, &unpinned)),
         (
             false,
-            "both keys",
+            "both tags",
             write(&managed, &merge_tags(&accepted, &unpinned)),
         ),
-        (false, "no key", write(&managed, &TagMap::new())),
+        (false, "no tags", write(&managed, &TagMap::new())),
         (
             false,
-            "of another cluster",
+            "on another cluster's snapshot",
             write(&backup_snapshot_tags(OTHER_CLUSTER), &accepted),
         ),
         (
             false,
-            "of another tool",
+            "on another tool's snapshot",
             write(&etcd_volume_tags(CLUSTER), &accepted),
         ),
-        (false, "of no point", write(&without_point, &accepted)),
+        (false, "on a snapshot without a recovery point", write(&without_point, &accepted)),
         (false, "on a volume", tag_volume),
-        (false, "removed", removed),
+        (false, "remove the tag", removed),
     ]);
 }

@@ -190,15 +190,15 @@ fn saved_restore_events_are_tested_and_documented() {
         for (name, event) in events {
             assert!(
                 runbook.contains(&format!("event!(\"{function}/{name}\")")),
-                "{name} is run by no test"
+                "a runbook test should send {name}"
             );
             assert!(
                 pages.contains(&format!("{name}.json")),
-                "{name} is on no page of docs/"
+                "a page in docs/ should mention {name}"
             );
             assert!(
                 modes.contains(&event["mode"].as_str().unwrap_or("plan")),
-                "{name} is not for {function}"
+                "{name} should use a mode that {function} supports"
             );
         }
     }
@@ -222,7 +222,7 @@ fn outputs_reference_created_resources() {
         let name = outputs[function].as_str().unwrap();
         assert!(
             command.starts_with("AWS_MAX_ATTEMPTS=1 "),
-            "a second try of the client's would be a second backup"
+            "the command should disable client retries, which would take a second backup"
         );
         assert!(
             command.contains(&format!("--function-name {name} --cli-read-timeout 930 "))

@@ -157,7 +157,7 @@ async fn widgets_match_existing_metrics_and_resources() {
             .any(|run| !run.metric(name, dimensions).is_empty())
     };
     for name in &metrics {
-        assert!(is_emitted(name, &[]), "nothing emits {name}");
+        assert!(is_emitted(name, &[]), "a function should emit {name}");
     }
     assert!(is_emitted(
         "RecoveryPointAge",
@@ -166,12 +166,12 @@ async fn widgets_match_existing_metrics_and_resources() {
     assert_eq!(
         metrics,
         Metric::ALL.iter().map(ToString::to_string).collect(),
-        "every metric is shown"
+        "the dashboard should show every metric"
     );
     assert_eq!(
         functions,
         resource_names(stack, "AWS::Lambda::Function", "FunctionName"),
-        "every function's duration is shown"
+        "the dashboard should show every function's duration"
     );
     assert_shows_all_alarms(stack);
     assert_shows_all_alarms(TemplateStack::with_defaults());
@@ -195,7 +195,7 @@ async fn widgets_match_existing_metrics_and_resources() {
         };
         assert!(
             !errors.is_empty() && errors.iter().all(has_message),
-            "the query for the last errors reads this field"
+            "error logs should have the message field that the dashboard queries"
         );
     }
 }
@@ -262,7 +262,7 @@ fn dashboard_omits_store_when_not_configured() {
     );
     assert!(
         !widgets(TemplateStack::with_defaults()).is_empty(),
-        "it is JSON all the same"
+        "the dashboard should be valid JSON with the default parameters"
     );
 }
 

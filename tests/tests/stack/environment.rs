@@ -135,7 +135,7 @@ fn template_defaults_match_code_defaults() {
             assert_eq!(
                 env.remove("EVENT_BUS").as_deref(),
                 Some(""),
-                "it sends none"
+                "EVENT_BUS should be empty, because the function publishes no events"
             );
         }
         let by_template = configuration(function, &|name| env.get(name).cloned());
@@ -179,7 +179,7 @@ fn read_only_functions_share_settings_without_event_bus() {
         assert_eq!(
             stack.properties(reader)["Code"],
             stack.properties(writer)["Code"],
-            "the same binary"
+            "both functions should use the same binary"
         );
     }
 }
@@ -329,7 +329,7 @@ const PARAMETER_CASES: [ParameterCase<'static>; 8] = [
 fn code_accepts_all_values_that_template_accepts() {
     for (parameter, variable, good, bad) in PARAMETER_CASES {
         for value in good {
-            assert!(accepts(parameter, value), "{parameter} refuses `{value}`");
+            assert!(accepts(parameter, value), "{parameter} should accept `{value}`");
             config_with_variable(variable, value).unwrap();
         }
         assert!(

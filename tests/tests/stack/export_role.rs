@@ -103,7 +103,7 @@ async fn only_own_verified_event_triggers_export() {
     assert_eq!(
         export.invoke(verified).await.unwrap()["outcome"],
         "exported",
-        "as it is delivered"
+        "the event should trigger an export as delivered"
     );
 }
 
@@ -142,7 +142,7 @@ fn assert_rare_calls_were_made(requests: &[IamRequest], spec: &str) {
         };
         assert!(
             requests.iter().any(is_match),
-            "nothing asks for {action} of {needle}"
+            "a request should need {action} on {needle}"
         );
     }
 }
@@ -292,67 +292,67 @@ fn role_reads_backups_and_writes_only_exports_and_commands() {
         .assert_decisions(&[
             (
                 true,
-                "a snapshot of ours is read",
+                "read a managed snapshot",
                 read(&backup_snapshot_tags(CLUSTER)),
             ),
             (
                 false,
-                "another cluster's",
+                "read another cluster's snapshot",
                 read(&backup_snapshot_tags(OTHER_CLUSTER)),
             ),
-            (false, "an unmarked one", read(&etcd_volume_tags(CLUSTER))),
-            (true, "an export is written", put(&export_data)),
-            (true, "and its meta", put(&export_meta)),
-            (true, "its parts are dropped", abort_upload(&export_data)),
+            (false, "no backup tags", read(&etcd_volume_tags(CLUSTER))),
+            (true, "write an export", put(&export_data)),
+            (true, "write an export's meta file", put(&export_meta)),
+            (true, "abort an export", abort_upload(&export_data)),
             (
                 true,
-                "a command is given",
+                "write a restore command",
                 put("control/2026-11-23T03:00:00Z-000000/_command.json"),
             ),
-            (false, "etcd-manager's backup is written over", put(data)),
-            (false, "or its meta", put(meta)),
+            (false, "overwrite etcd-manager's backup", put(data)),
+            (false, "overwrite etcd-manager's meta file", put(meta)),
             (false, "another file", put(&format!("{export_name}/other"))),
             (
                 false,
-                "the cluster's spec",
+                "write the cluster spec",
                 put("control/etcd-cluster-spec"),
             ),
             (
                 false,
-                "the marker of a cluster",
+                "write the cluster-created marker",
                 put("control/etcd-cluster-created"),
             ),
-            (false, "another's upload is dropped", abort_upload(data)),
+            (false, "abort etcd-manager's upload", abort_upload(data)),
             (
                 true,
-                "a backup of etcd-manager's is read",
+                "read etcd-manager's backup",
                 get(&format!("state-store/{MAIN_PREFIX}/{data}")),
             ),
             (
                 true,
-                "the cluster's spec",
+                "read the cluster spec",
                 get(&format!(
                     "state-store/{MAIN_PREFIX}/control/etcd-cluster-spec"
                 )),
             ),
             (
                 false,
-                "a key of kops' is read",
+                "read a kops private key",
                 get("state-store/pre/k8s.example.com/pki/private/ca/key.pem"),
             ),
             (
                 false,
-                "or one beside the store",
+                "read a backup outside the store",
                 get("state-store/pre/k8s.example.com/backups/other/x/etcd.backup.gz"),
             ),
             (
                 false,
-                "another bucket's",
+                "read from another bucket",
                 get(&format!("payments/{MAIN_PREFIX}/{data}")),
             ),
             (
                 false,
-                "or one of a longer name",
+                "write to a bucket with the same name prefix",
                 s3_request(
                     "s3:PutObject",
                     &format!("state-store-2/{MAIN_PREFIX}/{export_data}"),
@@ -360,19 +360,19 @@ fn role_reads_backups_and_writes_only_exports_and_commands() {
             ),
             (
                 true,
-                "a store is listed",
+                "list a store",
                 list(Some(&format!("{MAIN_PREFIX}/"))),
             ),
-            (false, "all of the bucket", list(None)),
-            (false, "all of it", list(Some(""))),
+            (false, "list without a prefix", list(None)),
+            (false, "list with an empty prefix", list(Some(""))),
             (
                 false,
-                "keys of kops'",
+                "list the kops keys",
                 list(Some("pre/k8s.example.com/pki/")),
             ),
             (
                 false,
-                "another bucket",
+                "list another bucket",
                 list_bucket_request("payments", Some(&format!("{MAIN_PREFIX}/"))),
             ),
         ]);
@@ -385,13 +385,13 @@ fn role_lists_only_cluster_and_etcd_cluster_prefixes() {
     TemplateStack::with_parameters(&json!({"Store": store}))
         .role("ExportRole")
         .assert_decisions(&[
-            (true, "the clusters", list("")),
-            (true, "their stores", list("k8s.example.com/backups/etcd/")),
-            (false, "a cluster's files", list("k8s.example.com/")),
-            (false, "its keys", list("k8s.example.com/pki/")),
+            (true, "list the clusters", list("")),
+            (true, "list stores", list("k8s.example.com/backups/etcd/")),
+            (false, "list a cluster's files", list("k8s.example.com/")),
+            (false, "list a cluster's keys", list("k8s.example.com/pki/")),
             (
                 false,
-                "all files",
+                "list all files",
                 list_bucket_request("state-store", Some("")),
             ),
         ]);
@@ -432,7 +432,7 @@ fn role_is_limited_to_store_for_any_layout() {
         assert_eq!(
             role.allows(&[list_bucket_request("bucket", Some(&meta))]),
             [true],
-            "{store}: {meta} is not there"
+            "{store}: the role should be able to detect that {meta} is missing"
         );
         let written = "etcd-volume-backup-2026-11-23T02:00:01Z-730737/etcd.backup.gz";
         for (prefix, is_inside) in [(inside, true), (outside, false)] {
@@ -483,7 +483,7 @@ async fn separate_export_store_allows_only_exports_and_regional_key() {
     let requests = calls
         .iter()
         .flat_map(|call| requests_for_call(call, |_| backup_snapshot_tags(CLUSTER)));
-    let mut table: Vec<_> = requests.map(|request| (true, "a call", request)).collect();
+    let mut table: Vec<_> = requests.map(|request| (true, "a recorded call", request)).collect();
     let via_service = |service| {
         with_condition(
             untagged_request(key, "kms:GenerateDataKey"),
@@ -504,7 +504,7 @@ async fn separate_export_store_allows_only_exports_and_regional_key() {
         ),
         (
             false,
-            "a command",
+            "write a restore command",
             s3_request(
                 "s3:PutObject",
                 "exports/etcd/k8s/main/control/1/_command.json",

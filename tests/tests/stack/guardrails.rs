@@ -18,7 +18,7 @@ use super::node_role::{allow_all_policy, control_plane_role, legacy_control_plan
 const RECYCLE_BIN_RULE_ARN: &str = "arn:aws:rbin:eu-central-1:123456789012:rule/0123456789a";
 
 /// Used in place of a statement ID for attacks that IAM denies even without the guardrails.
-const IMPLICIT_DENY: &str = "nobody's permission";
+const IMPLICIT_DENY: &str = "implicit deny";
 
 pub(super) fn policy() -> Value {
     let parameters = json!({"Targets": "ou-abcd-12345678",
@@ -76,19 +76,19 @@ fn control_plane_attacks() -> Vec<GuardrailAttack> {
             snapshot("ec2:DeleteSnapshot", &no_tags),
         ),
         (
-            "removes a mark",
+            "removes a backup tag",
             csi(),
             IMPLICIT_DENY,
             snapshot("ec2:DeleteTags", &point),
         ),
         (
-            "moves a point",
+            "changes a snapshot's recovery point",
             csi(),
             IMPLICIT_DENY,
             snapshot("ec2:CreateTags", &point),
         ),
         (
-            "forges the record of a recovery",
+            "forges a recovery record",
             csi(),
             IMPLICIT_DENY,
             snapshot(
@@ -97,13 +97,13 @@ fn control_plane_attacks() -> Vec<GuardrailAttack> {
             ),
         ),
         (
-            "makes it the cluster's",
+            "adds the cluster tag to a snapshot",
             csi(),
             IMPLICIT_DENY,
             snapshot("ec2:CreateTags", &kops),
         ),
         (
-            "shares it",
+            "shares a snapshot",
             csi(),
             IMPLICIT_DENY,
             snapshot("ec2:ModifySnapshotAttribute", &no_tags),
@@ -115,7 +115,7 @@ fn control_plane_attacks() -> Vec<GuardrailAttack> {
             tag_on_create_request(&merge_tags(&kops, &managed), "CreateSnapshot"),
         ),
         (
-            "forges one later",
+            "forges a snapshot by tagging it later",
             csi(),
             "WriteMarks",
             iam_request(SNAPSHOT_ARN, "ec2:CreateTags", &kops, &managed),
@@ -126,9 +126,9 @@ fn control_plane_attacks() -> Vec<GuardrailAttack> {
             "WriteMarks",
             iam_request(VOLUME_ARN, "ec2:CreateTags", &volume, &retired),
         ),
-        ("ends a restore", csi(), "WriteMarks", untag(&restore)),
+        ("removes a restore tag", csi(), "WriteMarks", untag(&restore)),
         (
-            "ends it with all tags",
+            "removes all tags from a volume",
             csi(),
             "RemoveAllTags",
             untag(&no_tags),
@@ -146,13 +146,13 @@ fn legacy_control_plane_attacks() -> Vec<GuardrailAttack> {
     let legacy = || legacy_control_plane_role(CLUSTER);
     vec![
         (
-            "makes a snapshot the cluster's",
+            "adds the cluster tag with the legacy policy",
             legacy(),
             "TouchSnapshots",
             snapshot("ec2:CreateTags", &kops),
         ),
         (
-            "deletes it then",
+            "deletes a snapshot that has the cluster tag",
             legacy(),
             "TouchSnapshots",
             iam_request(
@@ -163,7 +163,7 @@ fn legacy_control_plane_attacks() -> Vec<GuardrailAttack> {
             ),
         ),
         (
-            "labels it",
+            "adds a custom tag to a snapshot",
             legacy(),
             "TouchSnapshots",
             snapshot("ec2:CreateTags", &single_tag("Name")),
@@ -198,49 +198,49 @@ fn administrator_attacks() -> Vec<GuardrailAttack> {
             snapshot("ec2:DeleteSnapshot", &no_tags),
         ),
         (
-            "shares it",
+            "shares a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ec2:ModifySnapshotAttribute", &no_tags),
         ),
         (
-            "archives it",
+            "archives a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ec2:ModifySnapshotTier", &no_tags),
         ),
         (
-            "locks it for ever",
+            "locks a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ec2:LockSnapshot", &no_tags),
         ),
         (
-            "unlocks it",
+            "unlocks a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ec2:UnlockSnapshot", &no_tags),
         ),
         (
-            "copies it",
+            "copies a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ec2:CopySnapshot", &no_tags),
         ),
         (
-            "makes a volume of it",
+            "creates a volume from a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ec2:CreateVolume", &no_tags),
         ),
         (
-            "reads it",
+            "reads a snapshot",
             admin(),
             "TouchSnapshots",
             snapshot("ebs:GetSnapshotBlock", &no_tags),
         ),
         (
-            "reads a probe",
+            "reads a temporary snapshot",
             admin(),
             "TouchProbes",
             iam_request(
@@ -251,7 +251,7 @@ fn administrator_attacks() -> Vec<GuardrailAttack> {
             ),
         ),
         (
-            "has deleted ones gone at once",
+            "disables the Recycle Bin",
             admin(),
             "TakeDownTheRecycleBin",
             delete_rule,
@@ -304,7 +304,7 @@ fn each_attack_is_denied_only_by_its_statement() {
         .collect();
     assert_eq!(
         needed, present,
-        "each statement refuses an attack that nothing else does"
+        "each statement should deny an attack that no other statement denies"
     );
 }
 
@@ -354,12 +354,12 @@ fn guardrails_allow_normal_cluster_operations() {
         .assert_decisions(&[
             (
                 true,
-                "a volume is made",
+                "create a volume",
                 iam_request(VOLUME_ARN, "ec2:CreateVolume", &no_tags, &persistent),
             ),
             (
                 true,
-                "and tagged",
+                "tag a volume on creation",
                 on_create(iam_request(
                     VOLUME_ARN,
                     "ec2:CreateTags",
@@ -369,42 +369,42 @@ fn guardrails_allow_normal_cluster_operations() {
             ),
             (
                 true,
-                "it is attached",
+                "attach a volume",
                 iam_request(VOLUME_ARN, "ec2:AttachVolume", &persistent, &no_tags),
             ),
             (
                 true,
-                "it is labelled",
+                "add a custom tag",
                 iam_request(VOLUME_ARN, "ec2:CreateTags", &persistent, &label),
             ),
             (
                 true,
-                "a label is removed",
+                "remove a custom tag",
                 iam_request(VOLUME_ARN, "ec2:DeleteTags", &persistent, &label),
             ),
             (
                 true,
-                "its snapshot is taken",
+                "create a snapshot",
                 iam_request(SNAPSHOT_ARN, "ec2:CreateSnapshot", &no_tags, &persistent),
             ),
             (
                 true,
-                "and tagged",
+                "tag a snapshot on creation",
                 tag_on_create_request(&persistent, "CreateSnapshot"),
             ),
             (
                 true,
-                "and deleted",
+                "delete a snapshot",
                 iam_request(SNAPSHOT_ARN, "ec2:DeleteSnapshot", &persistent, &no_tags),
             ),
             (
                 true,
-                "all are looked at",
+                "describe snapshots",
                 iam_request("*", "ec2:DescribeSnapshots", &no_tags, &no_tags),
             ),
             (
                 true,
-                "it is deleted",
+                "delete a volume",
                 iam_request(VOLUME_ARN, "ec2:DeleteVolume", &persistent, &no_tags),
             ),
         ]);

@@ -26,7 +26,7 @@ pub(crate) fn requests_for_call(
     let resource_tags = |param: &str| {
         lookup_tags(
             call.param(param)
-                .unwrap_or_else(|| panic!("{} without {param}", call.action)),
+                .unwrap_or_else(|| panic!("{} should have the parameter {param}", call.action)),
         )
     };
     match call.action.as_str() {
@@ -117,7 +117,7 @@ pub(crate) fn requests_for_call(
         action => {
             assert!(
                 action.starts_with("Describe") || action.starts_with("GetEbs"),
-                "what does {action} ask?"
+                "{action} should have a mapping to IAM requests"
             );
             vec![untagged_request("*", &format!("ec2:{action}"))]
         }
@@ -189,7 +189,7 @@ pub(crate) fn resize_group_request(group: &str, tags: &TagMap) -> IamRequest {
 
 fn param<'c>(call: &'c RecordedCall, name: &str) -> &'c str {
     call.param(name)
-        .unwrap_or_else(|| panic!("{} without {name}", call.action))
+        .unwrap_or_else(|| panic!("{} should have the parameter {name}", call.action))
 }
 
 fn s3_request_for_call(call: &RecordedCall, action: &str) -> IamRequest {

@@ -10,7 +10,7 @@ use super::iam_requests::iam_request;
 fn number(value: &Value) -> u64 {
     value
         .as_u64()
-        .unwrap_or_else(|| panic!("{value} is no number"))
+        .unwrap_or_else(|| panic!("{value} should be a number"))
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn notification_batch_fits_one_describe_call() {
     let reserved = number(&reserved.properties("VerifyFunction")["ReservedConcurrentExecutions"]);
     assert!(
         number(&mapping["ScalingConfig"]["MaximumConcurrency"]) < reserved,
-        "a sweep has to fit beside them"
+        "the reserved concurrency should allow a sweep in addition to the queue's invocations"
     );
 }
 
@@ -110,7 +110,7 @@ fn notifications_never_reach_failure_queue() {
     let rule = lost["Dimensions"][0]["Value"].as_str().unwrap();
     assert!(
         rule.contains("-SnapshotNotifications-"),
-        "{rule}: what EventBridge cannot deliver has an alarm"
+        "the failed-delivery alarm should monitor the notification rule, got {rule}"
     );
 }
 
@@ -128,14 +128,14 @@ fn verify_role_can_only_consume_notifications() {
     stack.role("VerifyRole").assert_decisions(&[
         (
             true,
-            "a notification is taken",
+            "receive a notification",
             request("sqs:ReceiveMessage", queue),
         ),
-        (true, "and deleted", request("sqs:DeleteMessage", queue)),
-        (false, "one is forged", request("sqs:SendMessage", queue)),
+        (true, "delete a notification", request("sqs:DeleteMessage", queue)),
+        (false, "forge a notification", request("sqs:SendMessage", queue)),
         (
             false,
-            "a failure is taken",
+            "receive from the failure queue",
             request("sqs:ReceiveMessage", failures),
         ),
     ]);

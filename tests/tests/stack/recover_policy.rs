@@ -75,7 +75,7 @@ async fn policy_is_sufficient_and_minimal() {
         .assert_decisions(
             &calls
                 .iter()
-                .map(|call| (true, "a call", call.clone()))
+                .map(|call| (true, "a recorded call", call.clone()))
                 .collect::<Vec<_>>(),
         );
     assert!(!allows_all(
@@ -148,12 +148,12 @@ fn policy_protects_workers_and_recovery_points() {
     let refused = [
         (
             false,
-            "a worker that calls itself a master",
+            "terminate a worker tagged as a control-plane node",
             iam_request(INSTANCE_ARN, "ec2:TerminateInstances", &worker, &no_tags),
         ),
         (
             false,
-            "an instance without a group",
+            "terminate an instance without a group",
             iam_request(
                 INSTANCE_ARN,
                 "ec2:TerminateInstances",
@@ -163,17 +163,17 @@ fn policy_protects_workers_and_recovery_points() {
         ),
         (
             false,
-            "the workers' group",
+            "resize the workers' group",
             resize_group_request("nodes.k8s.example.com", &cluster_tags),
         ),
         (
             false,
-            "a recovery point",
+            "delete a recovery point's snapshot",
             iam_request(SNAPSHOT_ARN, "ec2:DeleteSnapshot", &point, &no_tags),
         ),
         (
             false,
-            "a mark of one",
+            "change a recovery point's tags",
             iam_request(
                 SNAPSHOT_ARN,
                 "ec2:CreateTags",
@@ -183,17 +183,17 @@ fn policy_protects_workers_and_recovery_points() {
         ),
         (
             false,
-            "somebody else's snapshot",
+            "read an unrelated snapshot",
             iam_request(SNAPSHOT_ARN, "ebs:GetSnapshotBlock", &unrelated, &no_tags),
         ),
         (
             false,
-            "somebody else's volume",
+            "tag an unrelated volume",
             iam_request(VOLUME_ARN, "ec2:CreateTags", &unrelated, &cluster_tags),
         ),
         (
             false,
-            "any volume's end",
+            "delete a volume",
             iam_request(VOLUME_ARN, "ec2:DeleteVolume", &cluster_tags, &no_tags),
         ),
     ];

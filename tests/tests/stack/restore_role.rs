@@ -133,11 +133,11 @@ fn create_volume_cases() -> Vec<(bool, &'static str, IamRequest)> {
     vec![
         (
             true,
-            "a marked volume of a snapshot",
+            "a volume from a snapshot, with the restore tag",
             from_snapshot(&cluster_tags(CLUSTER)),
         ),
         (false, "a blank volume", blank(&cluster_tags(CLUSTER))),
-        (false, "an unmarked volume", from_snapshot(&volume)),
+        (false, "no restore tag", from_snapshot(&volume)),
         (
             false,
             "a volume for another cluster",
@@ -145,27 +145,27 @@ fn create_volume_cases() -> Vec<(bool, &'static str, IamRequest)> {
         ),
         (
             false,
-            "one that etcd-manager could find at once",
+            "a volume created with member tags",
             from_snapshot(&merge_tags(&volume, &cluster_tags(CLUSTER))),
         ),
         (
             true,
-            "one with a label that a policy asks for",
+            "a volume with a custom tag",
             from_snapshot(&with_tag("CostCenter")),
         ),
         (
             false,
-            "one by whose label kops' programs may find it",
+            "a volume with a tag that kops uses for discovery",
             from_snapshot(&with_tag("k8s.io/role/master")),
         ),
         (
             false,
-            "one that looks retired",
+            "a volume tagged as retired",
             from_snapshot(&with_tag("etcd-backup/retired-at")),
         ),
         (
             true,
-            "one of no cluster, to look at",
+            "an inspection volume without a cluster tag",
             from_snapshot(&restore_tag),
         ),
     ]
@@ -186,23 +186,23 @@ fn tagging_cases() -> Vec<(bool, &'static str, IamRequest)> {
     vec![
         (
             true,
-            "a kops volume is parked",
+            "retire a kops volume",
             create_tags(&volume, &retired),
         ),
-        (true, "and loses its tags", delete_tags(&volume, &volume)),
+        (true, "untag a kops volume", delete_tags(&volume, &volume)),
         (
             true,
-            "a retired one is given back",
+            "reinstate a retired volume",
             create_tags(&retired, &volume),
         ),
         (
             false,
-            "another cluster's volume is parked",
+            "retire another cluster's volume",
             create_tags(&etcd_volume_tags(OTHER_CLUSTER), &retired),
         ),
         (
             false,
-            "and loses its tags",
+            "untag another cluster's volume",
             delete_tags(
                 &etcd_volume_tags(OTHER_CLUSTER),
                 &etcd_volume_tags(OTHER_CLUSTER),
@@ -210,7 +210,7 @@ fn tagging_cases() -> Vec<(bool, &'static str, IamRequest)> {
         ),
         (
             false,
-            "even where it bears our mark",
+            "untag another cluster's retired volume",
             delete_tags(
                 &merge_tags(&retired, &etcd_volume_tags(OTHER_CLUSTER)),
                 &etcd_volume_tags(OTHER_CLUSTER),
@@ -218,42 +218,42 @@ fn tagging_cases() -> Vec<(bool, &'static str, IamRequest)> {
         ),
         (
             true,
-            "one that is given back",
+            "remove the retired tag from a reinstated volume",
             delete_tags(&merge_tags(&retired, &volume), &retired),
         ),
         (
             false,
-            "another cluster's volume is made ours",
+            "tag another cluster's volume for this cluster",
             create_tags(&etcd_volume_tags(OTHER_CLUSTER), &volume),
         ),
         (
             false,
-            "our volume is made another cluster's",
+            "tag this cluster's volume for another cluster",
             create_tags(&volume, &etcd_volume_tags(OTHER_CLUSTER)),
         ),
         (
             false,
-            "so is a retired one",
+            "tag a retired volume for another cluster",
             create_tags(&retired, &etcd_volume_tags(OTHER_CLUSTER)),
         ),
         (
             false,
-            "a stranger's volume is made kops'",
+            "add kops tags to an unrelated volume",
             create_tags(&unrelated, &volume),
         ),
         (
             false,
-            "a stranger's volume loses tags",
+            "untag an unrelated volume",
             delete_tags(&unrelated, &unrelated),
         ),
         (
             false,
-            "a stranger's is marked as retired, to be tagged next",
+            "tag an unrelated volume as retired",
             create_tags(&unrelated, &retired),
         ),
         (
             false,
-            "tags in a call of another kind",
+            "tag during a call other than CreateVolume",
             with_condition(
                 create_tags(&no_tags, &volume),
                 "ec2:CreateAction",
@@ -262,7 +262,7 @@ fn tagging_cases() -> Vec<(bool, &'static str, IamRequest)> {
         ),
         (
             false,
-            "a snapshot is tagged",
+            "tag a snapshot",
             iam_request(SNAPSHOT_ARN, "ec2:CreateTags", &volume, &volume),
         ),
     ]
@@ -282,37 +282,37 @@ fn foreign_snapshots_parameter_controls_allowed_sources() {
         stack.role("RestoreRole").assert_decisions(&[
             (
                 true,
-                "one of ours",
+                "a managed snapshot",
                 use_snapshot_request(ACCOUNT_ID, &backup_snapshot_tags(CLUSTER)),
             ),
             (
                 other_cluster,
-                "one that is marked as another cluster's",
+                "another cluster's snapshot",
                 use_snapshot_request(ACCOUNT_ID, &backup_snapshot_tags(OTHER_CLUSTER)),
             ),
             (
                 unmanaged,
-                "another tool's",
+                "another tool's snapshot",
                 use_snapshot_request(ACCOUNT_ID, &etcd_volume_tags(CLUSTER)),
             ),
             (
                 unmanaged,
-                "one with half a mark",
+                "a snapshot with incomplete backup tags",
                 use_snapshot_request(ACCOUNT_ID, &claimed),
             ),
             (
                 other_account,
-                "one that another account shares",
+                "a snapshot shared by another account",
                 use_snapshot_request("999900001111", &TagMap::new()),
             ),
             (
                 other_account,
-                "though it bears our marks",
+                "another account's snapshot with backup tags",
                 use_snapshot_request("999900001111", &backup_snapshot_tags(CLUSTER)),
             ),
             (
                 other_account,
-                "one that AWS shares",
+                "a snapshot shared by AWS",
                 use_snapshot_request("amazon", &TagMap::new()),
             ),
         ]);
@@ -324,7 +324,7 @@ fn foreign_snapshots_parameter_controls_allowed_sources() {
             &backup_snapshot_tags(OTHER_CLUSTER)
         )]),
         [true],
-        "of all clusters, if none are named"
+        "any cluster's snapshots should be allowed if no clusters are configured"
     );
 }
 
@@ -343,16 +343,16 @@ fn extra_policy_cannot_allow_claiming_unrelated_volume() {
         .role("RestoreRole")
         .with_policy(allow_all_policy())
         .assert_decisions(&[
-            (true, "a stranger's volume is tagged", tagged("team")),
-            (false, "is made the cluster's", tagged("KubernetesCluster")),
+            (true, "tag an unrelated volume", tagged("team")),
+            (false, "add the cluster tag", tagged("KubernetesCluster")),
             (
                 false,
-                "is marked as retired",
+                "add the retired tag",
                 tagged("etcd-backup/retired-at"),
             ),
             (
                 false,
-                "in letters that IAM takes for the same",
+                "add the retired tag in a different letter case",
                 tagged("Etcd-Backup/Retired-At"),
             ),
         ]);

@@ -125,12 +125,12 @@ fn kms_access_is_limited_by_key_service_and_region() {
         ),
         (
             false,
-            "not through EC2",
+            "a volume's key used directly",
             iam_request(KMS_KEY, "kms:Decrypt", &TagMap::new(), &TagMap::new()),
         ),
         (
             false,
-            "through another service",
+            "a volume's key through S3",
             use_key(KMS_KEY, "kms:Decrypt", local_s3),
         ),
         (
@@ -139,7 +139,7 @@ fn kms_access_is_limited_by_key_service_and_region() {
             use_key(&KMS_KEY.replace("1234abcd", "ffffffff"), "kms:Decrypt", ec2),
         ),
         (true, "a grant for EC2", create_grant("true")),
-        (false, "a grant for anybody", create_grant("false")),
+        (false, "a grant for any principal", create_grant("false")),
     ]);
     stack.role("VerifyRole").assert_decisions(&[
         (
@@ -149,7 +149,7 @@ fn kms_access_is_limited_by_key_service_and_region() {
         ),
         (
             false,
-            "through another service",
+            "a snapshot's key through another service",
             use_key(KMS_KEY, "kms:Decrypt", local_s3),
         ),
     ]);
@@ -164,37 +164,37 @@ fn kms_access_is_limited_by_key_service_and_region() {
             ),
             (
                 false,
-                "through S3",
+                "a snapshot's key through S3",
                 use_key(KMS_KEY, "kms:Decrypt", local_s3),
             ),
             (
                 false,
-                "written with",
+                "encrypt with a snapshot's key",
                 use_key(KMS_KEY, "kms:GenerateDataKey", ebs),
             ),
             (
                 false,
-                "the store's key through S3",
+                "the store's key through S3 in the stack's region",
                 use_key(STORE_KMS_KEY, "kms:Decrypt", local_s3),
             ),
             (
                 false,
-                "written with",
+                "encrypt with the store's key in the stack's region",
                 use_key(STORE_KMS_KEY, "kms:GenerateDataKey", local_s3),
             ),
             (
                 true,
-                "through S3 of the bucket's region",
+                "the store's key through S3 in the bucket's region",
                 use_key(STORE_KMS_KEY, "kms:Decrypt", remote_s3),
             ),
             (
                 true,
-                "written with there",
+                "encrypt with the store's key in the bucket's region",
                 use_key(STORE_KMS_KEY, "kms:GenerateDataKey", remote_s3),
             ),
             (
                 false,
-                "through EBS",
+                "the store's key through EBS",
                 use_key(STORE_KMS_KEY, "kms:Decrypt", ebs),
             ),
         ]);
@@ -203,7 +203,7 @@ fn kms_access_is_limited_by_key_service_and_region() {
         let actions = stack_with_store(json!({})).role(role).actions();
         assert!(
             actions.iter().all(|action| !action.starts_with("kms:")),
-            "{role}, if no key is given"
+            "{role} should have no KMS permissions if no key is configured"
         );
     }
 }

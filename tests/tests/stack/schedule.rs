@@ -39,7 +39,7 @@ fn every_slot_has_matching_schedule_and_durations() {
         assert_eq!(
             mapping["EventAge"],
             json!(seconds.min(max_age)),
-            "{slot}: Lambda keeps an event for six hours"
+            "{slot}: the event age should be the slot length, up to Lambda's six-hour limit"
         );
         assert_eq!(mapping["Cron"], cron_expression(seconds / 60), "{slot}");
     }
@@ -77,7 +77,7 @@ fn store_check_runs_hourly_regardless_of_schedule() {
     assert_ne!(rule["State"], "DISABLED");
     assert_eq!(
         rule["Targets"][0]["RetryPolicy"]["MaximumEventAgeInSeconds"], 3600,
-        "then the next one is due"
+        "the event should expire when the next store check is due"
     );
 }
 
@@ -206,7 +206,7 @@ fn backup_attempts_finish_before_next_slot() {
             let ends = starts + timeout;
             assert!(
                 starts > age || ends <= seconds,
-                "{slot}: a try from {starts} s to {ends} s"
+                "{slot}: an attempt from {starts} s to {ends} s should end within the slot"
             );
         }
     }

@@ -98,19 +98,19 @@ fn role_reads_managed_snapshots_and_writes_only_verdicts() {
     TemplateStack::with_parameters(&json!({"Clusters": CLUSTER}))
         .role("VerifyRole")
         .assert_decisions(&[
-            (true, "a snapshot of ours is read", read(&managed)),
-            (false, "another cluster's", read(&other_cluster)),
-            (false, "an unmarked one", read(&volume)),
-            (true, "the verdict is written", tagged(&managed, &verdict)),
-            (false, "another tag with it", tagged(&managed, &with_pin)),
+            (true, "read a managed snapshot", read(&managed)),
+            (false, "read another cluster's snapshot", read(&other_cluster)),
+            (false, "read an unmanaged snapshot", read(&volume)),
+            (true, "write a verdict", tagged(&managed, &verdict)),
+            (false, "write an extra tag", tagged(&managed, &with_pin)),
             (
                 false,
-                "a verdict on a stranger's",
+                "write a verdict on an unmanaged snapshot",
                 tagged(&volume, &verdict),
             ),
             (
                 false,
-                "a verdict on another cluster's",
+                "write a verdict on another cluster's snapshot",
                 tagged(&other_cluster, &verdict),
             ),
         ]);

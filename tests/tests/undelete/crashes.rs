@@ -203,7 +203,7 @@ async fn crd_restore_covers_all_namespaces_despite_repeated_kills() {
     .await
     {
         kills += 1;
-        assert!(kills < 40, "it makes no progress");
+        assert!(kills < 40, "undelete should finish within 40 runs");
     }
     assert!(
         kills > 12
@@ -270,21 +270,21 @@ impl InterdependentApp {
         if call.creates("gauges") {
             assert!(
                 ns.exists("secrets/key").await,
-                "{}: the owner came before its Secret",
+                "{}: the Secret should be created before its owner",
                 ns.name
             );
         }
         if call.creates("horizontalpodautoscalers") {
             assert!(
                 ns.exists("gauges/load").await,
-                "{}: the autoscaler came before its owner",
+                "{}: the autoscaler should be created after its owner",
                 ns.name
             );
         }
         if call.is_write() && call.path().ends_with("/statefulsets/store") {
             assert!(
                 ns.exists(Self::CLAIM).await,
-                "{}: the StatefulSet grew before it had its claim",
+                "{}: the claim should exist before the StatefulSet scales up",
                 ns.name
             );
         }
@@ -311,7 +311,7 @@ impl InterdependentApp {
         let volume = ns.get(&pv_path(&ns.name)).await;
         assert!(
             !volume.to_string().contains("etcd-backup"),
-            "a trace: {volume}"
+            "no etcd-backup marker should remain: {volume}"
         );
         csi::assert_snapshot_rebound(ns, "copy").await;
 
@@ -347,11 +347,11 @@ async fn rerun_completes_deferred_writes_after_any_kill() {
             let was_killed = Box::pin(application.kill_and_rerun(after)).await;
             Box::pin(application.assert_restored()).await;
             if !was_killed {
-                assert!(after > MIN_WRITES, "a run has ended before {after} writes");
+                assert!(after > MIN_WRITES, "the run should need at least {after} writes");
                 return;
             }
         }
-        panic!("a run needs more than {MAX_TOTAL_WRITES} writes");
+        panic!("a run should finish within {MAX_TOTAL_WRITES} writes");
     };
     futures::future::join_all((1..=CONCURRENCY).map(worker)).await;
 }

@@ -51,17 +51,17 @@ pub(super) async fn assert_snapshot_rebound(ns: &TestNamespace<'_>, name: &str) 
     let snapshot = ns.get(&volume_snapshot_path(ns, name)).await;
     let source = &snapshot["spec"]["source"];
     let Some(content_name) = source["volumeSnapshotContentName"].as_str() else {
-        panic!("{name} in {} names no content: {snapshot}", ns.name);
+        panic!("{name} in {} should name its content: {snapshot}", ns.name);
     };
     let content = ns.get(&snapshot_content_path(content_name)).await;
     let reference = &content["spec"]["volumeSnapshotRef"];
     assert!(
         reference["name"] == name && reference["namespace"] == *ns.name,
-        "it is reserved for another snapshot: {content}"
+        "the content should refer to this VolumeSnapshot: {content}"
     );
     assert!(
         reference["uid"].is_null() || reference["uid"] == snapshot["metadata"]["uid"],
-        "it awaits another uid: {content}"
+        "the content should not refer to another UID: {content}"
     );
     assert_eq!(
         content["spec"]["source"],
@@ -71,7 +71,7 @@ pub(super) async fn assert_snapshot_rebound(ns: &TestNamespace<'_>, name: &str) 
     for object in [snapshot, content] {
         assert!(
             !object.to_string().contains("etcd-backup"),
-            "a trace: {object}"
+            "no etcd-backup marker should remain: {object}"
         );
     }
 }

@@ -254,7 +254,7 @@ impl<'k> TestNamespace<'k> {
         );
         assert!(
             self.account.all_calls().await.is_empty(),
-            "a file needs no AWS"
+            "reading a file should make no AWS calls"
         );
         result
     }
@@ -309,7 +309,7 @@ impl<'k> TestNamespace<'k> {
         all.retain(|object| !is_automatic(object));
         let normalize = |object: Value| {
             let mut text = object.to_string();
-            assert!(!text.contains("etcd-backup"), "a trace: {text}");
+            assert!(!text.contains("etcd-backup"), "no etcd-backup marker should remain: {text}");
             for uid in &uids {
                 text = text.replace(uid.as_str().unwrap(), "an id");
             }
@@ -363,7 +363,7 @@ impl<'k> TestNamespace<'k> {
             assert_eq!(
                 object.to_string(),
                 before[&name].to_string(),
-                "{name} in {}",
+                "{name} in {} should match the original",
                 self.name
             );
         }
@@ -409,7 +409,7 @@ fn failure_reason<'r>(result: &'r Value, name: &str) -> &'r str {
         .unwrap()
         .iter()
         .find(|entry| entry["name"] == name);
-    failed.unwrap_or_else(|| panic!("{name} has not failed: {result}"))["why"]
+    failed.unwrap_or_else(|| panic!("{name} should have failed: {result}"))["why"]
         .as_str()
         .unwrap()
 }

@@ -76,7 +76,7 @@ async fn old_snapshot_restores_into_same_and_newer_version() {
             );
         }
         let [pod] = &ns.list("pods").await[..] else {
-            panic!("a Job runs again")
+            panic!("exactly one Pod should exist, because no Job should run again")
         };
         let [token] = &pod["spec"]["volumes"].as_array().unwrap()[..] else {
             panic!("{pod}")

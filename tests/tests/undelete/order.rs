@@ -156,7 +156,7 @@ async fn unreachable_webhook_is_restored_last_or_reported() {
     assert!(failure_reason(&by_label().await, "judge").contains("judge.example.com"));
     ns.delete("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/judge")
         .await;
-    poll_until("the API server has forgotten the webhook", async || {
+    poll_until("the API server no longer calls the webhook", async || {
         ns.shell
             .run_shell(
                 "kubectl create deployment trial --image=images.invalid/app --dry-run=server",

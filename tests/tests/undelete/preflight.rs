@@ -90,7 +90,7 @@ async fn missing_permission_is_reported_before_first_write() {
         .await;
     ns.sh(&grant("guest-writes", "--verb create,patch --resource cm"))
         .await;
-    poll_until("the roles hold", async || {
+    poll_until("the RBAC roles take effect", async || {
         ns.shell
             .run_shell("kubectl auth can-i patch cm --as guest")
             .await
@@ -130,7 +130,7 @@ async fn ctrl_c_reports_whether_anything_was_written() {
         });
         let output = tokio::select! {
             output = ns.shell.run_and_interrupt(&arguments, trigger.notified()) => output,
-            () = serve => unreachable!("it serves for ever"),
+            () = serve => unreachable!("the server loop never returns"),
         };
         assert!(
             output.code == 1 && output.text().contains(expected_message),

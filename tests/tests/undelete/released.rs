@@ -51,14 +51,14 @@ async fn record() {
     for (ns, writes, mut state) in namespaces {
         assert!(
             kill_after_writes(&ns, &ns.undelete_args(), writes).await,
-            "the program has ended before {writes} writes"
+            "the released binary should make at least {writes} writes"
         );
         state.remove(ROOT_CA_CONFIG_MAP);
         markers.extend(unfinished_markers(&ns).await);
         states.insert(ns.name, state);
     }
     cluster.save(UNFINISHED_DB.as_ref()).await;
-    assert!(!markers.is_empty(), "the program has left no mark");
+    assert!(!markers.is_empty(), "the released binary should leave a marker");
     // Record a case only if it has a marker that no recorded case has. Other differences mean
     // nothing, because both the markers left by a kill and the controllers' writes are partly
     // random.
@@ -129,7 +129,7 @@ async fn finishes_undelete_started_by_older_release() {
             assert_ne!(
                 result["created"],
                 json!([]),
-                "{namespace} was not unfinished"
+                "{namespace} should have had objects left to create"
             );
             before.extend(
                 ns.normalized_state("shops")

@@ -88,7 +88,7 @@ async fn only_failed_messages_are_redelivered() {
             .await
             .unwrap()
             .starts_with("ok at="),
-        "it was not kept from being read"
+        "the snapshot should still be verified"
     );
     assert_eq!(verify.metric("NotificationsFailed", &[]), [3.0]);
     assert_eq!(notify(&verify, &[failure_event(&broken)]).await, [""; 0]);

@@ -26,7 +26,7 @@ async fn listing_stops_at_block_count_limit() {
     assert_eq!(
         account.calls("ListSnapshotBlocks").await.len(),
         27,
-        "pages of 10,000, of 41"
+        "only 27 of the 41 pages of 10,000 blocks should be listed"
     );
     assert!(account.calls("GetSnapshotBlock").await.is_empty());
     assert!(verdict(&account, &snapshot).await.is_none());
@@ -83,7 +83,7 @@ async fn failed_prefetch_is_retried_only_if_needed() {
         assert_eq!(
             block_calls.count(),
             requests,
-            "{fixture}, {failures} failures"
+            "the request count should match for {fixture} with {failures} failures"
         );
     }
 }

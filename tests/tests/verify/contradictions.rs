@@ -40,7 +40,7 @@ async fn diverged_member_is_excluded_from_suggested_restore() {
         .map(|member| &member["verdict"]);
     assert!(
         verdicts.eq([&json!("ok"); 3]),
-        "each by itself is sound: {result:#}"
+        "each member's own verdict should be `ok`: {result:#}"
     );
     assert_eq!(
         (&result["set"]["contradicts"], &result["best_member"]),

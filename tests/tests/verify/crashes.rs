@@ -57,14 +57,14 @@ async fn poison_snapshot_is_read_last_then_skipped() {
     assert_eq!(
         verification_tag(&account, last).await,
         None,
-        "it was not come to"
+        "verification of the last snapshot should not have started"
     );
 
     crash_sweep_on_snapshot(&account, poison).await;
 
     assert!(
         verdict(&account, last).await.unwrap().starts_with("ok"),
-        "it was read before the deadly one"
+        "the last snapshot should be verified before the one that causes the crash"
     );
     let tag = verdict(&account, poison).await.unwrap();
     assert!(
@@ -85,7 +85,7 @@ async fn poison_snapshot_is_read_last_then_skipped() {
     );
     assert!(
         account.calls("GetSnapshotBlock").await.is_empty(),
-        "nothing is left to a sweep"
+        "the sweep should have nothing left to read"
     );
     account.clear_faults().await;
     let manual = start_verify(&account)
@@ -96,7 +96,7 @@ async fn poison_snapshot_is_read_last_then_skipped() {
     assert_eq!(manual["members"][0]["verdict"], "ok");
     assert!(
         verdict(&account, poison).await.unwrap().starts_with("ok"),
-        "by hand it is read all the same"
+        "a manual run should still verify the snapshot that caused the crashes"
     );
 }
 

@@ -77,7 +77,7 @@ async fn timed_out_sweep_keeps_progress_and_defers_rest() {
         calls
             .iter()
             .any(|call| call.param("SnapshotId") == Some(&snapshots["b"])),
-        "it was begun"
+        "verification of member b's snapshot should have started"
     );
     assert_eq!(
         published_event_types(&account).await,

@@ -47,7 +47,7 @@ async fn off_verifies_nothing_but_reports_failed_snapshots() {
     );
     assert!(
         account.all_calls().await.is_empty(),
-        "nothing is even looked at"
+        "the function should make no AWS calls"
     );
 
     account.change_snapshots(&snapshot).state("error").await;

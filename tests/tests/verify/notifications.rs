@@ -23,7 +23,7 @@ async fn completed_snapshot_is_verified_once() {
     assert_eq!(
         notify(&verify, &twice).await,
         [""; 0],
-        "the queue may deliver a batch twice"
+        "duplicate notifications should not fail"
     );
 
     assert!(account.calls("ListSnapshotBlocks").await.is_empty());
@@ -86,15 +86,15 @@ async fn last_completed_snapshot_triggers_point_verification() {
     assert_eq!(
         account.events().await[0].detail["best_member"],
         "c",
-        "all three are compared"
+        "the best member should be chosen from all three"
     );
     let filters_by_cluster =
         |call: &RecordedCall| call.params.values().any(|value| *value == json!(CLUSTER));
     assert_eq!(
         listed.iter().map(filters_by_cluster).collect::<Vec<_>>(),
         [false, true, false, false, false, false, false, false],
-        "itself, then its cluster; then what each one bears, before it is read and before it is \
-         marked"
+        "the function should describe the snapshot, then its cluster, then each snapshot before \
+         reading it and before tagging it"
     );
 }
 

@@ -95,7 +95,8 @@ async fn only_deep_verification_overrides_concurrent_corrupt_verdict() {
             assert_eq!(
                 (tag.as_str(), account.calls("CreateTags").await.len()),
                 (CORRUPT_VERDICT, 1),
-                "it was marked as begun"
+                "the corrupt verdict should remain, and only the start of the attempt should be \
+                 tagged"
             );
         }
     }
@@ -124,13 +125,13 @@ async fn tag_is_not_overwritten_if_reread_fails() {
     assert_eq!(
         account.calls("CreateTags").await.len(),
         3 + 2,
-        "the others are marked"
+        "the other snapshots should get their verdict tags"
     );
     verify.invoke(events::scheduled(POINT)).await.unwrap();
     for snapshot in snapshots.values() {
         assert!(
             verdict(&account, snapshot).await.unwrap().starts_with("ok"),
-            "the next sweep reads what is left"
+            "the next sweep should verify the remaining snapshots"
         );
     }
 }

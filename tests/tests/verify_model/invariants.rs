@@ -36,7 +36,7 @@ impl VerifySimulation<'_> {
                 || is_poisoned;
             prop_assert!(
                 is_right,
-                "{} is {tracked:?}, and bears: {written}",
+                "the verdict tag of {} should match {tracked:?}: {written}",
                 snapshot.id
             );
         }
@@ -54,7 +54,7 @@ impl VerifySimulation<'_> {
                     .any(|tracked| tracked.state == "error");
                 prop_assert!(
                     has_failed,
-                    "no snapshot has failed, and it is told: {}",
+                    "a failure event should be published only if a snapshot failed: {}",
                     event.detail
                 );
                 continue;
@@ -64,7 +64,7 @@ impl VerifySimulation<'_> {
                 let tracked = self.snapshots[member["snapshot"].as_str().unwrap_or_default()];
                 prop_assert!(
                     member["verdict"] == tracked.verdict(),
-                    "of {tracked:?} it is told: {member}"
+                    "the published verdict should match {tracked:?}: {member}"
                 );
                 is_corrupt |= !tracked.is_intact;
             }
@@ -103,7 +103,7 @@ impl VerifySimulation<'_> {
             }
             prop_assert!(
                 written.starts_with(tracked.verdict()),
-                "in the end {id}, {tracked:?}, bears: {written:?}"
+                "the final verdict tag of {id} should match {tracked:?}: {written:?}"
             );
         }
         Ok(())

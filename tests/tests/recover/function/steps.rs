@@ -53,7 +53,7 @@ async fn run_with_crashes(account: &LocalAccount, plane: &ControlPlane<'_>, even
                 return (response, crashes);
             }
         }
-        panic!("it makes no progress");
+        panic!("the function should make progress between crashes");
     };
     let (plan, _) = invoke_until_response(&event).await;
     invoke_until_response(&plan["apply"]).await;
@@ -67,7 +67,7 @@ async fn run_with_crashes(account: &LocalAccount, plane: &ControlPlane<'_>, even
             return end;
         }
     }
-    panic!("the execution does not end");
+    panic!("the execution should end");
 }
 
 #[tokio::test]

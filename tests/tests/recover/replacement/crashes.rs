@@ -31,7 +31,7 @@ async fn crash_until_cleanup(
             return actions;
         }
     }
-    panic!("the replacement makes no progress: {actions:?}");
+    panic!("the replacement should finish: {actions:?}");
 }
 
 #[tokio::test]

@@ -174,13 +174,13 @@ async fn invalid_issuer_receives_no_credentials() {
         KubeconfigCase::refused("a chain that is too long", "UnknownIssuer")
             .with_ca("last")
             .with_server_chain(&["too-deep", "surplus"]),
-        KubeconfigCase::refused("another authority", "UnknownIssuer").with_ca("last"),
-        KubeconfigCase::refused("the server sends its own authority", "UnknownIssuer")
+        KubeconfigCase::refused("another CA", "UnknownIssuer").with_ca("last"),
+        KubeconfigCase::refused("the server sends its own CA", "UnknownIssuer")
             .with_ca("last")
             .with_server_chain(&["server", "ca"]),
-        KubeconfigCase::refused("an authority of the same name", "BadSignature")
+        KubeconfigCase::refused("another CA with the same name", "BadSignature")
             .with_ca("namesake"),
-        KubeconfigCase::refused("an expired authority of the system", "expired")
+        KubeconfigCase::refused("an expired system CA", "expired")
             .cluster(json!({"certificate-authority": null}))
             .env("SSL_CERT_FILE", "root-expired.pem")
             .with_server_chain(&["below-root-expired"]),
@@ -200,7 +200,7 @@ async fn invalid_server_certificate_receives_no_credentials() {
                 .with_server_chain(&[defect.name]),
         );
         let directly_trusted = KubeconfigCase::refused(
-            &format!("{}, trusted itself", defect.name),
+            &format!("{}, trusted directly", defect.name),
             defect.expected_message,
         );
         cases.push(
@@ -227,14 +227,14 @@ async fn invalid_server_certificate_receives_no_credentials() {
             .with_ca("negative")
             .with_server_chain(&["negative"]),
         KubeconfigCase::refused(
-            "its own authority, only for clients",
+            "self-signed, only for clients",
             "not meant for servers",
         )
         .with_ca("lone")
         .with_server_chain(&["lone"]),
         KubeconfigCase::refused("a certificate without its key", "BadSignature")
             .with_server_key("client"),
-        KubeconfigCase::refused("trusted itself, without its key", "BadSignature")
+        KubeconfigCase::refused("trusted directly, without its key", "BadSignature")
             .with_ca("server")
             .with_server_key("client"),
         KubeconfigCase::refused("another tls-server-name", "not valid for name")
@@ -323,12 +323,12 @@ async fn accepts_same_unusual_certificates_as_kubectl() {
             .with_ca("rsa")
             .with_server_chain(&["below-middle", "middle", "rsa"]),
         KubeconfigCase::new(Authenticated, "a bundle").with_ca("bundle"),
-        KubeconfigCase::new(Authenticated, "the server's certificate as the authority")
+        KubeconfigCase::new(Authenticated, "the server's certificate as the CA")
             .with_ca("server"),
-        KubeconfigCase::new(Authenticated, "a server that is its own authority")
+        KubeconfigCase::new(Authenticated, "a self-signed server certificate")
             .with_ca("lone")
             .with_server_chain(&["lone"]),
-        KubeconfigCase::new(Authenticated, "an authority of the system")
+        KubeconfigCase::new(Authenticated, "a system CA")
             .cluster(json!({"certificate-authority": null}))
             .env("SSL_CERT_FILE", "ca.pem"),
         KubeconfigCase::new(Authenticated, "a client certificate of version 1").user(old_client),
@@ -345,7 +345,7 @@ async fn rejects_unsupported_certificates_that_kubectl_accepts() {
     let mut cases = Vec::new();
     for (kind, key) in [("P-521", P_521), ("RSA-1024", RSA_1024)] {
         let spec = CertSpec::new(kind, kind, &[CA_EXTENSION]).with_key(key);
-        let case = KubeconfigCase::refused(&format!("an authority with {kind}"), kind);
+        let case = KubeconfigCase::refused(&format!("a CA with {kind}"), kind);
         cases.push(case_with_ca(&fixture, kind, spec, case).await);
         let user = json!({
             "client-certificate": format!("{kind}.pem"),
@@ -364,7 +364,7 @@ async fn rejects_unsupported_certificates_that_kubectl_accepts() {
         ))
         .await;
     cases.extend([
-        KubeconfigCase::refused("a server that is a CA below another", "CaUsedAsEndEntity")
+        KubeconfigCase::refused("a server that is an intermediate CA", "CaUsedAsEndEntity")
             .with_server_chain(&["also-ca"]),
         KubeconfigCase::refused("a server for any usage", "extended key usage")
             .with_server_chain(&["for-all"]),

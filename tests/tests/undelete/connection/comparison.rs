@@ -178,11 +178,11 @@ impl KubeconfigCase {
         let mismatch = if from_kubectl.outcome() != Some(self.kubectl_outcome) {
             format!("kubectl: {:?}: {}", from_kubectl.outcome(), kubectl.text())
         } else if from_cli.outcome() != Some(self.cli_outcome) {
-            format!("we: {:?}: {screen}", from_cli.outcome())
+            format!("etcd-backup: {:?}: {screen}", from_cli.outcome())
         } else if self.cli_outcome == self.kubectl_outcome && from_cli != from_kubectl {
-            format!("we: {from_cli:?}, kubectl: {from_kubectl:?}")
+            format!("etcd-backup: {from_cli:?}, kubectl: {from_kubectl:?}")
         } else if !screen.contains(self.expected_message) || screen.contains(TOKEN) {
-            format!("our screen: {screen}")
+            format!("etcd-backup output: {screen}")
         } else {
             return None;
         };
@@ -231,7 +231,7 @@ pub(super) async fn compare_with_kubectl(fixture: &ConnectionFixture, cases: &[K
         .collect();
     assert!(
         mismatches.is_empty(),
-        "{} of {} cases:\n{}",
+        "{} of {} cases failed:\n{}",
         mismatches.len(),
         cases.len(),
         mismatches.join("\n")

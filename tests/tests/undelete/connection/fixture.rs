@@ -86,7 +86,7 @@ impl ConnectionFixture {
     /// object.
     pub(super) async fn new() -> Self {
         let dirs = ["KUBERNETES", "PATH"]
-            .map(|name| env::var(name).expect("`make test-kubernetes` names the folders"));
+            .map(|name| env::var(name).expect("`make test-kubernetes` should set KUBERNETES and PATH"));
         let shell = TestShell::new(&LocalAws::account()).env("PATH", &dirs.join(":"));
         let fixture = Self { shell };
         fixture.write("openssl.cnf", OPENSSL_CA);

@@ -44,23 +44,23 @@ async fn cluster_settings_match_kubectl() {
     let empty = json!({"tls-server-name": "", "proxy-url": "", "certificate-authority-data": ""});
     let other_user = json!({"name": "alice", "user": {"token": "of-the-first-file"}});
     let cases = [
-        KubeconfigCase::new(Authenticated, "the usual one"),
+        KubeconfigCase::new(Authenticated, "the default config"),
         KubeconfigCase::new(Authenticated, "base64 with line breaks")
             .cluster(inline(&authority))
             .user(inline_user),
         KubeconfigCase::refused("base64 with spaces", "not valid base64")
             .cluster(inline(&authority.replace('\n', " "))),
-        KubeconfigCase::refused("an authority in a file and inline", "Remove one")
+        KubeconfigCase::refused("a CA in a file and inline", "Remove one")
             .cluster(json!({"certificate-authority-data": authority.replace('\n', "")})),
-        KubeconfigCase::refused("an authority that is missing", "cannot be read").with_ca("absent"),
-        KubeconfigCase::refused("an authority that is a key", "no certificate")
+        KubeconfigCase::refused("a missing CA file", "cannot be read").with_ca("absent"),
+        KubeconfigCase::refused("a key in place of the CA", "no certificate")
             .cluster(json!({"certificate-authority": "ca.key"})),
-        KubeconfigCase::refused("no authority", "UnknownIssuer")
+        KubeconfigCase::refused("no CA", "UnknownIssuer")
             .cluster(json!({"certificate-authority": null})),
         KubeconfigCase::new(Authenticated, "insecure")
             .cluster(insecure.clone())
             .cluster(json!({"certificate-authority": ""})),
-        KubeconfigCase::refused("insecure, with an authority", "Remove one").cluster(insecure),
+        KubeconfigCase::refused("insecure, with a CA", "Remove one").cluster(insecure),
         KubeconfigCase::new(Authenticated, "empty fields").cluster(empty),
         KubeconfigCase::new(Authenticated, "a tls-server-name")
             .cluster(json!({"server": "https://localhost:{port}/", "tls-server-name": "api.test"})),
@@ -109,7 +109,7 @@ async fn user_settings_match_kubectl() {
             .user(json!({"tokenFile": "absent"})),
         KubeconfigCase::refused("only a missing file", "absent")
             .user(json!({"token": null, "tokenFile": "absent"})),
-        KubeconfigCase::refused("a token with a line end", "newline")
+        KubeconfigCase::refused("a token with a newline", "newline")
             .user(json!({"token": format!("{TOKEN}\n")})),
         KubeconfigCase::new(Authenticated, "a password").user(password()),
         KubeconfigCase::refused("a password and a token", "Remove one")
@@ -168,13 +168,13 @@ async fn exec_plugin_handling_matches_kubectl() {
         KubeconfigCase::new(Authenticated, "variables, and the cluster").user(with_cluster_info),
         KubeconfigCase::new(Authenticated, "v1beta1")
             .user(patched_plugin("sed s,/v1,/v1beta1, token", beta.clone())),
-        KubeconfigCase::new(Authenticated, "beside a token")
+        KubeconfigCase::new(Authenticated, "plugin and token")
             .user(plugin_user("cat both"))
             .user(json!({"token": "own"})),
-        KubeconfigCase::new(Authenticated, "beside a certificate")
+        KubeconfigCase::new(Authenticated, "plugin and certificate")
             .user(plugin_user("cat token"))
             .user(client_certificate()),
-        KubeconfigCase::refused("beside OIDC", "Remove one")
+        KubeconfigCase::refused("plugin and OIDC", "Remove one")
             .user(plugin_user("cat token"))
             .user(oidc()),
         KubeconfigCase::refused("a failure", "credential plugin failed")
@@ -245,7 +245,7 @@ async fn proxy_selection_matches_kubectl() {
         KubeconfigCase::refused("proxy-url without a scheme", "must start with")
             .cluster(json!({"proxy-url": "127.0.0.1:{proxy}"})),
         KubeconfigCase::new(Authenticated, "loopback").env("HTTPS_PROXY", PROXY),
-        remote_case(Proxied, "small letters, no scheme")
+        remote_case(Proxied, "lowercase, no scheme")
             .env("HTTPS_PROXY", "")
             .env("https_proxy", "127.0.0.1:{proxy}"),
         remote_case(Authenticated, "no_proxy")

@@ -31,7 +31,7 @@ impl IncidentHistoryFixture {
             created.await.ok()
         };
         let fixture = FIXTURE.get_or_init(try_create).await.as_ref();
-        fixture.expect("the first test to need the scene has failed to make it, and says why")
+        fixture.expect("the shared fixture should exist; see the first failed test for the cause")
     }
 
     async fn create() -> Self {

@@ -27,7 +27,7 @@ async fn revert_incident(incident: SimulatedIncident) -> TestNamespace<'static> 
     assert!(as_of >= earliest, "{as_of} is before {earliest}");
 
     assert_rerun_is_noop(&ns, &flags, &first).await;
-    assert!(ns.account.all_calls().await.is_empty(), "files need no AWS");
+    assert!(ns.account.all_calls().await.is_empty(), "reading files should make no AWS calls");
     ns
 }
 
@@ -142,7 +142,7 @@ async fn earlier_incident_needs_revision_range_from_log() {
     );
     let log = run_json(&ns, &format!("objects log {flags}")).await;
     let [second_wave, first_wave] = log["deletions"].as_array().unwrap().as_slice() else {
-        panic!("these are not two deletions: {log}");
+        panic!("the log should have two deletions: {log}");
     };
     assert_eq!(object_names(&second_wave["objects"]), ["ConfigMap new"]);
     let mut first_lost = object_names(&first_wave["objects"]);

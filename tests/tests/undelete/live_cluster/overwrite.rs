@@ -54,7 +54,7 @@ async fn dependents_are_restored_before_owner_is_overwritten() {
         if call.is_write() && call.path().ends_with("/brokers/events") {
             assert!(
                 ns.exists("secrets/replication").await,
-                "the operator would make a new password"
+                "the Secret should be restored first, or the operator would generate a new password"
             );
         }
         call.forward(&ns).await

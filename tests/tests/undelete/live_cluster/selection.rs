@@ -169,7 +169,7 @@ async fn three_namespaces_with_deletions(prefix: &str) -> Vec<TestNamespace<'sta
 async fn undelete_accepts_multiple_namespaces() {
     let fixtures = three_namespaces_with_deletions("shop").await;
     let [east, north, west] = &fixtures[..] else {
-        unreachable!("there are three");
+        unreachable!("the fixture has three namespaces");
     };
     for namespaces in ["-n shop-west,shop-east", "-n shop-east -n shop-west"] {
         let arguments = format!("undelete --db db {namespaces} --kind cm --yes --json");
@@ -255,7 +255,7 @@ async fn verbose_dry_run_lists_every_object() {
         .sh("etcd-backup undelete --db db -n previewed --overwrite --dry-run --verbose")
         .await;
     for name in &all {
-        assert!(screen.contains(name), "{name} is not named: {screen}");
+        assert!(screen.contains(name), "the output should list {name}: {screen}");
     }
     assert_eq!(ns.list("configmaps").await, before);
 }
