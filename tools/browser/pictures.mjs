@@ -1,4 +1,4 @@
-// Takes the dashboard screenshots for the README. Usage: `pictures.mjs URL FOLDER`
+// Takes the dashboard screenshots for the manual. Usage: `pictures.mjs URL FOLDER`
 import { launch, open, picture, settled } from './browser.mjs'
 
 const [url, folder] = process.argv.slice(2)

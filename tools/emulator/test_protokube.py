@@ -61,7 +61,7 @@ class Protokube(RealEtcdTestCase):
 
     def assert_recover_keeps_all_survivor_writes(self) -> None:
         self.launch_cluster()
-        # The README tells protokube users to omit Store.
+        # The manual tells protokube users to omit Store.
         self.clone.run(enable_recover().partition("Store=")[0])
         self.cluster.write("before", 30)
         self.verify_via_queue(self.back_up_on_schedule("02:00"))

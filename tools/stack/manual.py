@@ -29,13 +29,13 @@ def readme_deploys() -> list[str]:
 
 def first_deploy() -> str:
     """The README's command that deploys the stack."""
-    command, _ = readme_deploys()
+    [command] = readme_deploys()
     return command
 
 
 def enable_recover() -> str:
-    """The README's command that adds the `recover` function to that stack."""
-    _, command = readme_deploys()
+    """The manual's command that adds the `recover` function to that stack."""
+    [command] = commands("Enable automated recovery")
     return command
 
 
