@@ -55,19 +55,11 @@ pub(crate) enum HandlerResponse {
 }
 
 impl HandlerResponse {
-    /// Resolves a view's documentation links. Links in JSON are resolved when it is built.
-    pub(super) fn resolve_view_links(self, docs: &DocsBaseUrl) -> Self {
-        match self {
-            Self::Json(_) => self,
-            Self::View(view) => Self::View(docs.resolve_view_links(&view)),
-        }
-    }
-
     /// Returns the payload for Lambda. A dashboard expects a view as a JSON string.
-    pub(super) fn into_payload(self) -> Value {
+    pub(super) fn into_payload(self, docs: &DocsBaseUrl) -> Value {
         match self {
             Self::Json(json) => json,
-            Self::View(view) => Value::String(view),
+            Self::View(view) => Value::String(docs.resolve_view_links(&view)),
         }
     }
 }

@@ -172,7 +172,7 @@ pub(crate) async fn serve<F: LambdaHandler>(
                 })
             }
         };
-        let response = response.map(HandlerResponse::into_payload);
+        let response = response.map(|response| response.into_payload(docs));
         log_outcome(&response, started.elapsed());
         response.map(OrderedResponse)
     }))
@@ -201,7 +201,7 @@ async fn respond(
         Err(unreadable) => Err(unreadable),
     };
     match result {
-        Ok(response) => Ok(response.resolve_view_links(docs)),
+        Ok(response) => Ok(response),
         Err(error) => {
             let message = function.error_message(&error);
             Err(encode_error(
