@@ -131,10 +131,11 @@ fn stop_groups_step(nodes: &[&ControlPlaneNode]) -> Option<Step> {
          to 0: ",
         Text::join(commands, ", ")
     ]);
-    Some(step.with_details(format!(
-        "This terminates the instances in {}",
-        described.join(", ")
-    )))
+    let described = described.join(", ");
+    Some(step.with_details(text![
+        "Wait until the instances in {described} are terminated. kops' lifecycle hook delays that \
+         by minutes, unless you terminate them yourself"
+    ]))
 }
 
 /// Builds a step from an instruction and the commands that start these nodes.
