@@ -16,7 +16,7 @@ use crate::model::volume_plan::new_volume::{Blank, NewVolume};
 
 /// The next action of a recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NextAction {
+pub struct PhaseAction {
     /// The phase that the action belongs to.
     pub phase: RecoveryPhase,
     /// The action to perform, after which the executor observes AWS again.

@@ -37,7 +37,7 @@ pub mod function;
 #[cfg(test)]
 mod tests;
 
-pub use action::{AwsCall, CreateSnapshotParams, NextAction, RecoveryAction, RecoveryPhase};
+pub use action::{AwsCall, CreateSnapshotParams, PhaseAction, RecoveryAction, RecoveryPhase};
 pub use etcd_backup_contract::recover::{
     Change, EtcdClusterReport, GroupReport, Outcome, Recover, Response, Way,
 };

@@ -6,7 +6,7 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::text;
 use etcd_backup_core::model::recovery::consistency::MAX_LISTING_LAG;
 use etcd_backup_core::recover::{
-    CurrentPhase, NextAction, ObservedCluster, RecoveryAction, RecoveryJob, RecoveryPhase,
+    CurrentPhase, PhaseAction, ObservedCluster, RecoveryAction, RecoveryJob, RecoveryPhase,
     RecoverySettings,
 };
 use jiff::{SignedDuration, Timestamp};
@@ -27,7 +27,7 @@ const RETRY_TIMEOUT: SignedDuration = SignedDuration::from_mins(15);
 
 /// A pure function that decides the recovery's next action.
 pub(super) type ActionPlanner<'a> =
-    &'a dyn Fn(&ObservedCluster, &RecoveryJob, &RecoverySettings, Timestamp) -> NextAction;
+    &'a dyn Fn(&ObservedCluster, &RecoveryJob, &RecoverySettings, Timestamp) -> PhaseAction;
 
 /// A callback that shows advice to the operator during a long wait.
 pub(super) type AdviceCallback<'a> = &'a dyn Fn(Text);
@@ -59,7 +59,7 @@ impl RecoveryRunner<'_> {
     ) -> Result<(), RecoveryInterruption> {
         let mut long_wait = WaitAdvisor::new();
         loop {
-            let NextAction { phase, action } = match self.observe_and_decide(decide, job).await {
+            let PhaseAction { phase, action } = match self.observe_and_decide(decide, job).await {
                 Ok(next) => next,
                 Err(error) => {
                     self.delay_or_fail(error).await?;
@@ -144,7 +144,7 @@ impl RecoveryRunner<'_> {
         &mut self,
         decide: ActionPlanner<'_>,
         job: &RecoveryJob,
-    ) -> Result<NextAction, AwsError> {
+    ) -> Result<PhaseAction, AwsError> {
         let phase = job.phase().unwrap_or(RecoveryPhase::Prepare);
         self.refresh(phase).await?;
 
@@ -159,7 +159,7 @@ impl RecoveryRunner<'_> {
                 reason: text!["EC2 does not list {snapshot} yet"],
                 help: None,
             };
-            return Ok(NextAction { phase, action });
+            return Ok(PhaseAction { phase, action });
         }
         Ok(decide(&self.observed, job, &self.settings, self.ec2.now()))
     }

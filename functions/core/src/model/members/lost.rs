@@ -9,7 +9,7 @@ use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::{humanize, text};
 
 use super::repair::{Repair, confirm_fix_step};
-use super::replacement::{MemberReplacement, MemberResources};
+use super::replacement::{ManualReplacement, MemberResources};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::raft::etcdctl::{self, EtcdctlVersion};
@@ -54,7 +54,7 @@ impl MemberLoss {
             return self.stranded_node_steps(etcd_cluster);
         }
         let names = humanize::members(&self.members);
-        let replacement = MemberReplacement {
+        let replacement = ManualReplacement {
             etcd_cluster,
             members: &self.members,
             resources: &self.resources,

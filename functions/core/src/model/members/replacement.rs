@@ -17,14 +17,14 @@ use crate::model::raft::etcdctl::{self, EtcdctlVersion};
 use crate::model::restore_tags::retirement::decode_saved_tags;
 
 /// The inputs for the steps that replace members on blank volumes.
-pub(crate) struct MemberReplacement<'a> {
+pub(crate) struct ManualReplacement<'a> {
     pub etcd_cluster: &'a EtcdClusterId,
     pub members: &'a BTreeSet<Member>,
     pub resources: &'a MemberResources,
     pub etcdctl: EtcdctlVersion,
 }
 
-impl MemberReplacement<'_> {
+impl ManualReplacement<'_> {
     pub(crate) fn steps(&self) -> Repair {
         let is_multiple = self.members.len() > 1;
         let mut steps = Repair::from([self.note_ids_step()]);

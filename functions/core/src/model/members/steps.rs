@@ -10,7 +10,7 @@ use super::assessment::MembershipHealth;
 use super::fault::{FaultCause, HealthFault};
 use super::lost::MemberLoss;
 use super::repair::{Repair, confirm_fix_step};
-use super::replacement::{MemberReplacement, MemberResources};
+use super::replacement::{ManualReplacement, MemberResources};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::ec2::node_state::{InactiveNode, InactiveState};
@@ -168,7 +168,7 @@ impl MembershipHealth<'_> {
         members: &BTreeSet<Member>,
         resources: &MemberResources,
     ) -> Repair {
-        let replacement = MemberReplacement {
+        let replacement = ManualReplacement {
             etcd_cluster: &self.etcd_cluster,
             members,
             resources,

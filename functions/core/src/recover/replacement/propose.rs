@@ -16,7 +16,7 @@ use super::refusal::{not_replaceable, protokube_refusal};
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::Snapshot;
-use crate::recover::action::{AwsCall, NextAction, RecoveryAction, RecoveryPhase, StepStatus};
+use crate::recover::action::{AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::MAIN;
 use crate::recover::temp_snapshots;
@@ -94,8 +94,8 @@ pub fn next_planning_action(
     request: &ReplacementRequest,
     settings: &RecoverySettings,
     now: Timestamp,
-) -> NextAction {
-    NextAction {
+) -> PhaseAction {
+    PhaseAction {
         phase: RecoveryPhase::InspectMembers,
         action: gather_evidence(observed, request, settings, now)
             .err()

@@ -15,7 +15,7 @@ use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::restore_tags::retirement::TagChange;
 use crate::recover::action::{
-    AwsCall, NextAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
+    AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
 };
 use crate::recover::observed::client_tokens::{MAX_TOKENS, TokenChoice};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
@@ -42,7 +42,7 @@ pub fn next_action(
     job: &RecoveryJob,
     settings: &RecoverySettings,
     now: Timestamp,
-) -> NextAction {
+) -> PhaseAction {
     let run = ReplacementRun {
         plan,
         observed,
@@ -50,7 +50,7 @@ pub fn next_action(
         settings,
         now,
     };
-    run.steps().err().unwrap_or(NextAction {
+    run.steps().err().unwrap_or(PhaseAction {
         phase: RecoveryPhase::Rejoin,
         action: RecoveryAction::Done,
     })
@@ -61,7 +61,7 @@ fn stop(refusal: Refusal) -> RecoveryAction {
 }
 
 impl<'a> ReplacementRun<'a> {
-    fn steps(self) -> Result<(), NextAction> {
+    fn steps(self) -> Result<(), PhaseAction> {
         use RecoveryPhase::{
             Attach, CheckQuorum, CreateBlank, RecheckQuorum, Rejoin, TerminateNode,
         };
@@ -94,7 +94,7 @@ impl<'a> ReplacementRun<'a> {
     }
 
     /// Attributes an unfinished step to its phase, and stops the run if that phase has timed out.
-    fn in_phase<T>(self, phase: RecoveryPhase, status: StepStatus<T>) -> Result<T, NextAction> {
+    fn in_phase<T>(self, phase: RecoveryPhase, status: StepStatus<T>) -> Result<T, PhaseAction> {
         let action = match status {
             Ok(value) => return Ok(value),
             Err(action) => action,
@@ -127,9 +127,9 @@ impl<'a> ReplacementRun<'a> {
         if is_overdue && !matches!(action, RecoveryAction::Stop { .. }) {
             let minutes = timeout.as_mins();
             let action = RecoveryAction::stop(text!["after {minutes} minutes, ", reason]);
-            return Err(NextAction { phase, action });
+            return Err(PhaseAction { phase, action });
         }
-        Err(NextAction { phase, action })
+        Err(PhaseAction { phase, action })
     }
 
     fn check_still_valid(self) -> StepStatus {

@@ -14,7 +14,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::kops::spec::update_volume_size_step;
 use crate::model::kops::terraform;
-use crate::model::members::replacement::{MemberReplacement, MemberResources};
+use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::members::{SharedNodes, replace_member_offer};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::findings::verdict_tag;
@@ -278,7 +278,7 @@ fn replacement_instructions(
         .map(|findings| verdict_tag(findings, record.started_at()))
         .collect();
     let layout = common_layout(verdicts.iter().cloned().map(Some));
-    let replacement = MemberReplacement {
+    let replacement = ManualReplacement {
         etcd_cluster,
         members,
         resources,

@@ -17,7 +17,7 @@ use crate::model::members::QuorumState;
 use crate::model::recovery::consistency::RecordConflict;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryRecord, SECOND_STAGE};
-use crate::recover::action::{NextAction, RecoveryAction, RecoveryPhase, StepStatus};
+use crate::recover::action::{PhaseAction, RecoveryAction, RecoveryPhase, StepStatus};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::temp_snapshots;
 
@@ -30,10 +30,10 @@ pub fn next_abort_action(
     job: &RecoveryJob,
     settings: &RecoverySettings,
     now: Timestamp,
-) -> NextAction {
+) -> PhaseAction {
     let records = observed.records();
     let Some(record) = records.iter().find(|record| record.id == job.id) else {
-        return NextAction {
+        return PhaseAction {
             phase: RecoveryPhase::RestoreGroupSizes,
             action: RecoveryAction::Done,
         };

@@ -17,7 +17,7 @@ use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::action::{
-    AwsCall, NextAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
+    AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
 };
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::survivors::inspection;
@@ -30,7 +30,7 @@ pub fn next_action(
     job: &RecoveryJob,
     settings: &RecoverySettings,
     now: Timestamp,
-) -> NextAction {
+) -> PhaseAction {
     let records = observed.records();
     let Some(record) = records.iter().find(|record| record.id == job.id) else {
         return handle_missing_record(job, now);
@@ -46,7 +46,7 @@ pub fn next_action(
     apply_phase_timeout(run, phase, run_steps(run, &records, phase))
 }
 
-fn handle_missing_record(job: &RecoveryJob, now: Timestamp) -> NextAction {
+fn handle_missing_record(job: &RecoveryJob, now: Timestamp) -> PhaseAction {
     let listing_may_lag = now.duration_since(job.confirmed_at) <= MAX_LISTING_LAG;
     let action = if listing_may_lag {
         RecoveryAction::wait("EC2 does not show the recovery record yet")
@@ -56,7 +56,7 @@ fn handle_missing_record(job: &RecoveryJob, now: Timestamp) -> NextAction {
              point",
         )
     };
-    NextAction {
+    PhaseAction {
         phase: RecoveryPhase::Prepare,
         action,
     }
@@ -86,7 +86,7 @@ pub(super) fn apply_phase_timeout(
     run: RecoveryContext<'_>,
     phase: RecoveryPhase,
     result: StepStatus,
-) -> NextAction {
+) -> PhaseAction {
     let action = match result {
         Ok(()) => RecoveryAction::Done,
         Err(RecoveryAction::Wait { reason, help }) if run.job.is_overdue(phase, run.now) => {
@@ -95,7 +95,7 @@ pub(super) fn apply_phase_timeout(
         }
         Err(action) => action,
     };
-    NextAction { phase, action }
+    PhaseAction { phase, action }
 }
 
 /// Runs the job's steps in order. `records` contains all of the cluster's records.

@@ -13,7 +13,7 @@ use crate::model::ec2::tags;
 use crate::model::recovery::record::Milestone;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::recover::action::{
-    CreateSnapshotParams, NextAction, RecoveryAction, RecoveryPhase, StepStatus, try_snapshots,
+    CreateSnapshotParams, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus, try_snapshots,
 };
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::PointCatalog;
@@ -133,11 +133,11 @@ pub fn await_survivor_snapshots(
     job: &RecoveryJob,
     settings: &RecoverySettings,
     now: Timestamp,
-) -> NextAction {
+) -> PhaseAction {
     let result = create_snapshots(unverified, observed, job, settings, now)
         .and_then(|()| wait_for_snapshots(unverified, observed, job, now))
         .and_then(|()| create_second_snapshots(unverified, observed, job, settings, now));
-    NextAction {
+    PhaseAction {
         phase: RecoveryPhase::AssessSurvivors,
         action: result.err().unwrap_or(RecoveryAction::Done),
     }

@@ -9,7 +9,7 @@ use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::{BackupSettings, ForeignSnapshots, RestoreSettings};
 use crate::recover::{
-    self, AwsCall, NextAction, ObservedCluster, ProposalOutcome, RecoveryAction, RecoveryJob,
+    self, AwsCall, PhaseAction, ObservedCluster, ProposalOutcome, RecoveryAction, RecoveryJob,
     RecoveryProposal, RecoveryRequest, RecoverySettings, Response, StopReason,
 };
 
@@ -17,7 +17,7 @@ use crate::recover::{
 pub(super) const MAX_ACTIONS: usize = 2000;
 
 type ActionSelector<'a> =
-    &'a dyn Fn(&ObservedCluster, &RecoveryJob, &RecoverySettings, Timestamp) -> NextAction;
+    &'a dyn Fn(&ObservedCluster, &RecoveryJob, &RecoverySettings, Timestamp) -> PhaseAction;
 
 pub(super) fn settings() -> RecoverySettings {
     let restore = RestoreSettings {

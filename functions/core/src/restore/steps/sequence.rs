@@ -18,7 +18,7 @@ use crate::model::ec2::ids::{EtcdClusterId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::SharedNodes;
-use crate::model::members::replacement::{MemberReplacement, MemberResources};
+use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::point::advice::verify_event;
 use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::ManagedSnapshot;
@@ -395,7 +395,7 @@ fn check_etcd_step(sources: &RestoreSources<'_>) -> Step {
 /// Returns the step that rejoins the unrestored members on blank volumes.
 fn replace_members_step(layout: Option<Layout>, sources: &RestoreSources<'_>) -> Step {
     let names = join(&sources.joining_empty);
-    let replacement = MemberReplacement {
+    let replacement = ManualReplacement {
         etcd_cluster: &sources.etcd_cluster,
         members: &sources.joining_empty,
         resources: &MemberResources::for_layout(layout),
