@@ -36,6 +36,7 @@ impl RecoveryRunner<'_> {
             match request {
                 RequiredRead::Snapshot(snapshot) => snapshots.push(snapshot),
                 RequiredRead::Ancestry(comparison) => comparisons.push(comparison),
+RequiredRead::Leftover(snapshot) => self.read_leftover(snapshot).await?,
                 RequiredRead::Survivor(temp_snapshot) => {
                     self.sink
                         .progress(ProgressUpdate::Started("Reading a survivor's data"));
@@ -112,6 +113,17 @@ impl RecoveryRunner<'_> {
         measure
             .await
             .map_err(|error| snapshot_read_error(snapshot, error))
+    }
+
+    /// A running replacement can delete its snapshots at any time, which must not block a recovery.
+    async fn read_leftover(&mut self, snapshot: SnapshotId) -> Result<(), AwsError> {
+        match self.read_deeply(snapshot.clone()).await {
+            Err(error) if !error.is_transient() => {
+                self.observed.last_writes.insert(snapshot, None);
+                Ok(())
+            }
+            result => result,
+        }
     }
 
     /// Inspects every page of a member's data, and finds the time of its last write.

@@ -162,7 +162,7 @@ impl RecoveryRunner<'_> {
         }
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;
-        let (snapshots, volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
+        let (snapshots, mut volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
             Box::pin(ec2.recovery_snapshots(cluster)),
             Box::pin(ec2.volumes_for_recovery(cluster)),
             Box::pin(self.auto_scaling.groups(cluster)),
@@ -170,6 +170,13 @@ impl RecoveryRunner<'_> {
             Box::pin(self.read_stores_if_needed(phase)),
             Box::pin(async { Ok(self.status_checks_if_needed(phase).await) }),
         )?;
+        if phase == RecoveryPhase::CreateBlank {
+            // A client token is not spent if its volume has only lost its tags.
+            let returned = self.observed.sent_tokens.volumes();
+            let unlisted = returned.filter(|id| volumes.iter().all(|volume| volume.id != **id));
+            let untagged = ec2.volumes_by_id(unlisted).await?;
+            volumes.extend(untagged);
+        }
         let groups = groups
             .into_iter()
             .map(|(group, _launch_source)| self.with_failed_launch(group));

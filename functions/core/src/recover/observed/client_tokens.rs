@@ -48,6 +48,11 @@ impl SentTokens {
             .insert(token.to_owned(), TokenResponse { at, volume });
     }
 
+    /// Returns the volumes that EC2 has returned.
+    pub fn volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        self.0.values().filter_map(|response| Some(&response.volume.as_ref()?.id))
+    }
+
     pub(in crate::recover) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

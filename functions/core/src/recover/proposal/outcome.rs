@@ -29,6 +29,8 @@ pub enum RequiredRead {
     Snapshot(SnapshotId),
     /// Verify a survivor's snapshot in depth and find the time of its last write.
     Survivor(SnapshotId),
+    /// Verify in depth a snapshot that a member replacement has left, unless it has become unreadable.
+    Leftover(SnapshotId),
     /// Check whether one snapshot's log is an ancestor of the other's.
     Ancestry(AncestryQuery),
 }

@@ -71,7 +71,7 @@ pub(super) fn read_replacement_snapshot(
         .max_by_key(|snapshot| snapshot.started);
     match latest {
         Some(snapshot) if !observed.last_writes.contains_key(&snapshot.id) => Err(
-            ProposalError::NeedsReads(vec![RequiredRead::Survivor(snapshot.id.clone())]),
+            ProposalError::NeedsReads(vec![RequiredRead::Leftover(snapshot.id.clone())]),
         ),
         _ => Ok(()),
     }

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::evidence::{is_expired, member_prefix, run_prefix};
+use super::evidence::{is_expired, is_in_first_round, member_prefix, run_prefix};
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::MembershipHealth;
@@ -53,9 +53,19 @@ pub fn snapshots_to_delete(
     };
     of_replacements(observed)
         .filter(|snapshot| is_selected(snapshot) || is_expired(snapshot, now))
-        .filter(|snapshot| !is_needed_by_recovery(observed, snapshot))
+        .filter(|snapshot| matches!(cleanup, SnapshotCleanup::Member(_)) || !is_left_as_evidence(observed, snapshot))
+.filter(|snapshot| !is_needed_by_recovery(observed, snapshot))
         .map(|snapshot| snapshot.id.clone())
         .collect()
+}
+
+/// Returns whether an earlier cleanup has spared the snapshot, and this run has not read it. Only a
+/// spared snapshot outlives its earlier rounds.
+fn is_left_as_evidence(observed: &ObservedCluster, snapshot: &Snapshot) -> bool {
+    !is_in_first_round(snapshot)
+        && !observed.unread([snapshot]).is_empty()
+        && observed.volume(&snapshot.volume).is_some_and(|volume| !volume.is_retired())
+        && of_replacements(observed).all(|other| other.volume != snapshot.volume || other.started >= snapshot.started)
 }
 
 /// Returns whether the snapshot shows damage that has cost a quorum. Without it, `recover` would

@@ -59,6 +59,10 @@ pub(super) fn member_prefix(member: &Member) -> String {
     format!("{DESCRIPTION_PREFIX}member={member} ")
 }
 
+pub(super) fn is_in_first_round(snapshot: &Snapshot) -> bool {
+    snapshot.description.ends_with(" round=1")
+}
+
 pub(super) fn is_expired(snapshot: &Snapshot, now: Timestamp) -> bool {
     now.duration_since(snapshot.started) > MAX_AGE
 }
@@ -94,13 +98,7 @@ impl<'a> Sampler<'a> {
 
         let mut samples = BTreeMap::new();
         for (first, second) in earlier.iter().zip(&later) {
-            let Some(sample) = Sample::new(first, second, &self.observed.findings) else {
-                continue;
-            };
-            if self.may_hide_damage(sample, second) {
-                return Err(RecoveryAction::ReadDeeply(second.id.clone()));
-            }
-            samples.insert(&first.volume, sample);
+            if let Some(sample) = Sample::new(first, second, &self.observed.findings) { samples.insert(&first.volume, sample); }
         }
         Ok(Evidence {
             samples,
@@ -108,19 +106,17 @@ impl<'a> Sampler<'a> {
         })
     }
 
-    /// Returns whether only a deep read could explain why a member has stopped. Outside `main`, the
-    /// other members are probably just idle.
-    fn may_hide_damage(&self, sample: Sample<'_>, snapshot: &Snapshot) -> bool {
+    /// Like [`Self::evidence`], but also looks for hidden damage in the replaced member and in
+    /// `main`. Other members that have halted are probably just idle.
+    pub(super) fn deep_evidence(&self) -> StepStatus<Evidence<'a>> {
         let is_suspect = |(name, value): (&str, &str)| {
             name == MAIN || Membership::parse(value).is_ok_and(|tag| tag.member == *self.member)
         };
-        sample.stands_still()
-            && sample.later.verdict.is_restorable()
-            && !self.observed.last_writes.contains_key(&snapshot.id)
-            && self
-                .observed
-                .volume(&snapshot.volume)
-                .is_some_and(|volume| tags::etcd_tags(&volume.tags).any(is_suspect))
+        let mut suspects = self.volumes.clone();
+        suspects.retain(|volume| tags::etcd_tags(&volume.tags).any(is_suspect));
+        let evidence = self.evidence()?;
+        evidence.read_halted(self.observed, &suspects)?;
+        Ok(evidence)
     }
 
     /// Starts the round after the one that gave this evidence, once it is due or the `deadline`
@@ -233,6 +229,21 @@ impl<'a> Evidence<'a> {
         samples
             .filter(|sample| sample.later.verdict.is_restorable())
             .collect()
+    }
+
+    /// Requests a deep read of those volumes that stand still, although they seem intact.
+    pub(super) fn read_halted(&self, observed: &ObservedCluster, volumes: &[&Volume]) -> StepStatus {
+        for snapshot in &self.latest_round {
+            if let Some(volume) = volumes.iter().find(|volume| volume.id == snapshot.volume)
+                && let Some(sample) = self.sample(volume)
+                && sample.stands_still()
+                && sample.later.verdict.is_restorable()
+                && !observed.last_writes.contains_key(&snapshot.id)
+            {
+                return Err(RecoveryAction::ReadDeeply(snapshot.id.clone()));
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn taken_at(&self) -> Option<Timestamp> {

@@ -1,5 +1,6 @@
 //! Watches the new member join, and the other members keep their quorum meanwhile.
 
+use etcd_backup_contract::findings::EtcdId;
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::{links, text};
@@ -40,11 +41,13 @@ impl<'a> ReplacementRun<'a> {
             .find(|health| health.confirmed_outage.is_some())
     }
 
-    fn stop_without_quorum(self) -> StepStatus {
-        match self.find_outage() {
-            Some(_) => Err(RecoveryAction::stop("no member can join without a quorum")),
-            None => Ok(()),
+    fn stop_without_quorum(self, evidence: &Evidence<'_>) -> StepStatus {
+        if let Some(outage) = self.find_outage() {
+            // The remedy depends on whether the members that have stopped are damaged.
+            evidence.read_halted(self.observed, &self.plan.peer_volumes(self.observed, &outage.etcd_cluster.name))?;
+            return Err(RecoveryAction::stop("no member can join without a quorum"));
         }
+        Ok(())
     }
 
     /// Ends the run after another member has lost its volume. Unless the listing already proves an
@@ -76,7 +79,7 @@ impl<'a> ReplacementRun<'a> {
         if self.now.duration_since(since) >= FIRST_CHECK_DELAY {
             let sampler = self.watcher(Check::Attach(&self.job.id));
             let evidence = sampler.evidence()?;
-            self.stop_without_quorum()?;
+            self.stop_without_quorum(&evidence)?;
             sampler.start_next_round(&evidence, Timestamp::MAX)?;
         }
         Err(RecoveryAction::wait(text!["no node has attached {id} yet"]))
@@ -86,7 +89,7 @@ impl<'a> ReplacementRun<'a> {
         let plan = self.plan;
         let sampler = self.watcher(Check::Join(&self.job.id));
         let evidence = sampler.evidence()?;
-        self.stop_without_quorum()?;
+        self.stop_without_quorum(&evidence)?;
         let missing: Vec<&EtcdCluster> = plan
             .lost
             .keys()
@@ -101,6 +104,10 @@ impl<'a> ReplacementRun<'a> {
             + MAX_JOIN_TIME;
         // Only snapshots from after the deadline show that the member has missed it.
         if evidence.taken_at().is_some_and(|taken| taken >= deadline) {
+            // Members that seemed idle may have crashed.
+            for name in &missing {
+                evidence.read_halted(self.observed, &plan.peer_volumes(self.observed, name))?;
+            }
             let reasons = missing
                 .into_iter()
                 .map(|name| self.describe_failure(name, &evidence));
@@ -124,14 +131,30 @@ impl<'a> ReplacementRun<'a> {
         })
     }
 
+    /// Returns the ID that keeps the member from joining.
+    fn blocking_id(self, name: &EtcdCluster, evidence: &Evidence<'_>) -> Option<EtcdId> {
+        // The new volume is included, so that the ID on it is never removed.
+        let members = evidence.intact(&self.observed.member_volumes(name));
+        let listed = other_voters(&members);
+        if let Some(id) = self.plan.lost[name].old_id && listed.contains(&id) {
+            return Some(id);
+        }
+        // No backup may have the ID. It is not a new one if etcd has never started on the volume,
+        // and the voters have not just changed.
+        let own = evidence.sample(self.plan.new_volume(self.observed, name)?)?;
+        let is_unused = own.later.layout.is_none()
+            && members.len() == self.plan.peers[name].len()
+            && members.iter().all(|peer| peer.earlier.voters == peer.later.voters);
+        match listed[..] {
+            [id] if is_unused => Some(id),
+            _ => None,
+        }
+    }
+
     fn describe_failure(self, name: &EtcdCluster, evidence: &Evidence<'_>) -> Text {
         let (member, minutes) = (&self.plan.member, MAX_JOIN_TIME.as_mins());
         let mut reason = text!["member {member} has not joined {name} within {minutes} minutes"];
-        // The new volume is included, so that the ID on it is never removed.
-        let peers = evidence.intact(&self.observed.member_volumes(name));
-        if let Some(old_id) = self.plan.lost[name].old_id
-            && other_voters(&peers).contains(&old_id)
-        {
+if let Some(old_id) = self.blocking_id(name, evidence) {
             reason.push(text![
                 ", and the others still list its old ID. Remove that ID with etcdctl for {name} on \
                  another control-plane node (",

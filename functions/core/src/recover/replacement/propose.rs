@@ -122,7 +122,7 @@ fn gather_evidence<'a>(
             .collect(),
         now,
     };
-    let evidence = sampler.evidence()?;
+    let evidence = sampler.deep_evidence()?;
     for name in candidates(observed, request) {
         let backups = MemberBackups::new(observed, member_ref(observed, &name, &request.member));
         temp_snapshots::read(observed, backups.next_backup_to_read())?;

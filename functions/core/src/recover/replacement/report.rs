@@ -76,10 +76,8 @@ pub fn response(
                 refusal.message = lead_with_outage(&mut response, observed, refusal.message);
                 steps = repair_steps(observed, None);
                 let change = volume_change(None);
-                // The refusal may say to tag a volume again that lost its tags by accident.
-                if refusal.kind != RefusalKind::NothingLost
-                    || change.old.iter().all(|old| old.is_retired())
-                {
+// A volume that lost its tags by accident has to get them back.
+if change.old.iter().all(|old| old.is_retired()) {
                     steps.extend(change.steps(false));
                 }
             }

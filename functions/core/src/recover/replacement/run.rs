@@ -11,7 +11,7 @@ use super::context::ReplacementRun;
 use super::evidence::{Check, Evidence};
 use super::loss::is_broken;
 use super::plan::ReplacementPlan;
-use crate::model::ec2::tags::Tags;
+use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::restore_tags::retirement::TagChange;
 use crate::recover::action::{
@@ -156,7 +156,7 @@ impl<'a> ReplacementRun<'a> {
         for name in plan.peers.keys() {
             volumes.extend(plan.peer_volumes(observed, name));
         }
-        let evidence = self.sampler(check, volumes).evidence()?;
+        let evidence = self.sampler(check, volumes).deep_evidence()?;
         plan.check_etcd(observed, &evidence).map_err(stop)?;
         Ok(evidence)
     }
@@ -226,6 +226,16 @@ impl<'a> ReplacementRun<'a> {
             job,
             ..
         } = self;
+        let is_untagged = |volume: &&Volume| {
+            volume.is_attached() && !volume.is_retired() && tags::etcd_tags(&volume.tags).next().is_none()
+        };
+        let mut returned = observed.sent_tokens.volumes().filter_map(|id| observed.volume(id));
+        if let Some(Volume { id, .. }) = returned.find(is_untagged) {
+            return Err(RecoveryAction::stop(text![
+                "the member's new volume {id} is attached, but has lost its tags. If its data is \
+                 bad, detach it. Otherwise tag it again"
+            ]));
+        }
         let mut creations = Creations::default();
         for mut new in plan
             .missing_volumes(observed, self.settings)
@@ -250,7 +260,7 @@ impl<'a> ReplacementRun<'a> {
                         new.kms_key.as_deref().unwrap_or("the default for EBS"),
                     );
                     return Err(RecoveryAction::stop(text![
-                        "the blank volume {id} is gone. If nobody deleted or untagged it, EC2 could \
+                        "the blank volume {id} is gone. If nobody deleted it, EC2 could \
                          not use its KMS key ({key}). Check that the key is enabled, and that this \
                          role may use it"
                     ]));

@@ -95,3 +95,12 @@ fn killed_recovery_whose_volumes_are_gone_can_be_repeated() {
         assert_eq!(sim.active_volumes("main").len(), 3);
     }
 }
+
+#[test]
+fn token_of_an_untagged_volume_is_not_spent() {
+    let mut sim = lost_member(THREE);
+    assert_replaced(&mut sim);
+    sim.volume(NEW_VOLUME).tags.clear();
+    let replacement = plan(&mut sim);
+    assert_stops_without_changes(&mut sim, replacement);
+}

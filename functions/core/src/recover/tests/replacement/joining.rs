@@ -146,3 +146,15 @@ fn every_result_has_the_import_but_only_a_joined_one_deletes_the_old_volume() {
     sim.advance_seconds(24 * 3600);
     assert_refused(sim, RefusalKind::NothingLost);
 }
+
+#[test]
+fn continued_run_names_an_id_that_no_backup_has() {
+    let mut sim = lost_member(THREE);
+    assert_replaced(&mut sim);
+    delete_volume(&mut sim, NEW_VOLUME);
+    etcds(&mut sim).keeps_old_ids = true;
+    run_until(&mut sim, RecoveryPhase::Rejoin);
+    let reason = sim.replace_member(&request()).stopped.unwrap();
+    let command = etcdctl::remove_member_id(disk(&mut sim, NEW_VOLUME).member_id.unwrap());
+    assert!(reason.contains(&command.to_string()), "{reason:?}");
+}

@@ -190,3 +190,14 @@ fn unstartable_member_of_idle_etcd_cluster_is_lost() {
     let volumes = plan(&mut sim).shown.replacement.unwrap().volumes;
     assert_eq!(volumes[0].old_volume.as_deref(), Some("vol-old-events-b"));
 }
+
+#[test]
+fn new_volume_that_is_wiped_before_any_backup_is_retired() {
+    let mut sim = lost_member(THREE);
+    assert_replaced(&mut sim);
+    hang(&mut sim, NEW_VOLUME);
+    *disk(&mut sim, NEW_VOLUME) = blank_disk();
+    sim.advance_minutes(30);
+    assert_replaced(&mut sim);
+    assert!(sim.volume(NEW_VOLUME).is_retired());
+}

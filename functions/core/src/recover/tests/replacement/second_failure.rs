@@ -46,6 +46,8 @@ fn lost_quorum_stops_the_run_and_leads_to_a_recovery() {
             // The evidence has to outlast a slow operator, a new backup and an abandoned plan.
             sim.advance_seconds(7200);
             sim.back_up();
+            sim.aws.findings.clear();
+            assert_eq!(snapshots_to_delete(&sim.aws, SnapshotCleanup::OnlyExpired, sim.now), []);
             let proposal = sim.expect_proposal(&RecoveryRequest::default());
             assert_eq!(
                 proposal
@@ -146,4 +148,13 @@ fn idle_events_and_failed_snapshots_prove_no_outage() {
     };
     assert_eq!(response.outage(), None);
     assert_eq!(sim.now.duration_since(started).as_mins(), 10);
+}
+
+#[test]
+fn deep_damage_in_events_is_found_at_the_deadline() {
+    let mut sim = healthy_cluster(THREE);
+    sim.lose_volumes("events", &["b"]);
+    let mut replacement = waiting_in(&mut sim, RecoveryPhase::Rejoin);
+    damage_leaf_page(disk(&mut sim, "vol-old-events-c"));
+    assert!(replacement.finish(&mut sim).outage().unwrap().needs_recovery);
 }
