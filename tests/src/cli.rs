@@ -77,7 +77,9 @@ impl From<Output> for CommandOutput {
     ) -> Self {
         let text = |bytes| String::from_utf8(bytes).expect("the output should be UTF-8");
         Self {
-            code: status.code().expect("the program should not be killed by a signal"),
+            code: status
+                .code()
+                .expect("the program should not be killed by a signal"),
             stdout: text(stdout),
             stderr: text(stderr),
         }
@@ -91,7 +93,10 @@ impl TestShell {
         let directory =
             std::env::temp_dir().join(format!("terminal-{}-{}", std::process::id(), account.id()));
         std::fs::create_dir_all(&directory).expect("the directory should be created");
-        let home = directory.to_str().expect("the path should be UTF-8").to_owned();
+        let home = directory
+            .to_str()
+            .expect("the path should be UTF-8")
+            .to_owned();
         let env = [
             ("HOME", home.as_str()),
             (CERT_FILE_VAR, ROOT_CERT_PATH),
@@ -209,7 +214,10 @@ impl TestShell {
             .stderr(Stdio::piped())
             .spawn()
             .expect("the program should start");
-        let ctrl_c = format!("kill -INT {}", process.id().expect("the program should be running"));
+        let ctrl_c = format!(
+            "kill -INT {}",
+            process.id().expect("the program should be running")
+        );
         let interrupt = async {
             until.await;
             Command::new("sh")
@@ -302,8 +310,13 @@ impl LambdaApiStub {
     }
 
     async fn listen(router: Router) -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
-        let url = format!("http://{}", listener.local_addr().expect("the socket should be bound"));
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port should be free");
+        let url = format!(
+            "http://{}",
+            listener.local_addr().expect("the socket should be bound")
+        );
         tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
@@ -322,8 +335,10 @@ async fn invoke(
     event: String,
 ) -> Response {
     let client = headers.get("X-Amz-Client-Context").map(|context| {
-        let decoded =
-            aws_smithy_types::base64::decode(context.to_str().expect("the context should be ASCII")).expect("the context should be base64");
+        let decoded = aws_smithy_types::base64::decode(
+            context.to_str().expect("the context should be ASCII"),
+        )
+        .expect("the context should be base64");
         String::from_utf8(decoded).expect("the context should be UTF-8")
     });
     let event = serde_json::from_str(&event).expect("the event should be JSON");

@@ -63,7 +63,10 @@ pub fn start_time() -> Timestamp {
         let up = TimestampRound::new()
             .smallest(Unit::Hour)
             .mode(RoundMode::Ceil);
-        Timestamp::now().round(up).expect("the time should be in range") + SignedDuration::from_mins(10)
+        Timestamp::now()
+            .round(up)
+            .expect("the time should be in range")
+            + SignedDuration::from_mins(10)
     });
     *START
 }

@@ -56,7 +56,9 @@ impl ControlClient {
             .uri(url)
             .header("Content-Type", "application/json");
         let request = request.body(body.map_or_else(Body::empty, |body| body.to_string().into()));
-        let response = self.http.request(request.expect("the request should be valid"));
+        let response = self
+            .http
+            .request(request.expect("the request should be valid"));
         let response = wait::with_timeout(&format!("{label} returns"), response).await;
         let response = response.unwrap_or_else(|error| panic!("{label}: {error:?}"));
         let status = response.status();

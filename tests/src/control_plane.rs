@@ -115,7 +115,13 @@ impl<'a> KopsCluster<'a> {
             account: self.account,
             kops: self,
         };
-        let first = plane.kops.volumes().next().expect("the cluster should have a volume").etcd.clone();
+        let first = plane
+            .kops
+            .volumes()
+            .next()
+            .expect("the cluster should have a volume")
+            .etcd
+            .clone();
         let members: Vec<&KopsVolume> = plane
             .kops
             .volumes()
@@ -216,7 +222,8 @@ impl ControlPlane<'_> {
 
     /// Returns the state and history of the Auto Scaling groups.
     pub async fn groups(&self) -> GroupHistory {
-        serde_json::from_value(self.account.control.get("groups").await).expect("the groups should parse")
+        serde_json::from_value(self.account.control.get("groups").await)
+            .expect("the groups should parse")
     }
 
     /// Dumps the volumes, snapshots, groups and nodes, so that a test can reload an earlier
@@ -392,7 +399,9 @@ impl ControlPlane<'_> {
     /// Stops the background writer and returns the number of acknowledged writes.
     pub async fn stop_writing(&self) -> u64 {
         let acknowledged = self.account.control.get("etcd/acknowledged").await;
-        acknowledged.as_u64().expect("the response should be a number")
+        acknowledged
+            .as_u64()
+            .expect("the response should be a number")
     }
 
     /// Removes a member from etcd. Simulated members list its ID until its replacement joins.
@@ -432,7 +441,10 @@ impl ControlPlane<'_> {
     /// Returns the name of a real etcd cluster's leader.
     pub async fn leader(&self, etcd: &str) -> String {
         let leader = self.account.control.post("etcd/leader", &json!(etcd)).await;
-        leader.as_str().expect("the leader should be a string").to_owned()
+        leader
+            .as_str()
+            .expect("the leader should be a string")
+            .to_owned()
     }
 
     /// Writes through each real member and returns the cluster's state. `hashes` has each member's

@@ -29,8 +29,12 @@ pub fn write(path: &Path, values: impl IntoIterator<Item = (String, Vec<u8>)>) {
         .map(|((key, value), revision)| {
             KeyValueSpec::new(key.as_bytes(), &value).at_revision(revision)
         });
-    let file = database::write(path, revisions, REVISIONS_PER_LEAF, &[]).expect("the db should be written");
-    let length = file.metadata().expect("the file should have metadata").len();
+    let file = database::write(path, revisions, REVISIONS_PER_LEAF, &[])
+        .expect("the db should be written");
+    let length = file
+        .metadata()
+        .expect("the file should have metadata")
+        .len();
     file.write_all_at(file_sha256(path).as_ref(), length)
         .expect("the file should be writable");
 }

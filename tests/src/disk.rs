@@ -105,7 +105,8 @@ pub fn protokube_volume(member: &str) -> SparseBlocks {
 /// Returns the `ConfigMap` writes recorded for a history fixture, each as its revision, name and
 /// value (`None` for a deletion).
 pub fn history_writes(name: &str) -> Vec<(i64, String, Option<String>)> {
-    serde_json::from_value(load_ground_truth(&format!("history/{name}"))).expect("the watch should parse")
+    serde_json::from_value(load_ground_truth(&format!("history/{name}")))
+        .expect("the watch should parse")
 }
 
 /// A fixture that contains only the non-empty blocks of a volume.
@@ -164,7 +165,9 @@ impl LargeDisk {
         );
         Self {
             blocks,
-            volume_gib: ground_truth["volume_gib"].as_u64().expect("the fixture should have a size"),
+            volume_gib: ground_truth["volume_gib"]
+                .as_u64()
+                .expect("the fixture should have a size"),
             ground_truth,
         }
     }

@@ -24,7 +24,8 @@ pub struct SimulatedExecution<'a> {
 impl LocalAccount {
     /// Returns all executions in `DescribeExecution` format, oldest first.
     pub async fn executions(&self) -> Vec<Value> {
-        serde_json::from_value(self.control.get("executions").await).expect("the executions should parse")
+        serde_json::from_value(self.control.get("executions").await)
+            .expect("the executions should parse")
     }
 
     /// Waits for a running execution and returns the latest one, positioned before its first step.
@@ -35,7 +36,11 @@ impl LocalAccount {
                 .rfind(|execution| execution["status"] == "RUNNING")
         })
         .await;
-        let text = |field: &str| running[field].as_str().expect("the field should be a string");
+        let text = |field: &str| {
+            running[field]
+                .as_str()
+                .expect("the field should be a string")
+        };
         SimulatedExecution {
             arn: text("executionArn").to_owned(),
             event: serde_json::from_str(text("input")).expect("the event should be JSON"),
@@ -83,9 +88,14 @@ impl SimulatedExecution<'_> {
             self.event = response["then"].clone();
             return None;
         }
-        let subject = response["mail"]["subject"].as_str().expect("the email should have a subject");
+        let subject = response["mail"]["subject"]
+            .as_str()
+            .expect("the email should have a subject");
         assert!(json.len() <= 32_768 && subject.len() < 100, "{json}");
-        if response["failed"].as_bool().expect("`failed` should be a boolean") {
+        if response["failed"]
+            .as_bool()
+            .expect("`failed` should be a boolean")
+        {
             self.set_final_status(
                 json!({"status": "FAILED", "error": "RecoveryFailed", "cause": json}),
             )

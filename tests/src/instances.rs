@@ -43,7 +43,11 @@ impl LocalAccount {
         self.freeze_clock(&(clock::now() - SignedDuration::from_secs(seconds)).to_string())
             .await;
         for volume in volumes {
-            let zone = self.volume(volume).await.expect("the volume should exist").zone;
+            let zone = self
+                .volume(volume)
+                .await
+                .expect("the volume should exist")
+                .zone;
             self.attach(volume, &self.run_instance(&zone).await, "/dev/xvdu")
                 .await;
         }

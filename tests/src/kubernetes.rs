@@ -305,7 +305,9 @@ impl LocalKubernetes {
             .unwrap_or_else(PoisonError::into_inner);
         let copies = self.directory.join("copies");
         fs::create_dir_all(&copies).expect("the directory should be created");
-        let number = fs::read_dir(&copies).expect("the directory should exist").count();
+        let number = fs::read_dir(&copies)
+            .expect("the directory should exist")
+            .count();
         let copy = copies.join(number.to_string());
         self.run(&format!(
             "kill -STOP $(cat etcd.pid); cp -r data '{}'; kill -CONT $(cat etcd.pid)",
@@ -329,7 +331,8 @@ impl LocalKubernetes {
              volume image 400M",
             copy.display()
         ));
-        let blocks = read_sparse_blocks(File::open(copy.join("image")).expect("the image should open"));
+        let blocks =
+            read_sparse_blocks(File::open(copy.join("image")).expect("the image should open"));
         // Keep the empty directory, because copies are numbered by counting the directories.
         self.run(&format!("cd '{}' && rm -r volume image", copy.display()));
         blocks

@@ -50,12 +50,17 @@ impl ThrottledLink {
             stalls: AtomicUsize::new(0),
             is_down: AtomicBool::new(false),
         });
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port should be free");
         let (upstream, shared) = (
             url.trim_start_matches("http://").to_owned(),
             Arc::clone(&state),
         );
-        let url = format!("http://{}", listener.local_addr().expect("the socket should be bound"));
+        let url = format!(
+            "http://{}",
+            listener.local_addr().expect("the socket should be bound")
+        );
         let server = tokio::spawn(async move {
             let mut tasks = JoinSet::new();
             while let Ok((client, _)) = listener.accept().await {

@@ -55,7 +55,10 @@ impl LocalAws {
     pub fn account() -> LocalAccount {
         LEASE.with(|lease| {
             let ServerLease(server) = lease.get_or_init(ServerLease::acquire);
-            server.as_ref().expect("the server should be leased").new_account()
+            server
+                .as_ref()
+                .expect("the server should be leased")
+                .new_account()
         })
     }
 
@@ -112,7 +115,9 @@ impl LocalAws {
         let stdin = process.stdin.take().expect("stdin should be piped");
         let mut stdout = BufReader::new(process.stdout.take().expect("stdout should be piped"));
         let mut reply = String::new();
-        let _ = wait::blocking("the AWS simulator has started", || stdout.read_line(&mut reply));
+        let _ = wait::blocking("the AWS simulator has started", || {
+            stdout.read_line(&mut reply)
+        });
         let Some(url) = reply
             .trim()
             .strip_prefix("listening on ")

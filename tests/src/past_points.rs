@@ -189,7 +189,11 @@ impl<'a> IntoFuture for PastPointBuilder<'a> {
                 })
                 .unzip();
             let ids = account.seed_snapshots(&snapshots).await;
-            assert_eq!(ids.len(), members.len(), "every member should have a snapshot");
+            assert_eq!(
+                ids.len(),
+                members.len(),
+                "every member should have a snapshot"
+            );
             members.into_iter().zip(ids).collect()
         })
     }

@@ -58,7 +58,10 @@ impl TemplateStack {
         &'a self,
         kind: &str,
     ) -> impl Iterator<Item = (&'a str, &'a Value)> {
-        let resources = self.0["resources"].as_object().expect("the stack should have resources").iter();
+        let resources = self.0["resources"]
+            .as_object()
+            .expect("the stack should have resources")
+            .iter();
         let matching = resources.filter(move |(_, resource)| resource["type"] == *kind);
         matching.map(|(name, resource)| (name.as_str(), &resource["properties"]))
     }
@@ -175,10 +178,11 @@ impl IamRole {
 
     /// Returns all actions in the role's `Allow` statements, regardless of conditions.
     pub fn actions(&self) -> BTreeSet<String> {
-        let statements = self
-            .policies
-            .iter()
-            .flat_map(|policy| policy["Statement"].as_array().expect("the policy should have statements"));
+        let statements = self.policies.iter().flat_map(|policy| {
+            policy["Statement"]
+                .as_array()
+                .expect("the policy should have statements")
+        });
         let actions = statements
             .filter(|statement| statement["Effect"] == "Allow")
             .flat_map(|statement| string_list(&statement["Action"]));
@@ -204,7 +208,11 @@ impl IamRole {
         let decisions = decisions
             .as_array()
             .unwrap_or_else(|| panic!("{decisions}"));
-        assert_eq!(decisions.len(), requests.len(), "every request should have a decision");
+        assert_eq!(
+            decisions.len(),
+            requests.len(),
+            "every request should have a decision"
+        );
         decisions
             .iter()
             .zip(requests)
@@ -214,7 +222,9 @@ impl IamRole {
                     json!([]),
                     "IAM does not know these keys for {request:?}"
                 );
-                verdict["allowed"].as_bool().expect("`allowed` should be a boolean")
+                verdict["allowed"]
+                    .as_bool()
+                    .expect("`allowed` should be a boolean")
             })
             .collect()
     }
@@ -244,7 +254,8 @@ pub struct IamRequest {
 pub fn matches(pairs: &[(&Value, &Value)]) -> Vec<bool> {
     static MATCHER: SharedHelper =
         SharedHelper::new(|| Mutex::new(HelperProcess::start(&["tools/stack/matches.py"])));
-    serde_json::from_value(query_helper(&MATCHER, &json!(pairs))).expect("the matcher should return a list")
+    serde_json::from_value(query_helper(&MATCHER, &json!(pairs)))
+        .expect("the matcher should return a list")
 }
 
 fn string_list(value: &Value) -> Vec<String> {

@@ -36,7 +36,10 @@ impl VolumeTagState {
             let resource = call.param("ResourceId.1").unwrap_or_default().to_owned();
             match call.action.as_str() {
                 "CreateVolume" => {
-                    let created = call.created_volume.clone().expect("the call should create a volume");
+                    let created = call
+                        .created_volume
+                        .clone()
+                        .expect("the call should create a volume");
                     self.tags.entry(created).or_insert_with(|| call.tags());
                 }
                 "CreateTags" => self
@@ -46,7 +49,10 @@ impl VolumeTagState {
                     .extend(call.tags()),
                 "DeleteTags" => {
                     let removed = call.tags();
-                    let tags = self.tags.get_mut(&resource).expect("the volume should exist");
+                    let tags = self
+                        .tags
+                        .get_mut(&resource)
+                        .expect("the volume should exist");
                     tags.retain(|key, value| removed.get(key) != Some(value));
                 }
                 _ => continue,

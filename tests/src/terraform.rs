@@ -21,7 +21,8 @@ pub fn plan(
         .join(account.id());
     std::fs::create_dir_all(&directory).expect("the directory should be created");
     let configuration = configuration(account, wanted, imported).to_string();
-    std::fs::write(directory.join("main.tf.json"), configuration).expect("the file should be writable");
+    std::fs::write(directory.join("main.tf.json"), configuration)
+        .expect("the file should be writable");
     run(&directory, &["init", "-no-color"]);
     let stdout = run(&directory, &["plan", "-no-color"]);
     let summary = stdout
@@ -33,8 +34,8 @@ pub fn plan(
 fn run(directory: &Path, arguments: &[&str]) -> String {
     let mut terraform = Command::new("terraform");
     terraform.args(arguments).current_dir(directory);
-    let output =
-        wait::blocking("Terraform exits", || terraform.output()).expect("terraform should be on the PATH");
+    let output = wait::blocking("Terraform exits", || terraform.output())
+        .expect("terraform should be on the PATH");
     let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
         output.status.success(),

@@ -239,7 +239,11 @@ async fn interrupted_restore_resumes_from_dashboard() {
 
     assert!(done.contains("Restored: the volumes of main"), "{done}");
     let volumes = account.volumes().await;
-    assert_eq!(volumes.len(), 3, "each member should have one volume: {volumes:#?}");
+    assert_eq!(
+        volumes.len(),
+        3,
+        "each member should have one volume: {volumes:#?}"
+    );
 }
 
 #[tokio::test]

@@ -32,7 +32,7 @@ async fn demo_output_matches_docs() {
 }
 
 #[tokio::test]
-async fn status_and_recover_output_matches_docs() {
+async fn status_output_after_recovery_matches_docs() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     shell.run_json("verify").await;
@@ -47,5 +47,5 @@ async fn status_and_recover_output_matches_docs() {
     let is_cli_example = |screen: &str| {
         screen.starts_with("etcd-backup") && !screen.starts_with("etcd-backup undelete")
     };
-    assert_eq!(check_doc_examples(&screens.concat(), is_cli_example), 2);
+    assert_eq!(check_doc_examples(&screens.concat(), is_cli_example), 1);
 }

@@ -83,7 +83,11 @@ async fn every_function_suggests_fix_for_copied_tags() {
         "{error}"
     );
     let (command, ids, keys) = parse_delete_tags_command(last);
-    assert_eq!(ids.len(), 3, "the command should cover one recovery point: {last}");
+    assert_eq!(
+        ids.len(),
+        3,
+        "the command should cover one recovery point: {last}"
+    );
 
     let plan = start_plan(&account).await;
     let listed = plan.invoke(json!({"mode": "list"})).await.unwrap();

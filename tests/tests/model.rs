@@ -28,7 +28,7 @@ const REQUIRED_COVERAGE: [&str; 24] = [
     "Retry",
     "Concurrent",
     "Killed",
-    "in bad weather",
+    "with injected faults",
     "snapshots taken twice",
     "Manual",
     "Lose",

@@ -45,7 +45,11 @@ async fn objects_and_verify_finish_at_2_mbit() {
             .await;
         let calls = account.calls("GetSnapshotBlock").await;
         let blocks: BTreeSet<_> = calls.iter().map(|call| call.param("BlockIndex")).collect();
-        assert_eq!(calls.len(), blocks.len(), "{command} should read each block once");
+        assert_eq!(
+            calls.len(),
+            blocks.len(),
+            "{command} should read each block once"
+        );
         response
     };
     let (verified, listed) = tokio::join!(run_throttled("verify"), run_throttled("objects list"));

@@ -160,7 +160,10 @@ async fn reference_pages_have_valid_events_and_all_fields() {
             assert!(is_documented, "{name}: {field} should be documented");
         }
     }
-    assert!(sent > 3, "the docs should have more than 3 events, found {sent}");
+    assert!(
+        sent > 3,
+        "the docs should have more than 3 events, found {sent}"
+    );
 }
 
 /// Returns the runbook's commands, split into words and without trailing comments.

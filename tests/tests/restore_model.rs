@@ -32,7 +32,7 @@ const REQUIRED_COVERAGE: [&str; 11] = [
     "under way",
     "undone",
     "undone on the way",
-    "went on",
+    "resumed",
     "RandomFaults",
 ];
 

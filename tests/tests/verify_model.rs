@@ -21,7 +21,7 @@ const REQUIRED_COVERAGE: [&str; 8] = [
     "Sweep",
     "Concurrent",
     "killed",
-    "bad weather",
+    "injected faults",
     "told",
 ];
 

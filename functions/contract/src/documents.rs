@@ -24,7 +24,9 @@ fn input_schema<T: JsonSchema>() -> Schema {
         .for_deserialize()
         .into_generator()
         .into_root_schema_for::<T>();
-    let properties = schema.get_mut("properties").expect("the event schema should have properties");
+    let properties = schema
+        .get_mut("properties")
+        .expect("the event schema should have properties");
     if let Some(mut snapshot) = properties.get("snapshot").cloned() {
         snapshot["description"] = "Another name for `snapshot`.".into();
         for alias in SNAPSHOT_ALIASES {
@@ -50,7 +52,10 @@ fn response_schema<T: JsonSchema>() -> Schema {
         .ensure_object()
         .entry("properties")
         .or_insert(Value::Null);
-    for (name, property) in summary["properties"].as_object().expect("the summary schema should have properties") {
+    for (name, property) in summary["properties"]
+        .as_object()
+        .expect("the summary schema should have properties")
+    {
         // Do not overwrite existing fields: `recover` defines its own `then`.
         if properties.get(name).is_none() {
             properties[name] = property.clone();

@@ -73,8 +73,10 @@ mod tests {
             describe_shortage(enough, WAL_SEGMENT_SIZE + GROWTH_HEADROOM),
             None
         );
-        let describe =
-            |free| describe_shortage(free, WAL_SEGMENT_SIZE + GROWTH_HEADROOM).expect("a shortage should be reported");
+        let describe = |free| {
+            describe_shortage(free, WAL_SEGMENT_SIZE + GROWTH_HEADROOM)
+                .expect("a shortage should be reported")
+        };
         let bytes = describe(FreeSpace {
             bytes: 63_300_000,
             ..enough
@@ -102,6 +104,9 @@ mod tests {
             find_problem(&tree, "data/t").expect("the check should run")
         };
         assert_eq!(check("0.tmp"), None);
-        assert!(check("1.tmp").is_some(), "only 0.tmp should count as reusable space");
+        assert!(
+            check("1.tmp").is_some(),
+            "only 0.tmp should count as reusable space"
+        );
     }
 }

@@ -155,7 +155,9 @@ mod tests {
             vec![0x25, 1, 2, 3, 4],
         ]
         .concat();
-        let found: Vec<_> = fields(&message).collect::<Result<_, _>>().expect("the message should parse");
+        let found: Vec<_> = fields(&message)
+            .collect::<Result<_, _>>()
+            .expect("the message should parse");
         assert_eq!(
             found,
             [

@@ -290,7 +290,11 @@ mod tests {
         }
 
         fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), DataError> {
-            assert!(buf.len() <= self.1, "the read is too large: {} bytes", buf.len());
+            assert!(
+                buf.len() <= self.1,
+                "the read is too large: {} bytes",
+                buf.len()
+            );
             self.0.read_at(offset, buf)
         }
 

@@ -103,7 +103,8 @@ mod tests {
             EtcdVersion::parse_supported("3.10.0").map_err(|reason| reason.to_string()),
             Err("the version `3.10.0`: only versions 2.2 and 3.1 to 3.8 are supported".to_owned())
         );
-        let other = EtcdVersion::parse_supported("password: hunter2").expect_err("the text should be rejected");
+        let other = EtcdVersion::parse_supported("password: hunter2")
+            .expect_err("the text should be rejected");
         assert_eq!(
             other.to_string(),
             "a version that is not in etcd's format: only versions 2.2 and 3.1 to 3.8 are \

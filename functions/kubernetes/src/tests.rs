@@ -22,7 +22,8 @@ use super::*;
 use crate::testing::{CBOR_VALUE, db, put};
 
 fn build_index(file: &[u8], wanted: &ObjectFilter) -> ObjectIndex {
-    ObjectIndex::from_database(Box::new(InMemoryFile(file.to_vec())), wanted).expect("the database should be valid")
+    ObjectIndex::from_database(Box::new(InMemoryFile(file.to_vec())), wanted)
+        .expect("the database should be valid")
 }
 
 /// Returns the selected objects and the warning messages.
@@ -54,7 +55,11 @@ fn get_from_values(values: &[&[u8]]) -> (Vec<Value>, String) {
 }
 
 fn diff_databases(old: &[u8], new: &[u8], wanted: &ObjectFilter) -> Differences {
-    let contents = |file| build_index(file, wanted).into_digests().expect("the database should be valid");
+    let contents = |file| {
+        build_index(file, wanted)
+            .into_digests()
+            .expect("the database should be valid")
+    };
     diff(
         contents(old),
         contents(new),
@@ -125,7 +130,8 @@ fn undecodable_values_are_reported() {
         "ConfigMap",
         &[bytes(1, &bytes(1, b"x")), number(99, 1)].concat(),
     );
-    let StoredObject { object, unknown } = StoredObject::decode(&newer).expect("an object with an unknown field should decode");
+    let StoredObject { object, unknown } =
+        StoredObject::decode(&newer).expect("an object with an unknown field should decode");
     assert_eq!(
         (
             object["metadata"]["name"].as_str(),

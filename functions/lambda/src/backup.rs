@@ -81,7 +81,10 @@ impl LambdaHandler for BackupService {
             Response::Deletion(deletion) => response_json(deletion),
             Response::Data(data) => response_json(data),
         };
-        Ok(HandlerResponse::Json(with_summary(json, summary::backup::summarize(&result))))
+        Ok(HandlerResponse::Json(with_summary(
+            json,
+            summary::backup::summarize(&result),
+        )))
     }
 }
 

@@ -47,7 +47,10 @@ impl LambdaHandler for RestoreService {
             let event = event?;
             let result = respond(self, event.clone(), invocation).await?;
             let summary = summary::restore::summarize(&result, &event, time::now());
-            return Ok(HandlerResponse::Json(with_summary(response_json(&result), summary)));
+            return Ok(HandlerResponse::Json(with_summary(
+                response_json(&result),
+                summary,
+            )));
         };
         let result = async { respond(self, event?, invocation).await }.await;
         match result {

@@ -35,7 +35,10 @@ pub(super) fn dropped_flags(
 ) -> Vec<String> {
     let mut definition = CliArgs::command();
     for name in command.split(' ') {
-        definition = definition.find_subcommand(name).expect("the subcommand should exist").clone();
+        definition = definition
+            .find_subcommand(name)
+            .expect("the subcommand should exist")
+            .clone();
     }
     let mut dropped = Vec::new();
     // Skip the flags under a help heading. They control where and how a command runs, and

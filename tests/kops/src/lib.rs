@@ -75,7 +75,11 @@ impl KopsConfiguration {
     pub fn with_name_and_region(mut self, name: &str, region: &str) -> Self {
         let old = self.cluster().to_owned();
         for volume in &mut self.volumes {
-            let letter = volume.zone.chars().last().expect("the zone should not be empty");
+            let letter = volume
+                .zone
+                .chars()
+                .last()
+                .expect("the zone should not be empty");
             volume.zone = format!("{region}{letter}");
             let tags = std::mem::take(&mut volume.tags).into_iter();
             volume.tags = tags

@@ -173,7 +173,9 @@ mod tests {
             "the import should fail while the old volume is in the state"
         );
         for command in commands {
-            state.run(command, &desired).expect("the command should succeed");
+            state
+                .run(command, &desired)
+                .expect("the command should succeed");
         }
         assert_eq!(state.plan(&desired, &[new]), Vec::<String>::new());
     }

@@ -66,7 +66,10 @@ mod tests {
 
     #[test]
     fn update_changes_only_drifted_volumes() {
-        let desired = configurations().pop().expect("a configuration should exist").volumes;
+        let desired = configurations()
+            .pop()
+            .expect("a configuration should exist")
+            .volumes;
         let listed = |volume: &KopsVolumeSpec| ExistingVolume {
             id: volume.name().to_owned(),
             volume: volume.clone(),

@@ -31,7 +31,9 @@ pub(super) fn spawn(
     listener: UnixListener,
     mut participants: ClockParticipants,
 ) {
-    listener.set_nonblocking(true).expect("the socket should be open");
+    listener
+        .set_nonblocking(true)
+        .expect("the socket should be open");
     let clock = Arc::downgrade(clock);
     let mut timers = TimerQueue {
         listener,
@@ -67,7 +69,9 @@ impl TimerQueue {
     fn update(&mut self) {
         self.waiting.retain_mut(Timer::receive);
         while let Ok((client, _)) = self.listener.accept() {
-            client.set_nonblocking(true).expect("the socket should be open");
+            client
+                .set_nonblocking(true)
+                .expect("the socket should be open");
             let mut timer = Timer {
                 client,
                 received: Vec::new(),

@@ -136,7 +136,10 @@ impl WatchedThread {
         };
         // The line starts with `id (name) state`. `S` means sleeping, and `Z` exited.
         let name_end = stat.iter().rposition(|byte| *byte == b')');
-        !matches!(stat[name_end.expect("stat should include a name") + 2], b'S' | b'Z')
+        !matches!(
+            stat[name_end.expect("stat should include a name") + 2],
+            b'S' | b'Z'
+        )
     }
 
     /// Returns whether the thread has run or exited since the last scan.

@@ -43,8 +43,10 @@ impl SharedClock {
     /// Creates a clock and the socket that receives its timers.
     pub(super) fn starting_at(start: Timestamp) -> (Self, UnixListener) {
         let directory = TempDir::with_prefix("clock-").expect("the directory should be created");
-        let timers = UnixListener::bind(directory.path().join(TIMER_SOCKET)).expect("the socket should be created");
-        let state = File::create_new(directory.path().join(STATE_FILE)).expect("the file should be created");
+        let timers = UnixListener::bind(directory.path().join(TIMER_SOCKET))
+            .expect("the socket should be created");
+        let state = File::create_new(directory.path().join(STATE_FILE))
+            .expect("the file should be created");
         let clock = Self { directory, state };
         clock.write(ClockField::Base, nanoseconds(start));
         clock.write(ClockField::Latency, 0);
@@ -72,7 +74,9 @@ impl SharedClock {
             timer.write_all(&nanoseconds(time).to_ne_bytes()).await?;
             timer.read_u8().await
         };
-        fired.await.expect("the driver should run as long as its clock");
+        fired
+            .await
+            .expect("the driver should run as long as its clock");
     }
 
     pub(super) fn watch(&self) -> WatchGuard<'_> {

@@ -51,13 +51,20 @@ impl DiskFixture {
     /// Replaces large values in the database with random bytes, to make it nearly incompressible.
     pub fn with_random_values(self) -> Self {
         // Join the blocks into one buffer, because the largest values span several blocks.
-        let (last, _) = self.blocks.last_key_value().expect("the volume should have blocks");
+        let (last, _) = self
+            .blocks
+            .last_key_value()
+            .expect("the volume should have blocks");
         let mut volume = vec![0; (last + 1) * BLOCK_SIZE];
         for (index, block) in &self.blocks {
             volume[index * BLOCK_SIZE..][..BLOCK_SIZE].copy_from_slice(block);
         }
         let number = |volume: &[u8], offset: usize| {
-            u32::from_le_bytes(volume[offset..offset + 4].try_into().expect("the slice should have 4 bytes")) as usize
+            u32::from_le_bytes(
+                volume[offset..offset + 4]
+                    .try_into()
+                    .expect("the slice should have 4 bytes"),
+            ) as usize
         };
         let mut random = 1_u64;
         for page in (0..volume.len()).step_by(4096) {
@@ -89,7 +96,9 @@ impl DiskFixture {
 
     /// Raises the last revision of the database by `more`, and keeps its consistent index.
     pub fn with_more_revisions(self, more: i64) -> Self {
-        let last = self.ground_truth["revision"].as_i64().expect("the fixture should have a revision");
+        let last = self.ground_truth["revision"]
+            .as_i64()
+            .expect("the fixture should have a revision");
         // The prefix of a key in etcd's `key` bucket.
         let key = |revision: i64| [&revision.to_be_bytes()[..], b"_"].concat();
         self.with_replaced(&key(last), &key(last + more))
@@ -105,7 +114,10 @@ impl DiskFixture {
                 replaced += 1;
             }
         }
-        assert!(replaced > 0, "the volume should contain the bytes to replace");
+        assert!(
+            replaced > 0,
+            "the volume should contain the bytes to replace"
+        );
         self
     }
 

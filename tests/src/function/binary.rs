@@ -31,7 +31,9 @@ fn path(name: &str) -> PathBuf {
 /// Returns the `target/<profile>` directory, which contains this executable directly or in `deps`.
 pub(crate) fn profile_dir() -> PathBuf {
     let executable = env::current_exe().expect("the executable should have a path");
-    let directory = executable.parent().expect("the executable should be in a directory");
+    let directory = executable
+        .parent()
+        .expect("the executable should be in a directory");
     let directory = if directory.ends_with("deps") {
         directory.parent().unwrap_or(directory)
     } else {

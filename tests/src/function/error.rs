@@ -45,7 +45,8 @@ impl InvocationError {
             .error_message
             .split_once('\n')
             .unwrap_or_else(|| panic!("no result in {self}"));
-        serde_json::from_str(result).unwrap_or_else(|error| panic!("invalid JSON ({error}) in {self}"))
+        serde_json::from_str(result)
+            .unwrap_or_else(|error| panic!("invalid JSON ({error}) in {self}"))
     }
 }
 

@@ -29,8 +29,16 @@ impl FunctionProcess {
             .env("PATH", std::env::var_os("PATH").unwrap_or_default())
             .envs(env)
             .stdin(Stdio::null())
-            .stdout(output.try_clone().expect("the file handle should be cloned"))
-            .stderr(output.try_clone().expect("the file handle should be cloned"))
+            .stdout(
+                output
+                    .try_clone()
+                    .expect("the file handle should be cloned"),
+            )
+            .stderr(
+                output
+                    .try_clone()
+                    .expect("the file handle should be cloned"),
+            )
             .kill_on_drop(true)
             .spawn()
             .unwrap_or_else(|error| panic!("{} failed to start: {error}", binary.display()));
@@ -58,7 +66,9 @@ impl FunctionProcess {
     pub(super) async fn wait_for_exit(&self) -> String {
         // The lock is held only during each poll, so that the process can be killed meanwhile.
         let status = poll_fn(|context| pin!(self.child().wait()).poll(context)).await;
-        status.expect("the exit status should be available").to_string()
+        status
+            .expect("the exit status should be available")
+            .to_string()
     }
 
     /// Returns the output so far. Once a response has arrived, this includes everything written
@@ -77,7 +87,11 @@ impl FunctionProcess {
     }
 
     pub(super) fn temporary_bytes(&self) -> u64 {
-        let output = self.output.metadata().expect("the file should have metadata").ino();
+        let output = self
+            .output
+            .metadata()
+            .expect("the file should have metadata")
+            .ino();
         let Some(id) = self.child().id() else {
             return 0;
         };

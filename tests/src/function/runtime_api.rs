@@ -68,8 +68,13 @@ impl RuntimeApi {
             .fallback(handle_request)
             .layer(limit)
             .with_state(Arc::clone(&state));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
-        let address = listener.local_addr().expect("the socket should be bound").to_string();
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port should be free");
+        let address = listener
+            .local_addr()
+            .expect("the socket should be bound")
+            .to_string();
         let server = tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
@@ -117,9 +122,7 @@ impl RuntimeApi {
         self.sender
             .send(invocation)
             .expect("the receiver should live as long as self");
-        outcome
-            .await
-            .expect("the invocation should get a response")
+        outcome.await.expect("the invocation should get a response")
     }
 }
 

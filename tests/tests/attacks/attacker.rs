@@ -32,7 +32,11 @@ impl<'a> Attacker<'a> {
             Some(snapshot) => (SNAPSHOT_ARN, snapshot.tags),
             None => (
                 VOLUME_ARN,
-                self.account.volume(id).await.expect("the volume should exist").tags,
+                self.account
+                    .volume(id)
+                    .await
+                    .expect("the volume should exist")
+                    .tags,
             ),
         };
         self.is_allowed(&[iam_request(resource, action, &tags, request_tags)])
@@ -84,7 +88,12 @@ impl<'a> Attacker<'a> {
         request_tags: &[(&str, &str)],
     ) -> Option<String> {
         let request_tags = tags::from_pairs(request_tags.iter().copied());
-        let volume_tags = self.account.volume(volume).await.expect("the volume should exist").tags;
+        let volume_tags = self
+            .account
+            .volume(volume)
+            .await
+            .expect("the volume should exist")
+            .tags;
         let requests = [
             iam_request(
                 VOLUME_ARN,

@@ -181,7 +181,10 @@ async fn waiting_etcd_cluster_blocks_later_clusters() {
         .into_iter()
         .filter_map(|call| call.etcd_cluster)
         .collect();
-    assert!(order.len() > 12, "the backup should hit the limit: {order:?}");
+    assert!(
+        order.len() > 12,
+        "the backup should hit the limit: {order:?}"
+    );
     order.dedup();
     assert_eq!(
         order.len(),

@@ -186,7 +186,10 @@ async fn snapshot_retry_does_not_queue_behind_deletions() {
         .iter()
         .filter(|call| call.action == "DeleteSnapshot")
         .count();
-    assert!(before <= 20, "at most 20 of 40 deletions should come first, got {before}");
+    assert!(
+        before <= 20,
+        "at most 20 of 40 deletions should come first, got {before}"
+    );
 }
 
 /// Failed snapshots count toward `ConcurrentSnapshotLimitExceeded`.

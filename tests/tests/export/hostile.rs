@@ -10,7 +10,10 @@ const SECRETS: [&str; 2] = ["/registry", "Running Running"];
 /// Asserts that the text contains no cluster data.
 fn assert_no_secret(text: &str) {
     for secret in SECRETS {
-        assert!(!text.contains(secret), "{secret} should not appear in {text}");
+        assert!(
+            !text.contains(secret),
+            "{secret} should not appear in {text}"
+        );
     }
 }
 
@@ -26,7 +29,10 @@ async fn cluster_data_is_absent_from_responses_and_logs() {
                 .any(|bytes| bytes == secret.as_bytes())
         })
     };
-    assert!(SECRETS.into_iter().all(is_on_disk), "the fixture should contain every secret");
+    assert!(
+        SECRETS.into_iter().all(is_on_disk),
+        "the fixture should contain every secret"
+    );
     let snapshot = seed_single_member(&account, &disk.blocks).await;
     create_store(&account).await;
     let function = export_function(&account)

@@ -123,7 +123,10 @@ async fn apply_writes_planned_etcd_manager_ctl_command() {
         ),
         "{plan:#}"
     );
-    assert!(account.writes().await.is_empty(), "a plan should write nothing");
+    assert!(
+        account.writes().await.is_empty(),
+        "a plan should write nothing"
+    );
 
     let response = export.invoke(plan["apply"].clone()).await.unwrap();
 

@@ -31,7 +31,10 @@ async fn export_is_restorable_after_suggested_copy() {
     };
 
     let exported = send(verified_event(POINT)).await;
-    assert_eq!(exported["etcd_version"], "3.5.16", "the etcd version should come from the cluster spec in `Store`");
+    assert_eq!(
+        exported["etcd_version"], "3.5.16",
+        "the etcd version should come from the cluster spec in `Store`"
+    );
     assert_eq!(
         send(verified_event(POINT)).await["outcome"],
         "nothing-to-do"

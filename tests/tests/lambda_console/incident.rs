@@ -196,7 +196,11 @@ impl<'a> Incident<'a> {
             );
             assert_eq!(live.zone, *zone, "{name} should keep its zone");
             for (key, value) in tags {
-                assert_eq!(live.tags.get(key), Some(value), "{name} should keep its {key} tag");
+                assert_eq!(
+                    live.tags.get(key),
+                    Some(value),
+                    "{name} should keep its {key} tag"
+                );
             }
             restored += 1;
         }
@@ -215,7 +219,11 @@ impl BackedUpMember {
             .iter()
             .filter(|volume| claims(&volume.tags, CLUSTER, etcd, member));
         let first = live.next();
-        assert_eq!(live.next(), None, "{member} of {etcd} should have at most one volume");
+        assert_eq!(
+            live.next(),
+            None,
+            "{member} of {etcd} should have at most one volume"
+        );
         first
     }
 }

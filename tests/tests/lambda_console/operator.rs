@@ -39,7 +39,10 @@ impl Invocation {
             .captures_iter(summary(response))
             .filter(|phrase| &phrase[2] != "recover");
         let (_, [key, function]) = phrases.next()?.extract();
-        assert!(phrases.next().is_none(), "the summary should name only one event");
+        assert!(
+            phrases.next().is_none(),
+            "the summary should name only one event"
+        );
         assert!(response[key].is_object(), "`{key}` should contain an event");
         Some(Self {
             function: function.to_owned(),
@@ -89,7 +92,10 @@ impl<'a, 'b> Operator<'a, 'b> {
             );
             self.assert_overrides_explained(&next.event, &advice);
             self.operate_nodes(&advice).await;
-            response = self.send(&next).await.expect("the suggested event should succeed");
+            response = self
+                .send(&next)
+                .await
+                .expect("the suggested event should succeed");
             if response["stage"] == 1 {
                 let etcd = response["etcd_cluster"].as_str().unwrap();
                 self.assert_loss_announced(etcd, &advice).await;
@@ -120,7 +126,10 @@ impl<'a, 'b> Operator<'a, 'b> {
     async fn send(&mut self, invocation: &Invocation) -> Result<Value, InvocationError> {
         let Invocation { function, event } = invocation;
         self.transcript.push(format!("{function} {event}"));
-        assert!(!self.sent.contains(invocation), "the suggested events should not form a loop");
+        assert!(
+            !self.sent.contains(invocation),
+            "the suggested events should not form a loop"
+        );
         if function != "plan" {
             self.forget_plans();
         }

@@ -12,7 +12,9 @@ impl LatestDataFixture<'_> {
             let mut snapshots = self.account.snapshots().await.into_iter();
             snapshots.find(|snapshot| snapshot.volume == volume && snapshot.state == "pending")
         };
-        let snapshot = wait::until_some("the command has created a snapshot", pending).await.id;
+        let snapshot = wait::until_some("the command has created a snapshot", pending)
+            .await
+            .id;
         self.put(&snapshot, &history_volume(disk)).await;
         let change = self.account.change_snapshots(&snapshot);
         change.state("completed").await;

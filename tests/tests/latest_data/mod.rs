@@ -105,7 +105,10 @@ impl<'a> LatestDataFixture<'a> {
             let value = object["data"]["v"].as_str().map(str::to_owned);
             read.insert(name.to_owned(), value);
         }
-        assert_eq!(read, watched, "the objects should match the watch at revision {revision}");
+        assert_eq!(
+            read, watched,
+            "the objects should match the watch at revision {revision}"
+        );
     }
 }
 

@@ -214,7 +214,11 @@ impl BackupModel<'_> {
                 .error
                 .as_ref()
                 .map_or_else(|| response.result.to_string(), ToString::to_string);
-            trace_invocation(&format!("{event} with faults {:?}", run.faults), &calls, &summary);
+            trace_invocation(
+                &format!("{event} with faults {:?}", run.faults),
+                &calls,
+                &summary,
+            );
         }
         self.account.clear_faults().await;
         self.account.stop_injecting_faults().await;
@@ -270,7 +274,7 @@ impl BackupModel<'_> {
         if let Some(injection) = &mut self.fault_injection {
             injection.seed = injection.seed.wrapping_add(1);
             self.account.inject_faults(*injection).await;
-            self.tally.add("in bad weather", 1);
+            self.tally.add("with injected faults", 1);
         }
     }
 

@@ -98,11 +98,7 @@ impl BackupModel<'_> {
                 .snapshots
                 .iter()
                 .find(|snapshot| snapshot.id == foreign.id);
-            prop_assert_eq!(
-                now,
-                Some(foreign),
-                "a foreign snapshot should be unchanged"
-            );
+            prop_assert_eq!(now, Some(foreign), "a foreign snapshot should be unchanged");
         }
         let in_scope: BTreeSet<&str> = ids(run.before.values()).collect();
         for id in &run.deletes {

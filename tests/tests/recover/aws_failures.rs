@@ -69,7 +69,10 @@ async fn nonexistent_standby_instance_does_not_block_recovery() {
     let started_at = clock::now();
     assert_recover_succeeds(&shell, "--replace", "recovered").await;
     let elapsed = clock::now().duration_since(started_at);
-    assert!(elapsed.as_mins() < 3, "the recovery should not wait for the instance");
+    assert!(
+        elapsed.as_mins() < 3,
+        "the recovery should not wait for the instance"
+    );
     assert_eq!(check_final_state(&account, &plane).await, 1);
 }
 

@@ -142,7 +142,10 @@ async fn slow_read_may_exceed_fifteen_minutes() {
     expect_outcome(&dry_run_over_link(&link, shell).await, "planned");
     let blocks = count_distinct_calls(&account, GET_BLOCK).await;
     let transfer_seconds = blocks * scenarios::disk::BLOCK_SIZE * 8 / BITS_PER_SEC as usize;
-    assert!(transfer_seconds > 15 * 60, "transferring {blocks} blocks should take more than 15 minutes");
+    assert!(
+        transfer_seconds > 15 * 60,
+        "transferring {blocks} blocks should take more than 15 minutes"
+    );
 }
 
 #[tokio::test]

@@ -49,8 +49,9 @@ pub(super) async fn launch_real_cluster<'a>(
     etcd: &[&str],
     flags: &[&str],
 ) -> ControlPlane<'a> {
-    let program =
-        PathBuf::from(std::env::var_os(variable).expect("`make test-etcd` should set the etcd path"));
+    let program = PathBuf::from(
+        std::env::var_os(variable).expect("`make test-etcd` should set the etcd path"),
+    );
     let version = std::process::Command::new(&program)
         .arg("--version")
         .output()
@@ -116,7 +117,10 @@ pub(super) async fn assert_key_counts(
 /// recovery point.
 async fn wait_for_new_slot(account: &LocalAccount) {
     let first = account.snapshots().await[0].start_time.as_second();
-    wait::until("the next second has started", async || clock::now().as_second() > first).await;
+    wait::until("the next second has started", async || {
+        clock::now().as_second() > first
+    })
+    .await;
 }
 
 async fn assert_recovers_from_total_loss(members: usize, etcd: &[&str]) {

@@ -140,7 +140,11 @@ async fn unconfirmed_run_leaves_no_snapshot() {
     let (_plane, shell, _) = setup_single_survivor(&account).await;
     account.clear_calls().await;
     assert_eq!(shell.run("recover --dry-run").await.code, 0);
-    assert_eq!(shell.run("recover").await.code, 1, "`recover` should fail without a terminal");
+    assert_eq!(
+        shell.run("recover").await.code,
+        1,
+        "`recover` should fail without a terminal"
+    );
     assert!(account.writes().await.is_empty());
 
     let declined = recover_with_input(&shell, "no").await;

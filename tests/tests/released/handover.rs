@@ -312,27 +312,41 @@ async fn assert_release_leaves_replacement_alone(
 
 #[tokio::test]
 #[ignore = "needs a released program"]
-async fn replacement_finishes_after_older_release_meets_it() {
+async fn replacement_finishes_after_older_release_begins_or_meets_it() {
     let account = LocalAws::account();
     let (plane, _) = start_replaceable_cluster(&account, Joining::AfterRemoval).await;
-    // From 0.9 on, a release would continue the replacement. `replacements.rs` covers those.
-    let released = plane.cli().with_binary(released_program());
-    let help = released.run("recover --help").await;
-    if help.stdout.contains("--replace-member") {
-        return;
-    }
     fail_volume(&account, &plane).await;
     let function = plane.recover_function().start().await;
-    let mut execution = start_replacement(&account, &function).await;
-
-    for action in [
-        "CreateTags",
-        "DeleteTags",
-        "CreateVolume",
-        "TerminateInstances",
-    ] {
-        step_until_call(&account, &mut execution, &function, action).await;
-        assert_release_leaves_replacement_alone(&account, &plane, &execution.event).await;
+    let released = plane.cli().with_binary(released_program());
+    let can_replace = released
+        .run("recover --help")
+        .await
+        .stdout
+        .contains("--replace-member");
+    let mut execution;
+    if can_replace {
+        let older = start_released_recover(&plane).await;
+        // The current function has to find the volume by its client token.
+        account
+            .on_next("CreateVolume")
+            .delay_visibility(std::time::Duration::from_secs(30))
+            .await;
+        execution = start_replacement(&account, &older).await;
+        account.clear_calls().await;
+        while account.calls("CreateVolume").await.is_empty() {
+            assert_eq!(execution.step(&older, SHORT_STEP_TIMEOUT).await, None);
+        }
+    } else {
+        execution = start_replacement(&account, &function).await;
+        for action in [
+            "CreateTags",
+            "DeleteTags",
+            "CreateVolume",
+            "TerminateInstances",
+        ] {
+            step_until_call(&account, &mut execution, &function, action).await;
+            assert_release_leaves_replacement_alone(&account, &plane, &execution.event).await;
+        }
     }
 
     plane.remove_member("main", "b").await;

@@ -65,7 +65,10 @@ fn template_keeps_released_parameters_variables_outputs_and_resources() {
     for variable in cases("variables") {
         let (function, name) = (variable.text("function"), variable.text("name"));
         let current = &stack.properties(function)["Environment"]["Variables"];
-        assert!(current.get(name).is_some(), "{function} should still have {name}");
+        assert!(
+            current.get(name).is_some(),
+            "{function} should still have {name}"
+        );
     }
     for output in cases("outputs") {
         let name = output.text("name");

@@ -64,7 +64,10 @@ async fn kill_in_each_phase(
 ) -> Vec<Value> {
     let mut states = Vec::new();
     while account.run_until_crash(shell, command, 1).await {
-        assert!(states.len() < 200, "`{command}` should finish within 200 runs");
+        assert!(
+            states.len() < 200,
+            "`{command}` should finish within 200 runs"
+        );
         let recording = plane.dump_state().await;
         states
             .push(json!({"record": recovery_record_parts(&recording), "control_plane": recording}));

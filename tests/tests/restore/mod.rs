@@ -190,7 +190,10 @@ async fn assert_safe_after_each_call(account: &LocalAccount, before: &[Simulated
     for (step, ledger) in VolumeTagState::from_volumes(before).replay(&account.all_calls().await) {
         for member in MEMBERS {
             let claimants = ledger.claimants(CLUSTER, "main", member);
-            assert!(claimants.len() <= 1, "{step}: at most one volume should claim member {member}: {claimants:?}");
+            assert!(
+                claimants.len() <= 1,
+                "{step}: at most one volume should claim member {member}: {claimants:?}"
+            );
         }
         assert!(
             !ledger.is_mixed(CLUSTER, "main", &MEMBERS),

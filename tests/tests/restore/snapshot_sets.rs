@@ -14,7 +14,10 @@ use super::*;
 /// with the members' zones added.
 async fn suggested_event(restore: &RunningFunction) -> Value {
     let error = restore.invoke(main_event(json!({}))).await.unwrap_err();
-    let text = &error.summary()[error.summary().find("{\"mode\"").expect("an event should be quoted")..];
+    let text = &error.summary()[error
+        .summary()
+        .find("{\"mode\"")
+        .expect("an event should be quoted")..];
     let event: Value = serde_json::Deserializer::from_str(text)
         .into_iter()
         .next()

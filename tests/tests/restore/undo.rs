@@ -111,7 +111,10 @@ async fn attachment_during_undo_never_causes_duplicate_claim() {
         assert_refused(&account, &restore, &result["undo"], "VolumeAttached").await;
         account.detach(new).await;
         let undone = restore.invoke(result["undo"].clone()).await.unwrap();
-        assert_eq!(undone["outcome"], "undone", "resending the event should finish the undo");
+        assert_eq!(
+            undone["outcome"], "undone",
+            "resending the event should finish the undo"
+        );
     }
 }
 

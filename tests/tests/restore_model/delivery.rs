@@ -261,7 +261,9 @@ impl RestoreSimulation<'_> {
             };
             let restore = self.restores.iter_mut().find(|restore| restore.id == *id);
             let Some(restore) = restore else {
-                return Err(TestCaseError::fail(format!("{id} should be a known restore")));
+                return Err(TestCaseError::fail(format!(
+                    "{id} should be a known restore"
+                )));
             };
             if let Some(created) = &call.created_volume {
                 let member = tags["etcd-backup/lineage"]
@@ -433,7 +435,10 @@ impl RestoreSimulation<'_> {
         }
         // Pick a time between the last call and the next, which comes a millisecond later.
         let settled = clock::now().as_microsecond() + 500;
-        #[expect(clippy::cast_precision_loss, reason = "the call log stores times as f64")]
+        #[expect(
+            clippy::cast_precision_loss,
+            reason = "the call log stores times as f64"
+        )]
         let settled = settled as f64 / 1e6;
         interference.creation.usable_at = Some(settled);
         self.account.settle_volumes().await;

@@ -24,7 +24,10 @@ impl RestoreSimulation<'_> {
         let mut undos = 0;
         while self.undo_one().await? {
             undos += 1;
-            assert!(undos < 100, "undoing all restores should take fewer than 100 undos");
+            assert!(
+                undos < 100,
+                "undoing all restores should take fewer than 100 undos"
+            );
         }
         self.check_initial_tags_restored().await
     }
@@ -65,7 +68,7 @@ impl RestoreSimulation<'_> {
             "{waiting:?} of restore {} should no longer be pending",
             restore.id
         );
-        self.tally.add("went on", 1);
+        self.tally.add("resumed", 1);
         Ok(())
     }
 

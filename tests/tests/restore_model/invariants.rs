@@ -14,7 +14,12 @@ impl RestoreSimulation<'_> {
     pub(super) fn check_changes(&self, run: &RestoreInvocation) -> ModelCheckResult {
         for call in &run.calls {
             let deletes = call.action.starts_with("Delete") && call.action != "DeleteTags";
-            prop_assert!(!deletes, "a restore should delete no resources, but called {} with {:?}", call.action, call.params);
+            prop_assert!(
+                !deletes,
+                "a restore should delete no resources, but called {} with {:?}",
+                call.action,
+                call.params
+            );
         }
         for volume in &self.unrelated_volumes {
             prop_assert_eq!(
@@ -150,9 +155,8 @@ impl RestoreSimulation<'_> {
         member: &str,
     ) -> ModelCheckResult {
         let RestoreEventKind::SecondStage { allow_unattached } = run.event_kind else {
-            let message = format!(
-                "second-stage member {member} should not be tagged in the first stage"
-            );
+            let message =
+                format!("second-stage member {member} should not be tagged in the first stage");
             return Err(proptest::prelude::TestCaseError::fail(message));
         };
         for (first, volume) in restore.volumes_through_stage(1) {
@@ -255,7 +259,10 @@ impl RestoreSimulation<'_> {
             is_allowed == Some(true),
             "{volume} should not be retired without `replace`"
         );
-        prop_assert!(run.stage() == 1, "the second stage should not retire {volume}");
+        prop_assert!(
+            run.stage() == 1,
+            "the second stage should not retire {volume}"
+        );
         let is_allowed = !observed.attached.contains(volume) || restore.allow_attached;
         prop_assert!(
             is_allowed || !run.is_exclusive,

@@ -148,7 +148,10 @@ impl VolumeStates {
         let field = |name: &str| call.param(name).unwrap_or_default().to_owned();
         match call.action.as_str() {
             "CreateVolume" => {
-                let created = call.created_volume.clone().expect("CreateVolume should return a volume");
+                let created = call
+                    .created_volume
+                    .clone()
+                    .expect("CreateVolume should return a volume");
                 if !self.tags.contains_key(&created) && !creation.deleted.contains(&created) {
                     self.tags.insert(created.clone(), call.tags());
                     if creation.usable_at.is_some() && call.param("SnapshotId").is_some() {

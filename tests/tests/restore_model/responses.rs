@@ -309,7 +309,11 @@ impl RestoreSimulation<'_> {
             steps.iter().all(|step| step["state"] == "already"),
             "a repeated apply should report every step as `already`: {again}"
         );
-        prop_assert_eq!(&again["undo"], &response["undo"], "a repeated apply should return the same `undo` event");
+        prop_assert_eq!(
+            &again["undo"],
+            &response["undo"],
+            "a repeated apply should return the same `undo` event"
+        );
         let undo = json!(self.restores[run.restore].undo_event()["volumes"]);
         let is_own =
             self.restores[run.restore].created.len() == self.restores[run.restore].members.len();

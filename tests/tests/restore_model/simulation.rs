@@ -166,7 +166,10 @@ impl<'a> RestoreSimulation<'a> {
                     error
                 );
                 let is_latest = event["recovery_point"] == "latest";
-                proptest::prop_assert!(is_latest, "{event} should find its recovery point: {error}");
+                proptest::prop_assert!(
+                    is_latest,
+                    "{event} should find its recovery point: {error}"
+                );
                 return Ok(());
             }
         };

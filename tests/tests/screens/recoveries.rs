@@ -94,7 +94,7 @@ async fn interrupted_rollback_is_resumed_and_undone() {
     user.run("recover").await;
     user.skip_suggestions("etcd-backup backup");
     user.run("recover --replace --at 02:15 --dry-run").await;
-    user.note("She begins, and her laptop dies.");
+    user.note("The operator starts it, and the process is killed.");
     kill_at_milestone(&account, &user.shell, "--replace", "recover-down").await;
     user.run("status").await;
     user.run("recover --replace --at 01:00").await;
@@ -156,7 +156,7 @@ async fn denied_termination_withdraws_recovery_and_allows_retry() {
         .always()
         .await;
     user.run("recover --replace --yes").await;
-    user.note("She gets the permission, and new nodes have started.");
+    user.note("The operator gets the permission, and new nodes have started.");
     account.clear_faults().await;
     complete_lifecycle_hooks(&plane).await;
     user.run_last_suggestion().await;

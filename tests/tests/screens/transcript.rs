@@ -113,7 +113,11 @@ impl Transcript {
             assert_eq!(output.code, 0, "{command}: {output:?}");
             any = true;
         }
-        assert!(any, "a suggested command should contain {needle:?}: {}", self.text);
+        assert!(
+            any,
+            "a suggested command should contain {needle:?}: {}",
+            self.text
+        );
         if self.suggested == suggested
             || suggested.last().is_some_and(|last| !last.contains(needle))
         {

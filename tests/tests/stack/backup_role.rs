@@ -232,11 +232,7 @@ fn role_is_limited_to_cluster_volumes_and_unpinned_backups() {
                 delete(&backup_snapshot_tags(OTHER_CLUSTER)),
             ),
             (false, "delete an unrelated snapshot", delete(&unrelated)),
-            (
-                false,
-                "delete another tool's snapshot",
-                delete(&volume),
-            ),
+            (false, "delete another tool's snapshot", delete(&volume)),
             (
                 false,
                 "delete a pinned snapshot",
@@ -291,7 +287,11 @@ fn role_can_add_only_acceptance_tags() {
             "on another tool's snapshot",
             write(&etcd_volume_tags(CLUSTER), &accepted),
         ),
-        (false, "on a snapshot without a recovery point", write(&without_point, &accepted)),
+        (
+            false,
+            "on a snapshot without a recovery point",
+            write(&without_point, &accepted),
+        ),
         (false, "on a volume", tag_volume),
         (false, "remove the tag", removed),
     ]);

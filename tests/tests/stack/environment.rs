@@ -329,7 +329,10 @@ const PARAMETER_CASES: [ParameterCase<'static>; 8] = [
 fn code_accepts_all_values_that_template_accepts() {
     for (parameter, variable, good, bad) in PARAMETER_CASES {
         for value in good {
-            assert!(accepts(parameter, value), "{parameter} should accept `{value}`");
+            assert!(
+                accepts(parameter, value),
+                "{parameter} should accept `{value}`"
+            );
             config_with_variable(variable, value).unwrap();
         }
         assert!(

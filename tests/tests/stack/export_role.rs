@@ -358,11 +358,7 @@ fn role_reads_backups_and_writes_only_exports_and_commands() {
                     &format!("state-store-2/{MAIN_PREFIX}/{export_data}"),
                 ),
             ),
-            (
-                true,
-                "list a store",
-                list(Some(&format!("{MAIN_PREFIX}/"))),
-            ),
+            (true, "list a store", list(Some(&format!("{MAIN_PREFIX}/")))),
             (false, "list without a prefix", list(None)),
             (false, "list with an empty prefix", list(Some(""))),
             (
@@ -483,7 +479,9 @@ async fn separate_export_store_allows_only_exports_and_regional_key() {
     let requests = calls
         .iter()
         .flat_map(|call| requests_for_call(call, |_| backup_snapshot_tags(CLUSTER)));
-    let mut table: Vec<_> = requests.map(|request| (true, "a recorded call", request)).collect();
+    let mut table: Vec<_> = requests
+        .map(|request| (true, "a recorded call", request))
+        .collect();
     let via_service = |service| {
         with_condition(
             untagged_request(key, "kms:GenerateDataKey"),

@@ -126,7 +126,12 @@ fn control_plane_attacks() -> Vec<GuardrailAttack> {
             "WriteMarks",
             iam_request(VOLUME_ARN, "ec2:CreateTags", &volume, &retired),
         ),
-        ("removes a restore tag", csi(), "WriteMarks", untag(&restore)),
+        (
+            "removes a restore tag",
+            csi(),
+            "WriteMarks",
+            untag(&restore),
+        ),
         (
             "removes all tags from a volume",
             csi(),

@@ -131,8 +131,16 @@ fn verify_role_can_only_consume_notifications() {
             "receive a notification",
             request("sqs:ReceiveMessage", queue),
         ),
-        (true, "delete a notification", request("sqs:DeleteMessage", queue)),
-        (false, "forge a notification", request("sqs:SendMessage", queue)),
+        (
+            true,
+            "delete a notification",
+            request("sqs:DeleteMessage", queue),
+        ),
+        (
+            false,
+            "forge a notification",
+            request("sqs:SendMessage", queue),
+        ),
         (
             false,
             "receive from the failure queue",

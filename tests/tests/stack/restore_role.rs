@@ -184,11 +184,7 @@ fn tagging_cases() -> Vec<(bool, &'static str, IamRequest)> {
         iam_request(VOLUME_ARN, "ec2:DeleteTags", volume, request_tags)
     };
     vec![
-        (
-            true,
-            "retire a kops volume",
-            create_tags(&volume, &retired),
-        ),
+        (true, "retire a kops volume", create_tags(&volume, &retired)),
         (true, "untag a kops volume", delete_tags(&volume, &volume)),
         (
             true,

@@ -99,7 +99,11 @@ fn role_reads_managed_snapshots_and_writes_only_verdicts() {
         .role("VerifyRole")
         .assert_decisions(&[
             (true, "read a managed snapshot", read(&managed)),
-            (false, "read another cluster's snapshot", read(&other_cluster)),
+            (
+                false,
+                "read another cluster's snapshot",
+                read(&other_cluster),
+            ),
             (false, "read an unmanaged snapshot", read(&volume)),
             (true, "write a verdict", tagged(&managed, &verdict)),
             (false, "write an extra tag", tagged(&managed, &with_pin)),

@@ -347,7 +347,10 @@ async fn rerun_completes_deferred_writes_after_any_kill() {
             let was_killed = Box::pin(application.kill_and_rerun(after)).await;
             Box::pin(application.assert_restored()).await;
             if !was_killed {
-                assert!(after > MIN_WRITES, "the run should need at least {after} writes");
+                assert!(
+                    after > MIN_WRITES,
+                    "the run should need at least {after} writes"
+                );
                 return;
             }
         }

@@ -309,7 +309,10 @@ impl<'k> TestNamespace<'k> {
         all.retain(|object| !is_automatic(object));
         let normalize = |object: Value| {
             let mut text = object.to_string();
-            assert!(!text.contains("etcd-backup"), "no etcd-backup marker should remain: {text}");
+            assert!(
+                !text.contains("etcd-backup"),
+                "no etcd-backup marker should remain: {text}"
+            );
             for uid in &uids {
                 text = text.replace(uid.as_str().unwrap(), "an id");
             }

@@ -58,7 +58,10 @@ async fn record() {
         states.insert(ns.name, state);
     }
     cluster.save(UNFINISHED_DB.as_ref()).await;
-    assert!(!markers.is_empty(), "the released binary should leave a marker");
+    assert!(
+        !markers.is_empty(),
+        "the released binary should leave a marker"
+    );
     // Record a case only if it has a marker that no recorded case has. Other differences mean
     // nothing, because both the markers left by a kill and the controllers' writes are partly
     // random.

@@ -147,7 +147,7 @@ impl<'a> VerifySimulation<'a> {
         match fault {
             VerifyModelFault::None => self.invoke(event).await,
             VerifyModelFault::RandomFaults(injection) => {
-                self.tally.add("bad weather", 1);
+                self.tally.add("injected faults", 1);
                 self.faulted_runs += 1;
                 self.account.inject_faults(injection).await;
                 self.invoke(event).await;

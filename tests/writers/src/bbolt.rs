@@ -208,5 +208,7 @@ fn append_padded(file: &mut Vec<u8>, page: &[u8]) {
 }
 
 fn encode_u32(number: usize) -> [u8; 4] {
-    u32::try_from(number).expect("the number should fit in u32").to_le_bytes()
+    u32::try_from(number)
+        .expect("the number should fit in u32")
+        .to_le_bytes()
 }

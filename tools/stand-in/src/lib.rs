@@ -154,12 +154,20 @@ impl AwsStub {
             .fallback(handle_request)
             .layer(DefaultBodyLimit::disable())
             .with_state(Arc::clone(&state));
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port should be free");
-        let url = format!("http://{}", listener.local_addr().expect("the socket should be bound"));
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a port should be free");
+        let url = format!(
+            "http://{}",
+            listener.local_addr().expect("the socket should be bound")
+        );
         // Disable Nagle's algorithm, which could delay the end of a large response by 40 ms while
         // it waits for an ACK.
-        let listener =
-            listener.tap_io(|connection| connection.set_nodelay(true).expect("TCP_NODELAY should be set"));
+        let listener = listener.tap_io(|connection| {
+            connection
+                .set_nodelay(true)
+                .expect("TCP_NODELAY should be set")
+        });
         let server = tokio::spawn(async move {
             axum::serve(listener, router)
                 .await

@@ -22,7 +22,10 @@ pub fn report(
 ) -> ExportResult {
     let etcd_cluster = &candidate.member_ref.etcd_cluster;
     let behind = unapplied_entries(findings);
-    #[expect(clippy::cast_precision_loss, reason = "milliseconds are far below 2^52")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "milliseconds are far below 2^52"
+    )]
     let seconds = exported.duration_ms as f64 / 1000.0;
     ExportResult {
         outcome: Outcome::Exported,

@@ -307,7 +307,9 @@ mod tests {
         ] {
             let mut file = DbFixture::etcd_3_4().to_bytes();
             file[2 * PAGE_SIZE + offset] ^= 0x40;
-            let error = read_members(&file).expect_err("the header should be rejected").to_string();
+            let error = read_members(&file)
+                .expect_err("the header should be rejected")
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
     }
@@ -336,7 +338,10 @@ mod tests {
         let file = DbFixture::new(&[PageSpec::Branch(vec![(b"a".to_vec(), 2)])], 2).to_bytes();
         let in_memory = InMemoryFile(file);
         let db = BoltDb::open(&in_memory).expect("the meta pages should be valid");
-        let error = db.bucket("key").expect_err("a cycle should be rejected").to_string();
+        let error = db
+            .bucket("key")
+            .expect_err("a cycle should be rejected")
+            .to_string();
         assert!(error.contains("deeper than"), "{error}");
     }
 }

@@ -285,7 +285,10 @@ mod tests {
                     &vec![7; length - PAGE_HEADER_LEN - ELEMENT_HEADER_LEN - 1],
                 )],
             )]);
-            TreeNode::parse(page).expect("the page should parse").content(0).map(|_| ())
+            TreeNode::parse(page)
+                .expect("the page should parse")
+                .content(0)
+                .map(|_| ())
         };
         assert_eq!(bucket(MAX_INLINE_BUCKET_LEN), Ok(()));
         assert!(matches!(

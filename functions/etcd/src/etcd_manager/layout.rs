@@ -192,7 +192,9 @@ mod tests {
             test_location().created_marker_key(),
             "k8s.example.com/main/control/etcd-cluster-created"
         );
-        let now = "2026-11-23T03:00:00.9Z".parse().expect("the time should parse");
+        let now = "2026-11-23T03:00:00.9Z"
+            .parse()
+            .expect("the time should parse");
         assert_eq!(
             test_location().command_key(now),
             "k8s.example.com/main/control/2026-11-23T03:00:00Z-000000/_command.json"
@@ -248,7 +250,10 @@ mod tests {
             ("no-data", 0, false),
         ];
         assert_eq!(found, [&[("a", 10, true)][..], &incomplete].concat());
-        assert!(!listing.has_created_marker, "an empty marker should be ignored");
+        assert!(
+            !listing.has_created_marker,
+            "an empty marker should be ignored"
+        );
         assert!(
             StoreListing::from_objects(
                 &test_location(),

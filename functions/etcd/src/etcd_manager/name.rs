@@ -146,7 +146,9 @@ mod tests {
 
     #[test]
     fn export_name_is_deterministic_per_snapshot() {
-        let started = "2026-11-23T02:00:01.041Z".parse().expect("the time should parse");
+        let started = "2026-11-23T02:00:01.041Z"
+            .parse()
+            .expect("the time should parse");
         let name = BackupName::for_snapshot("snap-0123456789abcdef0", started);
         assert_eq!(
             name.as_str(),

@@ -183,7 +183,11 @@ mod tests {
                 "throttled"
             )))
         );
-        assert_eq!(read(0), Ok(()), "the failure should not affect the next read");
+        assert_eq!(
+            read(0),
+            Ok(()),
+            "the failure should not affect the next read"
+        );
         assert!(
             matches!(read(1 << 20), Err(DataError::Corrupt(_))),
             "a read past the end should report corruption"

@@ -199,7 +199,8 @@ mod tests {
 
     #[test]
     fn unwritten_extent_is_flagged() {
-        let runs = walk(&[leaf(0, 2, 10), leaf(5, 0x8003, 20)]).expect("the extents should be valid");
+        let runs =
+            walk(&[leaf(0, 2, 10), leaf(5, 0x8003, 20)]).expect("the extents should be valid");
         let expected = [
             BlockRun {
                 logical: 0..2,

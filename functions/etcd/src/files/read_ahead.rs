@@ -70,7 +70,10 @@ mod tests {
         }
 
         fn prefetch(&self, ranges: &[Range<u64>]) {
-            self.0.lock().expect("the lock should not be poisoned").extend_from_slice(ranges);
+            self.0
+                .lock()
+                .expect("the lock should not be poisoned")
+                .extend_from_slice(ranges);
         }
     }
 
@@ -80,7 +83,14 @@ mod tests {
         let ahead =
             JournalReadAhead::new([100 * WINDOW_SIZE..105 * WINDOW_SIZE, 0..WINDOW_SIZE / 2]);
         ahead.on_read(7 * WINDOW_SIZE, &hints);
-        assert!(hints.0.lock().expect("the lock should not be poisoned").is_empty(), "a read outside the journal should prefetch nothing");
+        assert!(
+            hints
+                .0
+                .lock()
+                .expect("the lock should not be poisoned")
+                .is_empty(),
+            "a read outside the journal should prefetch nothing"
+        );
         for offset in [
             100 * WINDOW_SIZE,
             100 * WINDOW_SIZE + 4096,

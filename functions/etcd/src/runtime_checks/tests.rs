@@ -15,7 +15,8 @@ const OWN_ID: u64 = 10;
 
 fn check_db(file: &DbFixture) -> (Verdict, String) {
     let in_memory = InMemoryFile(file.to_bytes());
-    let store = store::read(&BoltDb::open(&in_memory).expect("the db should open")).expect("the db should be readable");
+    let store = store::read(&BoltDb::open(&in_memory).expect("the db should open"))
+        .expect("the db should be readable");
     let mut problems = VolumeProblems::default();
     check(&store, OWN_ID, &mut problems);
     let (verdict, reason) = problems.into_verdict();

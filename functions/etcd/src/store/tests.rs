@@ -79,7 +79,8 @@ fn invalid_term_is_fatal_but_conf_state_is_not() {
         raft_state(&DbFixture::etcd_3_5(12, "{}", &longer)),
         Ok((Some(3), Some(Ok((Vec::new(), Vec::new())))))
     );
-    let (term, raft) = raft_state(&DbFixture::etcd_3_5(12, "{", &TERM)).expect("the db should be readable");
+    let (term, raft) =
+        raft_state(&DbFixture::etcd_3_5(12, "{", &TERM)).expect("the db should be readable");
     assert_eq!(term, Some(3));
     assert!(
         raft.expect("confState should exist")
@@ -171,7 +172,11 @@ fn unknown_version_stops_reading() {
         ("3.8.0", Some("3.9.0"), "the db has the version `3.9.0`"),
     ] {
         let (message, index) = unknown(version, storage_version);
-        assert!(message.expect("the version should be reported").starts_with(expected));
+        assert!(
+            message
+                .expect("the version should be reported")
+                .starts_with(expected)
+        );
         assert_eq!(index, 0, "nothing else should be read");
     }
 }

@@ -316,7 +316,9 @@ mod tests {
         let mut log = WalWriter::new();
         log.entries(1, 1..=9);
         let mut bytes = log.bytes();
-        let records = read(bytes.clone(), false).expect("the segment should decode").0;
+        let records = read(bytes.clone(), false)
+            .expect("the segment should decode")
+            .0;
         assert_eq!(records, 9 + 3);
         bytes.resize(1 << 16, 0);
         assert_eq!(read(bytes, true), Ok((records, false)));

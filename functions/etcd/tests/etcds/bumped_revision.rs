@@ -74,7 +74,10 @@ fn bumped_revision_is_read_and_replayed() {
     etcd.stop();
     let later = MemberCopy::from_data_dir(&restored.data_dir());
     let replayed = History::replay_between(earlier.db(), later.db(), &later.log_after(&earlier));
-    assert_eq!(versions(&replayed.expect("the replay should succeed")), written);
+    assert_eq!(
+        versions(&replayed.expect("the replay should succeed")),
+        written
+    );
     for findings in restored.inspect() {
         assert_eq!(findings.verdict, Verdict::Ok, "{findings:?}");
         assert_eq!(findings.revision, Some(last_revision));

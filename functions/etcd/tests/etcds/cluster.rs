@@ -92,7 +92,9 @@ impl LocalEtcdCluster {
             let status = self.gateway(*member).call("maintenance/status", &json!({}));
             status.is_some_and(|status| status["leader"] == status["header"]["member_id"])
         };
-        (0..MEMBER_COUNT).find(is_leader).expect("the cluster should have a leader")
+        (0..MEMBER_COUNT)
+            .find(is_leader)
+            .expect("the cluster should have a leader")
     }
 
     pub(crate) fn kill(&mut self, member: usize) {
@@ -111,7 +113,10 @@ impl LocalEtcdCluster {
     }
 
     fn signal(&self, member: usize, name: &str) {
-        let process = self.members[member].process.as_ref().expect("etcd should be running");
+        let process = self.members[member]
+            .process
+            .as_ref()
+            .expect("etcd should be running");
         signal(process, name);
     }
 

@@ -22,8 +22,8 @@ pub(crate) struct MemberCopy {
 impl MemberCopy {
     pub(crate) fn from_data_dir(data_dir: &Path) -> Self {
         let db = std::fs::read(data_dir.join("member/snap/db")).expect("the db should be readable");
-        let file =
-            std::fs::File::open(data_dir.join("member/wal").join(SEGMENT_NAME)).expect("the WAL should open");
+        let file = std::fs::File::open(data_dir.join("member/wal").join(SEGMENT_NAME))
+            .expect("the WAL should open");
         let mut segment = Vec::new();
         file.take(SEGMENT_COPY_LEN)
             .read_to_end(&mut segment)

@@ -96,7 +96,9 @@ pub(crate) fn roll_back_db(volume: &DirectoryVolume, earlier: &DirectoryVolume) 
 /// Renames the database as if it had been received from the leader with the latest snapshot.
 pub(crate) fn rename_db_as_received(volume: &DirectoryVolume) {
     let snap = volume.latest_file("snap").display().to_string();
-    let (_, index_and_ending) = snap.rsplit_once('-').expect("the name should have a term and an index");
+    let (_, index_and_ending) = snap
+        .rsplit_once('-')
+        .expect("the name should have a term and an index");
     let sent = volume.db().with_file_name(format!("{index_and_ending}.db"));
     fs::rename(volume.db(), sent).expect("the db should be renamed");
 }
@@ -110,7 +112,10 @@ fn remove_snaps(volume: &DirectoryVolume) {
 /// Appends the first bytes of a long record to the WAL, and returns the offset after them.
 fn append_partial_record(volume: &DirectoryVolume) -> usize {
     let log = read_wal_prefix(volume);
-    let last = log.iter().rposition(|byte| *byte != 0).expect("the WAL should have records");
+    let last = log
+        .iter()
+        .rposition(|byte| *byte != 0)
+        .expect("the WAL should have records");
     let end = (last + 1).next_multiple_of(8);
     let beginning = [2000_u64.to_le_bytes(), [0xff; 8]].concat();
     write(&volume.latest_file("wal"), end, &beginning);
@@ -145,11 +150,15 @@ fn open(path: &Path) -> File {
 }
 
 fn write(path: &Path, offset: usize, bytes: &[u8]) {
-    open(path).write_all_at(bytes, offset as u64).expect("the file should be writable");
+    open(path)
+        .write_all_at(bytes, offset as u64)
+        .expect("the file should be writable");
 }
 
 fn truncate(path: &Path, length: usize) {
-    open(path).set_len(length as u64).expect("the file should be resized");
+    open(path)
+        .set_len(length as u64)
+        .expect("the file should be resized");
 }
 
 fn remove(path: &Path) {

@@ -53,7 +53,9 @@ impl GatewayClient {
         let Some(versions) = responses.and_then(|mut responses| responses.next()) else {
             return false;
         };
-        let version = versions["etcdcluster"].as_str().expect("the version should be a string");
+        let version = versions["etcdcluster"]
+            .as_str()
+            .expect("the version should be a string");
         version != "not_decided"
     }
 
@@ -108,5 +110,9 @@ pub(crate) fn decode_base64(field: &Value) -> Vec<u8> {
 
 /// Parses a 64-bit integer, which the gateway encodes as a string.
 pub(crate) fn parse_i64(field: &Value) -> i64 {
-    field.as_str().expect("the field should be a string").parse().expect("the field should be a number")
+    field
+        .as_str()
+        .expect("the field should be a string")
+        .parse()
+        .expect("the field should be a number")
 }

@@ -141,8 +141,11 @@ impl ReplayHarness {
 
 fn assert_replays_match_watch(program: EtcdBinary) {
     let minor = program.minor;
-    let seed = std::env::var_os("ETCD_SEED")
-        .map_or(1, |seed| seed.to_string_lossy().parse().expect("the seed should be a number"));
+    let seed = std::env::var_os("ETCD_SEED").map_or(1, |seed| {
+        seed.to_string_lossy()
+            .parse()
+            .expect("the seed should be a number")
+    });
     let mut harness = ReplayHarness {
         cluster: LocalEtcdCluster::start(program),
         requests: RequestGenerator::new(seed, minor),
@@ -172,7 +175,8 @@ fn assert_replays_match_watch(program: EtcdBinary) {
     let mut tails = 0;
     let mut replays = 0;
     for (i, later) in harness.copies.iter().enumerate() {
-        let own = History::with_tail(later.db(), &later.log_after(later)).expect("the WAL should be readable");
+        let own = History::with_tail(later.db(), &later.log_after(later))
+            .expect("the WAL should be readable");
         harness.recording.assert_equals(&own);
         tails += own.coverage().last - own.coverage().last_verified;
         for earlier in &harness.copies[..i] {

@@ -59,7 +59,10 @@ impl SingleMemberEtcd {
     }
 
     fn has_exited(&mut self) -> bool {
-        self.process.try_wait().expect("etcd's status should be readable").is_some()
+        self.process
+            .try_wait()
+            .expect("etcd's status should be readable")
+            .is_some()
     }
 
     /// Stops etcd gracefully, so that its database has the cluster version and every WAL entry.

@@ -45,8 +45,11 @@ impl DirectoryVolume {
 
     /// Lists the `snap` or `wal` files, oldest first.
     pub(crate) fn list_files(&self, kind: &str) -> Vec<PathBuf> {
-        let entries = fs::read_dir(self.data_dir().join("member").join(kind)).expect("the directory should exist");
-        let mut paths: Vec<_> = entries.map(|entry| entry.expect("the entry should be readable").path()).collect();
+        let entries = fs::read_dir(self.data_dir().join("member").join(kind))
+            .expect("the directory should exist");
+        let mut paths: Vec<_> = entries
+            .map(|entry| entry.expect("the entry should be readable").path())
+            .collect();
         paths.retain(|path| path.extension().is_some_and(|end| end == kind));
         paths.sort();
         paths
@@ -61,12 +64,15 @@ impl DirectoryVolume {
     pub(crate) fn inspect(&self) -> [Findings; 2] {
         let path = self.dir.join("image");
         let file = File::create(&path).expect("the file should be created");
-        file.set_len(IMAGE_BYTES).expect("the file should be resized");
+        file.set_len(IMAGE_BYTES)
+            .expect("the file should be resized");
         run(Command::new("mke2fs")
             .env("PATH", concat!(env!("PATH"), ":/usr/sbin:/sbin"))
             .args(["-q", "-F", "-t", "ext4", "-b", "4096", "-d"])
             .args([&self.dir.join("root"), &path]));
-        let image = Arc::new(Ext4ImageFile(File::open(path).expect("the image should open")));
+        let image = Arc::new(Ext4ImageFile(
+            File::open(path).expect("the image should open"),
+        ));
         [InspectionDepth::Shallow, InspectionDepth::Deep]
             .map(|depth| inspect(image.clone(), depth).expect("the inspection should run"))
     }
@@ -91,7 +97,9 @@ impl BlockSource for Ext4ImageFile {
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), BlockSourceError> {
-        self.0.read_exact_at(buf, offset).expect("the image should be readable");
+        self.0
+            .read_exact_at(buf, offset)
+            .expect("the image should be readable");
         Ok(())
     }
 }

@@ -81,7 +81,11 @@ pub(crate) fn overlapping_values(consistent_index: u64) -> Vec<u8> {
             length - key - 4,
         ));
     }
-    page.extend((0..count).flat_map(|i| u32::try_from(i).expect("the index should fit").to_be_bytes()));
+    page.extend((0..count).flat_map(|i| {
+        u32::try_from(i)
+            .expect("the index should fit")
+            .to_be_bytes()
+    }));
     page.resize(length, b'x');
     let last = FIRST_DATA_PAGE + (length / PAGE_SIZE) as u64;
     build_db(

@@ -61,7 +61,10 @@ pub(crate) fn write_large_journal(volume: &mut EditableVolume, db: u64) {
         {
             // Flag 2 means the same UUID as the previous tag, and flag 8 marks the last tag.
             let flags = if tag as u64 + 1 == tags { 2 | 8 } else { 2 };
-            descriptor.extend(numbers(&[u32::try_from(target).expect("the block number should fit"), flags]));
+            descriptor.extend(numbers(&[
+                u32::try_from(target).expect("the block number should fit"),
+                flags,
+            ]));
         }
         volume.write(block * BLOCK_SIZE, &descriptor);
         block += 1 + tags;

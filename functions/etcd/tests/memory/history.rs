@@ -93,8 +93,10 @@ fn measured() {
     let earlier = Arc::new(dir.file("earlier"));
     let later = Arc::new(dir.file("later"));
     let before = peak_memory();
-    let log = LogEntries::read(&dir, "", 0, Box::new(dir.file("spool"))).expect("the WAL should be readable");
-    let history = History::replay_between(earlier.clone(), later.clone(), &log).expect("the replay should succeed");
+    let log = LogEntries::read(&dir, "", 0, Box::new(dir.file("spool")))
+        .expect("the WAL should be readable");
+    let history = History::replay_between(earlier.clone(), later.clone(), &log)
+        .expect("the replay should succeed");
     for db in [earlier, later] {
         assert!(db.bytes_read.load(Relaxed) < db.size() + db.size() / 10);
     }
@@ -158,7 +160,10 @@ struct CountingDiskFile {
 
 impl ReadOnlyFile for CountingDiskFile {
     fn size(&self) -> u64 {
-        self.file.metadata().expect("the file should have metadata").len()
+        self.file
+            .metadata()
+            .expect("the file should have metadata")
+            .len()
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), DataError> {

@@ -58,7 +58,10 @@ fn assert_within_limits(name: &str, volume: &EditableVolume, expected: [(Verdict
             .env(VERDICT_VAR, format!("{verdict:?}"))
             .env(REASON_VAR, reason);
         assert!(
-            command.status().expect("the child test should start").success(),
+            command
+                .status()
+                .expect("the child test should start")
+                .success(),
             "{name}, deep: {is_deep}"
         );
     }
@@ -95,7 +98,9 @@ fn peak_memory() -> u64 {
 fn measured() {
     let env_value = |name| {
         let env_value = std::env::var_os(name).expect("the parent test should set the variable");
-        env_value.into_string().expect("the variable should be UTF-8")
+        env_value
+            .into_string()
+            .expect("the variable should be UTF-8")
     };
     let file = PathBuf::from(env_value(VOLUME_VAR));
     let depth = if env_value(DEEP_VAR) == "true" {
@@ -136,7 +141,11 @@ fn hostile_databases_stay_within_limits() {
     let intact = (Verdict::Ok, "");
     let check = |name: &str, build: fn(u64) -> Vec<u8>, expected| {
         let (mut volume, fixture) = EditableVolume::new();
-        let bytes = build(fixture.number("consistent_index").expect("the fixture should have the index"));
+        let bytes = build(
+            fixture
+                .number("consistent_index")
+                .expect("the fixture should have the index"),
+        );
         volume.set_contents(volume.inode(DB_PATH), &bytes);
         drop(bytes);
         assert_within_limits(name, &volume, expected);
@@ -167,12 +176,16 @@ fn hostile_wals_stay_within_limits() {
         [(Verdict::Corrupt, "the WAL ends at 1"); 2],
     );
     let (mut volume, fixture) = EditableVolume::new();
-    let term = fixture.number("raft_term").expect("the fixture should have a term");
+    let term = fixture
+        .number("raft_term")
+        .expect("the fixture should have a term");
     let snap = volume.inode(SNAP_PATH);
     log::write_large_snap(
         &mut volume,
         snap,
-        fixture.number("snap_index").expect("the fixture should have the index"),
+        fixture
+            .number("snap_index")
+            .expect("the fixture should have the index"),
         term,
     );
     assert_within_limits("a large snap", &volume, [(Verdict::Ok, ""); 2]);

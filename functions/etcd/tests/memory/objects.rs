@@ -55,7 +55,8 @@ fn write_large_db(path: &Path) {
     );
     let versions = (0..PAGES * VERSIONS_PER_PAGE).map(small).chain([large]);
     let per_leaf = usize::try_from(VERSIONS_PER_PAGE).expect("the count should fit");
-    database::write(path, versions, per_leaf, &metadata_buckets(1)).expect("the db should be written");
+    database::write(path, versions, per_leaf, &metadata_buckets(1))
+        .expect("the db should be written");
 }
 
 #[test]
@@ -107,7 +108,9 @@ fn measured() {
     let db = DiskFile(File::open(&path).expect("the file should open"));
     let history = History::from_database(Arc::new(db)).expect("the db should open");
     let mut timeline = Timeline::new(&ObjectFilter::default());
-    timeline.add_earlier(&history).expect("the db should be readable");
+    timeline
+        .add_earlier(&history)
+        .expect("the db should be readable");
     let warnings = timeline.warnings().concat();
     assert!(
         warnings.contains("only their deletions are known"),
@@ -218,11 +221,16 @@ struct DiskFile(File);
 
 impl files::ReadOnlyFile for DiskFile {
     fn size(&self) -> u64 {
-        self.0.metadata().expect("the file should have metadata").len()
+        self.0
+            .metadata()
+            .expect("the file should have metadata")
+            .len()
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), DataError> {
-        self.0.read_exact_at(into, offset).expect("the file should be readable");
+        self.0
+            .read_exact_at(into, offset)
+            .expect("the file should be readable");
         Ok(())
     }
 

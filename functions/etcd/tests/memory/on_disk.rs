@@ -25,7 +25,10 @@ pub(crate) struct FileBackedVolume {
 
 impl FileBackedVolume {
     pub(crate) fn new(file: File) -> Self {
-        let size = file.metadata().expect("the file should have metadata").len();
+        let size = file
+            .metadata()
+            .expect("the file should have metadata")
+            .len();
         Self {
             file,
             size,
@@ -34,7 +37,10 @@ impl FileBackedVolume {
     }
 
     pub(crate) fn max_check_interval(&self) -> Duration {
-        let (last, longest) = *self.deadline_checks.lock().expect("the lock should not be poisoned");
+        let (last, longest) = *self
+            .deadline_checks
+            .lock()
+            .expect("the lock should not be poisoned");
         longest.max(cpu_time().saturating_sub(last))
     }
 }
@@ -51,7 +57,10 @@ impl BlockSource for FileBackedVolume {
     }
 
     fn check_canceled(&self) -> Result<(), BlockSourceError> {
-        let mut checks = self.deadline_checks.lock().expect("the lock should not be poisoned");
+        let mut checks = self
+            .deadline_checks
+            .lock()
+            .expect("the lock should not be poisoned");
         let now = cpu_time();
         *checks = (now, checks.1.max(now.saturating_sub(checks.0)));
         Ok(())

@@ -45,12 +45,16 @@ impl EditableVolume {
             .filter(|offset| image.has_data(*offset..offset + BLOCK_SIZE))
         {
             let mut block = vec![0; 4096];
-            image.read_at(offset, &mut block).expect("the image should be readable");
+            image
+                .read_at(offset, &mut block)
+                .expect("the image should be readable");
             volume.blocks.insert(offset / BLOCK_SIZE, block.into());
         }
         volume.write(
             1024 + 4,
-            &u32::try_from(BLOCK_COUNT).expect("the count should fit").to_le_bytes(),
+            &u32::try_from(BLOCK_COUNT)
+                .expect("the count should fit")
+                .to_le_bytes(),
         );
         // The new groups share the second group's inode table, because their inodes are never used.
         let descriptor: [u8; 32] = volume.read(BLOCK_SIZE + 32);
@@ -62,7 +66,8 @@ impl EditableVolume {
 
     pub(crate) fn read<const N: usize>(&self, offset: u64) -> [u8; N] {
         let mut bytes = [0; N];
-        self.read_at(offset, &mut bytes).expect("the image should be readable");
+        self.read_at(offset, &mut bytes)
+            .expect("the image should be readable");
         bytes
     }
 
@@ -129,7 +134,11 @@ impl EditableVolume {
             let length = usize::from(u16::from_le_bytes([entry[4], entry[5]]));
             let name = &entry[8..8 + usize::from(entry[6])];
             if name.ends_with(name_suffix.as_bytes()) {
-                return u32::from_le_bytes(entry[..4].try_into().expect("the slice should have 4 bytes"));
+                return u32::from_le_bytes(
+                    entry[..4]
+                        .try_into()
+                        .expect("the slice should have 4 bytes"),
+                );
             }
             entry = &entry[length..];
         }
@@ -173,7 +182,9 @@ impl EditableVolume {
             .collect();
         self.write(
             inode + 4,
-            &u32::try_from(size).expect("the size should fit").to_le_bytes(),
+            &u32::try_from(size)
+                .expect("the size should fit")
+                .to_le_bytes(),
         );
         self.write(
             inode + 40,
@@ -184,9 +195,11 @@ impl EditableVolume {
     /// Writes the volume to a file, with holes for absent blocks.
     pub(crate) fn write_to(&self, path: &Path) {
         let file = File::create(path).expect("the file should be created");
-        file.set_len(self.size()).expect("the file should be resized");
+        file.set_len(self.size())
+            .expect("the file should be resized");
         for (at, block) in &self.blocks {
-            file.write_all_at(block, at * BLOCK_SIZE).expect("the file should be writable");
+            file.write_all_at(block, at * BLOCK_SIZE)
+                .expect("the file should be writable");
         }
     }
 

@@ -19,8 +19,13 @@ fn copy_matches_snapshot_accepted_by_etcdutl() {
     {
         let (name, export) = (&fixture.name, &fixture.ground_truth["export"]);
         let files = files::mount(Arc::new(fixture.image())).expect(name);
-        let db = EtcdDatabase::open(files.as_ref(), fixture.text("data_dir").expect("data_dir should be recorded"))
-            .expect(name);
+        let db = EtcdDatabase::open(
+            files.as_ref(),
+            fixture
+                .text("data_dir")
+                .expect("data_dir should be recorded"),
+        )
+        .expect(name);
         let mut file = Vec::new();
         db.copy(|chunk| {
             file.extend_from_slice(chunk);
@@ -49,7 +54,9 @@ fn copy_matches_snapshot_accepted_by_etcdutl() {
             fixture.number("consistent_index"),
             "{name}"
         );
-        let version = fixture.text("etcd_version").expect("the version should be recorded");
+        let version = fixture
+            .text("etcd_version")
+            .expect("the version should be recorded");
         assert!(
             version.starts_with(&facts.etcd_version.expect("the db should have a version")),
             "{name}"

@@ -82,7 +82,9 @@ fn damaged_name_in_htree_directory_fails_checksum() {
     const NAME: &[u8] = b"0000000000000000-0000000000000000.wal";
     let mut image = fixture("htree-3.5").image();
     let mut bytes = vec![0; usize::try_from(image.size()).expect("the size should fit")];
-    image.read_at(0, &mut bytes).expect("the image should be readable");
+    image
+        .read_at(0, &mut bytes)
+        .expect("the image should be readable");
     for (at, block) in (0..).zip(bytes.chunks(BLOCK_SIZE)) {
         if let Some(name) = block.windows(NAME.len()).position(|window| window == NAME) {
             image.write(at * BLOCK_SIZE as u64 + name as u64, b"1");

@@ -72,7 +72,8 @@ fn expired_deadline_never_yields_verdict() {
         ("snapshotted-3.5", InspectionDepth::Shallow),
     ] {
         let image = fixture(name).image();
-        let total = count_deadline_checks(&image, depth, u64::MAX).expect("the deadline should not expire");
+        let total =
+            count_deadline_checks(&image, depth, u64::MAX).expect("the deadline should not expire");
         assert!(total > 50, "{name}: only {total} deadline checks");
         for allowed in (0..total)
             .step_by(usize::try_from(total / 40).expect("the step should fit"))
@@ -98,7 +99,9 @@ fn reading_sparse_hole_checks_deadline() {
     let preallocated = files
         .open(&format!(
             "{}/member/wal/0.tmp",
-            fixture.text("data_dir").expect("data_dir should be recorded")
+            fixture
+                .text("data_dir")
+                .expect("data_dir should be recorded")
         ))
         .expect("the file should open");
     let mut zeros = [7; 512];
@@ -118,7 +121,12 @@ fn read_error_never_yields_verdict() {
     let fixture = fixture("clean-3.5");
     let (image, member) = (
         fixture.image(),
-        format!("{}/member", fixture.text("data_dir").expect("data_dir should be recorded")),
+        format!(
+            "{}/member",
+            fixture
+                .text("data_dir")
+                .expect("data_dir should be recorded")
+        ),
     );
     let locate =
         |path: &str, offset| image.physical_offset(&format!("{member}/{path}"), offset..offset + 1);

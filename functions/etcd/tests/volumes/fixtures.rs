@@ -17,8 +17,8 @@ use crate::image::{VolumeFixture, fixtures};
 fn every_fixture_gets_expected_verdict() {
     for fixture in fixtures() {
         for depth in [InspectionDepth::Shallow, InspectionDepth::Deep] {
-            let (inspected, files) =
-                mount_and_inspect(Arc::new(fixture.image()), depth).expect("the inspection should run");
+            let (inspected, files) = mount_and_inspect(Arc::new(fixture.image()), depth)
+                .expect("the inspection should run");
             let assessed = files.map(|files| {
                 assess_volume(inspected.clone(), files.as_ref()).expect("the inspection should run")
             });
@@ -73,8 +73,13 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
     ] {
         assert_eq!(read, fixture.number(key), "{name}: {key}");
     }
-    let version = fixture.text("etcd_version").expect("the version should be recorded");
-    let minor = findings.etcd_version.as_deref().expect("the db should have a version");
+    let version = fixture
+        .text("etcd_version")
+        .expect("the version should be recorded");
+    let minor = findings
+        .etcd_version
+        .as_deref()
+        .expect("the db should have a version");
     assert!(
         format!("{version}.").starts_with(&format!("{minor}.")),
         "{name}: {version} {minor}"
@@ -109,7 +114,9 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
     );
     let db = format!(
         "{}/member/snap/db",
-        fixture.text("data_dir").expect("data_dir should be recorded")
+        fixture
+            .text("data_dir")
+            .expect("data_dir should be recorded")
     );
     assert_eq!(
         findings.db_bytes,
@@ -119,7 +126,12 @@ fn assert_matches_fixture(fixture: &VolumeFixture, inspected: &VolumeInspection)
 }
 
 fn parse_member(truth: &serde_json::Value) -> EtcdMember {
-    let text = |value: &serde_json::Value| value.as_str().expect("the field should be a string").to_owned();
+    let text = |value: &serde_json::Value| {
+        value
+            .as_str()
+            .expect("the field should be a string")
+            .to_owned()
+    };
     EtcdMember {
         id: u64::from_str_radix(&text(&truth["id"]), 16).expect("the ID should be hex"),
         name: text(&truth["name"]),
@@ -146,7 +158,10 @@ fn file_contents_match_kernel() {
         .filter(|fixture| fixture.expected_verdict() != "unsupported")
     {
         let files = files::mount(Arc::new(fixture.image())).expect("the image should mount");
-        for (path, truth) in fixture.ground_truth["files"].as_object().expect("the fixture should list files") {
+        for (path, truth) in fixture.ground_truth["files"]
+            .as_object()
+            .expect("the fixture should list files")
+        {
             let file = files.open(path).expect("the file should open");
             assert_eq!(
                 Some(file.size()),
@@ -174,9 +189,15 @@ fn file_contents_match_kernel() {
         );
         // Allow a difference of one block. The expected free space was measured by filling the
         // volume with a file, which also needed a block for its extent list.
-        let extent_list_bytes = free.bytes - expected["bytes"].as_u64().expect("free bytes should be recorded");
+        let extent_list_bytes = free.bytes
+            - expected["bytes"]
+                .as_u64()
+                .expect("free bytes should be recorded");
         assert!(
-            extent_list_bytes <= fixture.number("block_size").expect("block_size should be recorded"),
+            extent_list_bytes
+                <= fixture
+                    .number("block_size")
+                    .expect("block_size should be recorded"),
             "{}: {free:?}, {expected}",
             fixture.name
         );
@@ -193,7 +214,8 @@ fn data_sha256(file: &dyn ReadOnlyFile) -> String {
         let length = usize::try_from(file.size() - offset)
             .expect("the size should fit")
             .min(chunk.len());
-        file.read_at(offset, &mut chunk[..length]).expect("the file should be readable");
+        file.read_at(offset, &mut chunk[..length])
+            .expect("the file should be readable");
         if chunk[..length] == zeros[..length] {
             skipped += 1;
         } else {

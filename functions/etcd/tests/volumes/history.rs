@@ -30,7 +30,10 @@ struct MountedMember {
 impl MountedMember {
     fn from_fixture(fixture: &VolumeFixture) -> Self {
         let files = mount(Arc::new(fixture.image())).expect("the image should mount");
-        let data_dir = fixture.text("data_dir").expect("data_dir should be recorded").to_owned();
+        let data_dir = fixture
+            .text("data_dir")
+            .expect("data_dir should be recorded")
+            .to_owned();
         let db = EtcdDatabase::open(files.as_ref(), &data_dir).expect("the db should open");
         Self {
             db: db.into_file().into(),
@@ -98,7 +101,9 @@ fn wal_tail_replay_reaches_same_revision_as_etcd() {
             continue;
         }
         let member = MountedMember::from_fixture(&fixture);
-        let log = member.wal_after(member.db.as_ref()).expect("the WAL should be readable");
+        let log = member
+            .wal_after(member.db.as_ref())
+            .expect("the WAL should be readable");
         let history = History::with_tail(member.db, &log).expect("the tail should replay");
         assert_final_revision(&history, &fixture);
     }
@@ -118,8 +123,12 @@ fn assert_final_revision(history: &History, fixture: &VolumeFixture) {
     };
     // The fixture's revision can be higher than the replay's, because a member that starts alone
     // also commits the uncommitted entries at the end of its WAL.
-    let uncommitted = fixture.number("wal_last_index").expect("the fixture should have the index")
-        - fixture.number("commit_index").expect("the fixture should have the index");
+    let uncommitted = fixture
+        .number("wal_last_index")
+        .expect("the fixture should have the index")
+        - fixture
+            .number("commit_index")
+            .expect("the fixture should have the index");
     let last = reach.last.cast_unsigned();
     assert!(
         (last..=last + uncommitted).contains(&reached),

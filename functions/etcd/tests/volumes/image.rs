@@ -29,13 +29,17 @@ impl VolumeImage {
     /// Reads a compressed image.
     pub(crate) fn open(path: &Path) -> Self {
         let file = std::fs::File::open(path).expect("the image should open");
-        let mut stream = ruzstd::decoding::StreamingDecoder::new(file).expect("the fixture should decompress");
+        let mut stream =
+            ruzstd::decoding::StreamingDecoder::new(file).expect("the fixture should decompress");
         let mut image = Self::default();
         let (mut chunk, zeros) = (vec![0; CHUNK_SIZE], vec![0; CHUNK_SIZE]);
         loop {
             let mut filled = 0;
             while filled < CHUNK_SIZE {
-                match stream.read(&mut chunk[filled..]).expect("the fixture should decompress") {
+                match stream
+                    .read(&mut chunk[filled..])
+                    .expect("the fixture should decompress")
+                {
                     0 => break,
                     read => filled += read,
                 }
@@ -97,7 +101,11 @@ impl VolumeImage {
 
     /// Returns the ranges read so far, sorted and deduplicated.
     pub(crate) fn ranges_read(&self) -> Vec<Range<u64>> {
-        let mut ranges = self.reads.lock().expect("the lock should not be poisoned").clone();
+        let mut ranges = self
+            .reads
+            .lock()
+            .expect("the lock should not be poisoned")
+            .clone();
         ranges.sort_by_key(|range| (range.start, range.end));
         ranges.dedup();
         ranges
@@ -118,7 +126,10 @@ impl VolumeImage {
         let image = self.fresh_copy();
         let prefetches = image.prefetches.clone();
         let files = files::mount(Arc::new(image)).expect("the image should mount");
-        prefetches.lock().expect("the lock should not be poisoned").clear();
+        prefetches
+            .lock()
+            .expect("the lock should not be poisoned")
+            .clear();
         files
             .open(path)
             .expect("the file should open")
@@ -146,7 +157,10 @@ impl BlockSource for VolumeImage {
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), BlockSourceError> {
         let end = offset + into.len() as u64;
         assert!(end <= self.size, "read past the end: {offset} to {end}");
-        self.reads.lock().expect("the lock should not be poisoned").push(offset..end);
+        self.reads
+            .lock()
+            .expect("the lock should not be poisoned")
+            .push(offset..end);
         let mut at = offset;
         while at < end {
             let within = usize::try_from(at).expect("the offset should fit") % CHUNK_SIZE;
@@ -169,7 +183,10 @@ impl BlockSource for VolumeImage {
                 range.start < range.end && range.end <= self.size,
                 "prefetch past the end: {range:?}"
             );
-            self.prefetches.lock().expect("the lock should not be poisoned").push(range.clone());
+            self.prefetches
+                .lock()
+                .expect("the lock should not be poisoned")
+                .push(range.clone());
         }
     }
 }
@@ -228,8 +245,8 @@ pub(crate) fn fixtures() -> Vec<VolumeFixture> {
             .to_string_lossy()
             .trim_end_matches(".img.zst")
             .to_owned();
-        let truth =
-            std::fs::read(directory.join(format!("{name}.json"))).expect("the image should have a JSON file");
+        let truth = std::fs::read(directory.join(format!("{name}.json")))
+            .expect("the image should have a JSON file");
         VolumeFixture {
             ground_truth: serde_json::from_slice(&truth).expect("the JSON should parse"),
             name,

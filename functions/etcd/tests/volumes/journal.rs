@@ -25,7 +25,9 @@ const FLAG_LAST_TAG: u8 = 8;
 
 pub(crate) fn read<const N: usize>(image: &VolumeImage, offset: u64) -> [u8; N] {
     let mut bytes = [0; N];
-    image.read_at(offset, &mut bytes).expect("the image should be readable");
+    image
+        .read_at(offset, &mut bytes)
+        .expect("the image should be readable");
     bytes
 }
 
@@ -132,7 +134,11 @@ fn replay_restores_magic_of_escaped_block() {
     open(&image, db)
         .read_at(page.start, &mut replayed)
         .expect("the file should be readable");
-    assert!(replayed == expected, "unexpected page, starting with {:02x?}", &replayed[..4]);
+    assert!(
+        replayed == expected,
+        "unexpected page, starting with {:02x?}",
+        &replayed[..4]
+    );
 }
 
 /// Like the kernel, the reader ignores a journal without the flag `needs_recovery`, even if the
@@ -166,7 +172,8 @@ fn external_journal_is_unsupported() {
     let mut image = fixture(FIXTURE).image();
     let journal_inode = 1024 + 0xe0;
     image.write(journal_inode, &[0; 4]);
-    let findings = inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
+    let findings =
+        inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
     assert_eq!(findings.verdict, Verdict::Unsupported);
     assert_eq!(
         findings.reason.as_deref(),
@@ -200,6 +207,7 @@ fn group_descriptors_are_reread_after_replay() {
             &(logged.block + SHIFT_BLOCKS).to_be_bytes(),
         );
     }
-    let findings = inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
+    let findings =
+        inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
     assert_eq!(findings.verdict, Verdict::Ok, "{:?}", findings.reason);
 }

@@ -19,7 +19,10 @@ fn load_member_sets() -> Vec<Value> {
             .is_some_and(|extension| extension == "json")
     });
     json_files
-        .map(|path| serde_json::from_slice(&std::fs::read(path).expect("the file should be readable")).expect("the JSON should parse"))
+        .map(|path| {
+            serde_json::from_slice(&std::fs::read(path).expect("the file should be readable"))
+                .expect("the JSON should parse")
+        })
         .collect()
 }
 
@@ -54,7 +57,10 @@ fn member_positions_match_etcd_logs() {
                 findings.wal_last_term <= findings.term && findings.commit_term <= findings.term,
                 "{findings:?}"
             );
-            members.insert((findings.cluster_id, findings.member_id.expect("the member should have an ID")));
+            members.insert((
+                findings.cluster_id,
+                findings.member_id.expect("the member should have an ID"),
+            ));
             voters.insert(
                 findings
                     .voters

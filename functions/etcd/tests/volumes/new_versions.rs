@@ -22,7 +22,8 @@ fn mount_fixture(name: &str) -> Box<dyn FileSystem> {
 }
 
 fn open_db(name: &str) -> Arc<dyn ReadOnlyFile> {
-    let db = EtcdDatabase::open(mount_fixture(name).as_ref(), DATA_DIR).expect("the db should open");
+    let db =
+        EtcdDatabase::open(mount_fixture(name).as_ref(), DATA_DIR).expect("the db should open");
     db.into_file().into()
 }
 
@@ -39,9 +40,10 @@ fn replay(earlier: &str, later: &str, others: &[&str]) -> Result<History, Replay
 fn assert_matches_watch(history: &History, watch: &str) {
     let reach = history.coverage();
     let is_in_range = |revision: i64| revision > reach.first && revision <= reach.last;
-    let watch =
-        std::fs::read(Path::new(FIXTURE_DIR).join(format!("{watch}.json"))).expect("the watch file should exist");
-    let mut watched: Vec<WatchedWrite> = serde_json::from_slice(&watch).expect("the JSON should parse");
+    let watch = std::fs::read(Path::new(FIXTURE_DIR).join(format!("{watch}.json")))
+        .expect("the watch file should exist");
+    let mut watched: Vec<WatchedWrite> =
+        serde_json::from_slice(&watch).expect("the JSON should parse");
     watched.retain(|(revision, ..)| is_in_range(*revision));
 
     let mut replayed: Vec<WatchedWrite> = Vec::new();
@@ -52,7 +54,10 @@ fn assert_matches_watch(history: &History, watch: &str) {
         {
             let value = version.value.map(|value| {
                 let object: Value = serde_json::from_slice(value).expect("the JSON should parse");
-                object["data"]["v"].as_str().expect("the field should be a string").to_owned()
+                object["data"]["v"]
+                    .as_str()
+                    .expect("the field should be a string")
+                    .to_owned()
             });
             replayed.push((version.revision, name.to_owned(), value));
         }
@@ -114,14 +119,16 @@ fn etcd_3_7_compactions_elections_and_kills_replay_exactly() {
 
 #[test]
 fn replay_skips_nested_put_rejected_by_quota() {
-    let history = replay("3.7-nested-before", "3.7-nested-after", &[]).expect("the replay should succeed");
+    let history =
+        replay("3.7-nested-before", "3.7-nested-after", &[]).expect("the replay should succeed");
     assert_matches_watch(&history, "3.7-nested");
 }
 
 #[test]
 fn database_without_wal_still_has_position() {
-    let position =
-        |name| read_db_position(mount_fixture(name).as_ref(), DATA_DIR).expect("the db should be readable");
+    let position = |name| {
+        read_db_position(mount_fixture(name).as_ref(), DATA_DIR).expect("the db should be readable")
+    };
     let (complete, without_wal) = (position("3.7-killed"), position("3.7-killed-without-log"));
     assert_eq!(complete.revision, without_wal.revision);
     assert_eq!((without_wal.cluster, without_wal.member), (None, None));

@@ -16,8 +16,8 @@ const FIXTURE_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/o
 
 fn open_db(image: &str) -> Box<dyn ReadOnlyFile> {
     let image = VolumeImage::open(&Path::new(FIXTURE_DIR).join(image));
-    let (inspected, files) =
-        mount_and_inspect(Arc::new(image), InspectionDepth::Shallow).expect("the inspection should run");
+    let (inspected, files) = mount_and_inspect(Arc::new(image), InspectionDepth::Shallow)
+        .expect("the inspection should run");
     let files = files.expect("the image should mount");
     EtcdDatabase::open(
         files.as_ref(),
@@ -28,8 +28,10 @@ fn open_db(image: &str) -> Box<dyn ReadOnlyFile> {
 }
 
 fn ground_truth() -> Value {
-    serde_json::from_slice(&std::fs::read(format!("{FIXTURE_DIR}/truth.json")).expect("the file should be readable"))
-        .expect("the JSON should parse")
+    serde_json::from_slice(
+        &std::fs::read(format!("{FIXTURE_DIR}/truth.json")).expect("the file should be readable"),
+    )
+    .expect("the JSON should parse")
 }
 
 /// Returns the objects in the given sections of `truth.json`, by etcd key.
@@ -37,7 +39,12 @@ fn expected_objects(sections: &[&str]) -> Map<String, Value> {
     let truth = ground_truth();
     sections
         .iter()
-        .flat_map(|name| truth[name].as_object().expect("the section should be an object").clone())
+        .flat_map(|name| {
+            truth[name]
+                .as_object()
+                .expect("the section should be an object")
+                .clone()
+        })
         .collect()
 }
 
@@ -101,8 +108,8 @@ fn every_object_round_trips() {
         AS_STORED,
     );
     assert_eq!(sorted(found), sorted(all.into_values()));
-    let encrypted: Vec<String> =
-        serde_json::from_value(ground_truth()["encrypted"].clone()).expect("the encrypted keys should be listed");
+    let encrypted: Vec<String> = serde_json::from_value(ground_truth()["encrypted"].clone())
+        .expect("the encrypted keys should be listed");
     let [warning] = warnings.as_slice() else {
         panic!("{warnings:?}")
     };
@@ -233,13 +240,21 @@ fn keys_are_counted_for_every_etcd_version() {
             files.expect("the image should mount").as_ref(),
             &inspected.data_dir.expect("a data directory should exist"),
         );
-        let counts = build_index(db.expect("the db should open").into_file(), &ObjectFilter::default()).counts();
+        let counts = build_index(
+            db.expect("the db should open").into_file(),
+            &ObjectFilter::default(),
+        )
+        .counts();
         assert!(
             !counts.is_empty() && counts.iter().all(|row| row.api_version.is_empty()),
             "{}",
             fixture.name
         );
-        if fixture.text("etcd_version").expect("the version should be recorded") >= "3.6" {
+        if fixture
+            .text("etcd_version")
+            .expect("the version should be recorded")
+            >= "3.6"
+        {
             let keys = counts.iter().map(|row| row.count).sum();
             assert_eq!(Some(keys), fixture.number("total_keys"), "{}", fixture.name);
         }
@@ -252,7 +267,8 @@ fn keys_are_counted_for_every_etcd_version() {
 #[ignore = "needs Kubernetes' own test data, which are not in the repository"]
 fn each_public_object_matches_its_json() {
     let directory = std::env::var_os("OBJECTS").expect("OBJECTS should name a directory");
-    let bytes = std::fs::read(Path::new(&directory).join("kinds.db")).expect("the db should be readable");
+    let bytes =
+        std::fs::read(Path::new(&directory).join("kinds.db")).expect("the db should be readable");
     let (all, _) = get_objects(
         Box::new(VecFile(bytes)),
         &ObjectFilter::default(),

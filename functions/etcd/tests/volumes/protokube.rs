@@ -27,7 +27,9 @@ fn with_flipped_byte(path: &str, at: u64) -> VolumeImage {
     let mut image = MEMBER_A.fresh_copy();
     let offset = image.physical_offset(path, at..at + 1);
     let mut byte = [0];
-    image.read_at(offset, &mut byte).expect("the image should be readable");
+    image
+        .read_at(offset, &mut byte)
+        .expect("the image should be readable");
     image.write(offset, &[!byte[0]]);
     image
 }
@@ -110,7 +112,10 @@ fn zeroed_etcd_2_wal_tail_is_corrupt() {
     for length in 600..800 {
         let mut image = MEMBER_A.fresh_copy();
         let offset = image.physical_offset(WAL, WAL_BYTES - length..WAL_BYTES);
-        image.write(offset, &vec![0; usize::try_from(length).expect("the size should fit")]);
+        image.write(
+            offset,
+            &vec![0; usize::try_from(length).expect("the size should fit")],
+        );
         let findings = inspect_image(&image, InspectionDepth::Shallow);
         assert_eq!(findings.verdict, Verdict::Corrupt, "{length}");
         assert_eq!(findings.etcd_version.as_deref(), Some("2.2"));

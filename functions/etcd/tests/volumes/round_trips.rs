@@ -106,7 +106,11 @@ fn only_dependent_reads_add_round_trips() {
         });
         inspect(remote.clone(), depth).expect("the inspection should run");
         assert_eq!(
-            remote.clock.lock().expect("the lock should not be poisoned").rounds,
+            remote
+                .clock
+                .lock()
+                .expect("the lock should not be poisoned")
+                .rounds,
             rounds,
             "{name} {depth:?}, in pieces of {block_size}"
         );

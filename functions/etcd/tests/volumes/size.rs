@@ -14,7 +14,9 @@ fn data_size_sums_existing_database_and_wal() {
     const SEGMENT_BYTES: u64 = 64_000_000;
     let member = fixture("member-c");
     let files = mount(Arc::new(member.image())).expect("the image should mount");
-    let data_dir = member.text("data_dir").expect("data_dir should be recorded");
+    let data_dir = member
+        .text("data_dir")
+        .expect("data_dir should be recorded");
     let database = EtcdDatabase::open(files.as_ref(), data_dir).expect("the db should open");
     assert_eq!(
         data_bytes(files.as_ref(), data_dir),

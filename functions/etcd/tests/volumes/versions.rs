@@ -18,7 +18,9 @@ fn image_with_version(version: [u8; 5]) -> VolumeImage {
         .filter(|at| intact.has_data(*at..at + 4096))
     {
         let mut page = [0; 4096];
-        intact.read_at(at, &mut page).expect("the image should be readable");
+        intact
+            .read_at(at, &mut page)
+            .expect("the image should be readable");
         if let Some(offset) = page
             .windows(VERSION_ENTRY.len())
             .position(|bytes| bytes == VERSION_ENTRY)

@@ -145,7 +145,12 @@ mod tests {
     fn table_parses_and_all_references_resolve() {
         for line in TABLE.lines().filter(|line| !line.starts_with('#')) {
             let mut words = line.split(' ');
-            let schema = message_schema(words.next().expect("the line should start with a message name")).expect("the message should have a schema");
+            let schema = message_schema(
+                words
+                    .next()
+                    .expect("the line should start with a message name"),
+            )
+            .expect("the message should have a schema");
             assert_eq!(schema.len(), words.count(), "{line}");
             for field in schema {
                 assert!(

@@ -92,5 +92,10 @@ fn skipped_objects_are_not_read_again() {
     let warnings = index
         .expect("the database should be valid")
         .get(GetOptions::default(), |_| Ok::<_, DataError>(()));
-    assert_eq!(warnings.expect("get should succeed without reading any values").len(), 2);
+    assert_eq!(
+        warnings
+            .expect("get should succeed without reading any values")
+            .len(),
+        2
+    );
 }

@@ -36,7 +36,7 @@ impl RecoveryRunner<'_> {
             match request {
                 RequiredRead::Snapshot(snapshot) => snapshots.push(snapshot),
                 RequiredRead::Ancestry(comparison) => comparisons.push(comparison),
-RequiredRead::Leftover(snapshot) => self.read_leftover(snapshot).await?,
+                RequiredRead::Leftover(snapshot) => self.read_leftover(snapshot).await?,
                 RequiredRead::Survivor(temp_snapshot) => {
                     self.sink
                         .progress(ProgressUpdate::Started("Reading a survivor's data"));

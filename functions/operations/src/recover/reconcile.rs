@@ -6,7 +6,7 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::text;
 use etcd_backup_core::model::recovery::consistency::MAX_LISTING_LAG;
 use etcd_backup_core::recover::{
-    CurrentPhase, PhaseAction, ObservedCluster, RecoveryAction, RecoveryJob, RecoveryPhase,
+    CurrentPhase, ObservedCluster, PhaseAction, RecoveryAction, RecoveryJob, RecoveryPhase,
     RecoverySettings,
 };
 use jiff::{SignedDuration, Timestamp};

@@ -49,7 +49,9 @@ async fn demo() {
     let this_hour = TimestampRound::new()
         .smallest(Unit::Hour)
         .mode(RoundMode::Floor);
-    let this_hour = clock::now().round(this_hour).expect("the time should be in range");
+    let this_hour = clock::now()
+        .round(this_hour)
+        .expect("the time should be in range");
     main_job::show(&new_account(), this_hour).await;
     recoveries::show(&new_account(), this_hour).await;
 }

@@ -226,12 +226,9 @@ async fn invalid_server_certificate_receives_no_credentials() {
         KubeconfigCase::refused("a negative serial number", "has no certificate")
             .with_ca("negative")
             .with_server_chain(&["negative"]),
-        KubeconfigCase::refused(
-            "self-signed, only for clients",
-            "not meant for servers",
-        )
-        .with_ca("lone")
-        .with_server_chain(&["lone"]),
+        KubeconfigCase::refused("self-signed, only for clients", "not meant for servers")
+            .with_ca("lone")
+            .with_server_chain(&["lone"]),
         KubeconfigCase::refused("a certificate without its key", "BadSignature")
             .with_server_key("client"),
         KubeconfigCase::refused("trusted directly, without its key", "BadSignature")
@@ -323,8 +320,7 @@ async fn accepts_same_unusual_certificates_as_kubectl() {
             .with_ca("rsa")
             .with_server_chain(&["below-middle", "middle", "rsa"]),
         KubeconfigCase::new(Authenticated, "a bundle").with_ca("bundle"),
-        KubeconfigCase::new(Authenticated, "the server's certificate as the CA")
-            .with_ca("server"),
+        KubeconfigCase::new(Authenticated, "the server's certificate as the CA").with_ca("server"),
         KubeconfigCase::new(Authenticated, "a self-signed server certificate")
             .with_ca("lone")
             .with_server_chain(&["lone"]),

@@ -85,8 +85,9 @@ impl ConnectionFixture {
     /// Creates a fixture with the certificates `ca`, `server` and `client`, and a snapshot with one
     /// object.
     pub(super) async fn new() -> Self {
-        let dirs = ["KUBERNETES", "PATH"]
-            .map(|name| env::var(name).expect("`make test-kubernetes` should set KUBERNETES and PATH"));
+        let dirs = ["KUBERNETES", "PATH"].map(|name| {
+            env::var(name).expect("`make test-kubernetes` should set KUBERNETES and PATH")
+        });
         let shell = TestShell::new(&LocalAws::account()).env("PATH", &dirs.join(":"));
         let fixture = Self { shell };
         fixture.write("openssl.cnf", OPENSSL_CA);

@@ -27,7 +27,10 @@ async fn revert_incident(incident: SimulatedIncident) -> TestNamespace<'static> 
     assert!(as_of >= earliest, "{as_of} is before {earliest}");
 
     assert_rerun_is_noop(&ns, &flags, &first).await;
-    assert!(ns.account.all_calls().await.is_empty(), "reading files should make no AWS calls");
+    assert!(
+        ns.account.all_calls().await.is_empty(),
+        "reading files should make no AWS calls"
+    );
     ns
 }
 

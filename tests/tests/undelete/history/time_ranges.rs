@@ -255,7 +255,10 @@ async fn long_log_is_paginated_through_suggestions() {
     let mut commands = BTreeSet::new();
     let mut followed = BTreeSet::new();
     while !command.ends_with("--verbose") {
-        assert!(followed.insert(command.clone()), "the suggested commands should not form a loop: {followed:?}");
+        assert!(
+            followed.insert(command.clone()),
+            "the suggested commands should not form a loop: {followed:?}"
+        );
         let screen = ns.shell.run_shell(&command).await;
         let rows = screen
             .stdout

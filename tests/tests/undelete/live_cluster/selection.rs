@@ -255,7 +255,10 @@ async fn verbose_dry_run_lists_every_object() {
         .sh("etcd-backup undelete --db db -n previewed --overwrite --dry-run --verbose")
         .await;
     for name in &all {
-        assert!(screen.contains(name), "the output should list {name}: {screen}");
+        assert!(
+            screen.contains(name),
+            "the output should list {name}: {screen}"
+        );
     }
     assert_eq!(ns.list("configmaps").await, before);
 }

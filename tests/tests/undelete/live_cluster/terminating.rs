@@ -104,7 +104,10 @@ async fn terminating_workload_dependencies_are_restored() {
     ] {
         assert_warns(&result, "being deleted", object);
     }
-    assert!(!ns.exists(unused).await, "the unused claim should not exist");
+    assert!(
+        !ns.exists(unused).await,
+        "the unused claim should not exist"
+    );
     ns.wait_for("persistentvolumeclaims/uploads", is_bound)
         .await;
 }

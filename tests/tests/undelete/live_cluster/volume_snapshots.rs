@@ -41,7 +41,10 @@ async fn snapshot_without_data_is_skipped_even_if_named() {
     ns.snapshot_and_delete(&[&snapshot, &content]).await;
 
     let result = ns.undelete_ok("--kind volumesnapshot --name hourly").await;
-    assert!(!ns.exists(&snapshot).await, "the VolumeSnapshot should not be restored without its data");
+    assert!(
+        !ns.exists(&snapshot).await,
+        "the VolumeSnapshot should not be restored without its data"
+    );
     assert!(!ns.exists(&content).await);
     assert_lists(&result, "left_out", "VolumeSnapshot hourly");
     assert_warns(&result, "VolumeSnapshot", "unsnapped/hourly");
@@ -65,6 +68,9 @@ async fn content_bound_to_other_snapshot_is_unchanged() {
 
     let result = ns.undelete_ok("").await;
     assert_eq!(ns.get(&content).await, rebound);
-    assert!(!ns.exists(&snapshot).await, "the VolumeSnapshot should not be restored without its data");
+    assert!(
+        !ns.exists(&snapshot).await,
+        "the VolumeSnapshot should not be restored without its data"
+    );
     assert_warns(&result, "VolumeSnapshot", "handed-on/seed");
 }

@@ -440,5 +440,8 @@ fn forged_snapshot_beside_complete_point_allows_pruning() {
         .iter()
         .map(|cluster| cluster.prune.deletions.len())
         .sum();
-    assert_eq!(deleted, 3, "only the middle point should be pruned, because the first is pinned");
+    assert_eq!(
+        deleted, 3,
+        "only the middle point should be pruned, because the first is pinned"
+    );
 }

@@ -112,7 +112,11 @@ fn missing_or_invalid_member_tag_is_reported() {
         .map(|volume| volume.with_tag("k8s.io/etcd/main", ""))
         .collect();
     let lines = describe_plan(&plan_scheduled(all_unreadable, Vec::new()));
-    assert_eq!(lines.len(), 3, "the etcd cluster should be listed: {lines:?}");
+    assert_eq!(
+        lines.len(),
+        3,
+        "the etcd cluster should be listed: {lines:?}"
+    );
 }
 
 #[test]

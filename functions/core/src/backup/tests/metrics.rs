@@ -49,7 +49,11 @@ fn prune_only_run_reports_metrics() {
     };
     let snapshots = complete_snapshots(&["2026-11-23T01:00:00Z", "2026-11-23T00:00:00Z"]);
     let report = successful_report(&plan_request(&request, three_volumes(), snapshots));
-    assert_eq!(report.result.recovery_points, [], "no point should be reported");
+    assert_eq!(
+        report.result.recovery_points,
+        [],
+        "no point should be reported"
+    );
     let metrics = &report.metrics[0];
     assert_eq!(
         (

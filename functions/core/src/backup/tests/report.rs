@@ -162,7 +162,9 @@ fn failure_lists_at_most_three_causes() {
     );
     let mut outcomes = successful_outcomes(&plan);
     outcomes[0].members[..2].fill(MemberBackupOutcome::Failed("no".into()));
-    let failure = build_report(&plan, &outcomes).failure.expect("the backup should fail");
+    let failure = build_report(&plan, &outcomes)
+        .failure
+        .expect("the backup should fail");
     let prefix = "slot 2026-11-23T02:00:00Z: 2 of 3 members have no usable snapshot: member a of \
                   main of k8s.example.com: no; member b of main of k8s.example.com: no; member \
                   (unreadable) of main of other: volume vol-o: tag ";
@@ -187,7 +189,9 @@ fn failure_reports_most_urgent_loss_without_commands() {
         Volume::for_member(member).with_etcd_cluster(&etcd_cluster("k8s.example.com", name))
     });
     let plan = plan_scheduled(surviving.to_vec(), Vec::new());
-    let failure = successful_report(&plan).failure.expect("lost members should fail the backup");
+    let failure = successful_report(&plan)
+        .failure
+        .expect("lost members should fail the backup");
     let most_urgent = ". etcd cilium of k8s.example.com has lost quorum. Before you run kops";
     assert!(failure.contains(most_urgent), "{failure:?}");
     assert_eq!(failure.parts().next(), None);

@@ -116,7 +116,10 @@ fn late_manual_redelivery_creates_no_snapshots() {
         plan_request(&BackupRunRequest::manual("1"), three_volumes(), vec![first])
     };
     let plan = redelivered("2026-11-23T01:47:00Z");
-    let (_, new) = plan.etcd_clusters[0].new_snapshots().next().expect("a snapshot of b");
+    let (_, new) = plan.etcd_clusters[0]
+        .new_snapshots()
+        .next()
+        .expect("a snapshot of b");
     let too_late = |time: &str| new.check_deadline(time.parse().expect("a time"));
     assert_eq!(too_late("2026-11-23T02:01:30Z"), None);
     let reason = MemberProblem::OutsideSlotWindow.message();
@@ -352,7 +355,10 @@ fn pin_request_warns_if_snapshot_already_exists() {
             .with_request_id(request);
         render_warnings(&plan_request(&keep, three_volumes(), vec![snapshot]).warnings)
     };
-    assert!(existing("1").is_empty(), "the run's own snapshot should not warn");
+    assert!(
+        existing("1").is_empty(),
+        "the run's own snapshot should not warn"
+    );
     let expected = "SnapshotNotPinned: snapshot snap-a-2026-11-23T02:00:40Z already existed for \
                     this slot and is not pinned. To pin it, add the `etcd-backup/keep` tag";
     assert_eq!(existing("2"), [expected]);

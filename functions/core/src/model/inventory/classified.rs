@@ -243,7 +243,8 @@ mod tests {
         );
         assert_eq!(
             classified.trusted,
-            [snapshot_at(1), snapshot_at(2)].map(|snapshot| snapshot.to_managed().expect("a managed snapshot"))
+            [snapshot_at(1), snapshot_at(2)]
+                .map(|snapshot| snapshot.to_managed().expect("a managed snapshot"))
         );
         assert_eq!(
             (classified.untrusted.len(), classified.foreign.len()),

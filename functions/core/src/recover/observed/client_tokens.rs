@@ -50,7 +50,9 @@ impl SentTokens {
 
     /// Returns the volumes that EC2 has returned.
     pub fn volumes(&self) -> impl Iterator<Item = &VolumeId> {
-        self.0.values().filter_map(|response| Some(&response.volume.as_ref()?.id))
+        self.0
+            .values()
+            .filter_map(|response| Some(&response.volume.as_ref()?.id))
     }
 
     pub(in crate::recover) fn is_empty(&self) -> bool {

@@ -53,8 +53,11 @@ pub fn snapshots_to_delete(
     };
     of_replacements(observed)
         .filter(|snapshot| is_selected(snapshot) || is_expired(snapshot, now))
-        .filter(|snapshot| matches!(cleanup, SnapshotCleanup::Member(_)) || !is_left_as_evidence(observed, snapshot))
-.filter(|snapshot| !is_needed_by_recovery(observed, snapshot))
+        .filter(|snapshot| {
+            matches!(cleanup, SnapshotCleanup::Member(_))
+                || !is_left_as_evidence(observed, snapshot)
+        })
+        .filter(|snapshot| !is_needed_by_recovery(observed, snapshot))
         .map(|snapshot| snapshot.id.clone())
         .collect()
 }
@@ -64,8 +67,11 @@ pub fn snapshots_to_delete(
 fn is_left_as_evidence(observed: &ObservedCluster, snapshot: &Snapshot) -> bool {
     !is_in_first_round(snapshot)
         && !observed.unread([snapshot]).is_empty()
-        && observed.volume(&snapshot.volume).is_some_and(|volume| !volume.is_retired())
-        && of_replacements(observed).all(|other| other.volume != snapshot.volume || other.started >= snapshot.started)
+        && observed
+            .volume(&snapshot.volume)
+            .is_some_and(|volume| !volume.is_retired())
+        && of_replacements(observed)
+            .all(|other| other.volume != snapshot.volume || other.started >= snapshot.started)
 }
 
 /// Returns whether the snapshot shows damage that has cost a quorum. Without it, `recover` would

@@ -98,7 +98,9 @@ impl<'a> Sampler<'a> {
 
         let mut samples = BTreeMap::new();
         for (first, second) in earlier.iter().zip(&later) {
-            if let Some(sample) = Sample::new(first, second, &self.observed.findings) { samples.insert(&first.volume, sample); }
+            if let Some(sample) = Sample::new(first, second, &self.observed.findings) {
+                samples.insert(&first.volume, sample);
+            }
         }
         Ok(Evidence {
             samples,
@@ -232,7 +234,11 @@ impl<'a> Evidence<'a> {
     }
 
     /// Requests a deep read of those volumes that stand still, although they seem intact.
-    pub(super) fn read_halted(&self, observed: &ObservedCluster, volumes: &[&Volume]) -> StepStatus {
+    pub(super) fn read_halted(
+        &self,
+        observed: &ObservedCluster,
+        volumes: &[&Volume],
+    ) -> StepStatus {
         for snapshot in &self.latest_round {
             if let Some(volume) = volumes.iter().find(|volume| volume.id == snapshot.volume)
                 && let Some(sample) = self.sample(volume)

@@ -1,8 +1,8 @@
 //! Watches the new member join, and the other members keep their quorum meanwhile.
 
-use etcd_backup_contract::findings::EtcdId;
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::findings::EtcdId;
 use etcd_backup_contract::{links, text};
 use jiff::{SignedDuration, Timestamp};
 
@@ -44,7 +44,12 @@ impl<'a> ReplacementRun<'a> {
     fn stop_without_quorum(self, evidence: &Evidence<'_>) -> StepStatus {
         if let Some(outage) = self.find_outage() {
             // The remedy depends on whether the members that have stopped are damaged.
-            evidence.read_halted(self.observed, &self.plan.peer_volumes(self.observed, &outage.etcd_cluster.name))?;
+            evidence.read_halted(
+                self.observed,
+                &self
+                    .plan
+                    .peer_volumes(self.observed, &outage.etcd_cluster.name),
+            )?;
             return Err(RecoveryAction::stop("no member can join without a quorum"));
         }
         Ok(())
@@ -136,7 +141,9 @@ impl<'a> ReplacementRun<'a> {
         // The new volume is included, so that the ID on it is never removed.
         let members = evidence.intact(&self.observed.member_volumes(name));
         let listed = other_voters(&members);
-        if let Some(id) = self.plan.lost[name].old_id && listed.contains(&id) {
+        if let Some(id) = self.plan.lost[name].old_id
+            && listed.contains(&id)
+        {
             return Some(id);
         }
         // No backup may have the ID. It is not a new one if etcd has never started on the volume,
@@ -144,7 +151,9 @@ impl<'a> ReplacementRun<'a> {
         let own = evidence.sample(self.plan.new_volume(self.observed, name)?)?;
         let is_unused = own.later.layout.is_none()
             && members.len() == self.plan.peers[name].len()
-            && members.iter().all(|peer| peer.earlier.voters == peer.later.voters);
+            && members
+                .iter()
+                .all(|peer| peer.earlier.voters == peer.later.voters);
         match listed[..] {
             [id] if is_unused => Some(id),
             _ => None,
@@ -154,7 +163,7 @@ impl<'a> ReplacementRun<'a> {
     fn describe_failure(self, name: &EtcdCluster, evidence: &Evidence<'_>) -> Text {
         let (member, minutes) = (&self.plan.member, MAX_JOIN_TIME.as_mins());
         let mut reason = text!["member {member} has not joined {name} within {minutes} minutes"];
-if let Some(old_id) = self.blocking_id(name, evidence) {
+        if let Some(old_id) = self.blocking_id(name, evidence) {
             reason.push(text![
                 ", and the others still list its old ID. Remove that ID with etcdctl for {name} on \
                  another control-plane node (",

@@ -124,7 +124,11 @@ impl MemberBackups<'_> {
         let is_dead = if let Some(evidence) = evidence {
             match evidence.sample(volume) {
                 Some(_) if self.is_working(evidence, now) => return Ok(None),
-                Some(sample) if sample.later.layout.is_none() && !has_held_data && !self.has_new_id(volume, evidence, now) => {
+                Some(sample)
+                    if sample.later.layout.is_none()
+                        && !has_held_data
+                        && !self.has_new_id(volume, evidence, now) =>
+                {
                     return Ok(Some(MemberVolume::Blank(id)));
                 }
                 Some(_) => is_dead(volume, &self.peers(), evidence),
@@ -173,10 +177,14 @@ impl MemberBackups<'_> {
     /// Returns whether etcd has given the member another ID, although its volume reads as blank long
     /// after it was attached. The member then joined, and lost its files before any backup.
     fn has_new_id(&self, volume: &Volume, evidence: &Evidence<'_>, now: Timestamp) -> bool {
-        let previous = self.previous_volume(Some(&volume.id)).and_then(|id| self.member_id_on(id));
+        let previous = self
+            .previous_volume(Some(&volume.id))
+            .and_then(|id| self.member_id_on(id));
         volume.is_attached()
             && !may_be_joining(volume, now)
-            && previous.zip(self.listed_id(evidence)).is_some_and(|(previous, listed)| previous != listed)
+            && previous
+                .zip(self.listed_id(evidence))
+                .is_some_and(|(previous, listed)| previous != listed)
     }
 
     /// Returns whether the member keeps up with the others, and would also start again.

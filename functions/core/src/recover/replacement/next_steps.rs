@@ -114,8 +114,8 @@ impl<'a> VolumeChange<'a> {
             let backups = MemberBackups::new(observed, member_ref(observed, &name, member));
             let volumes = match plan {
                 Some(plan) if plan.lost.contains_key(&name) => plan.new_volumes(observed, &name),
-Some(_) => continue,
-None => Vec::from_iter(backups.recent_blank_volume(now)),
+                Some(_) => continue,
+                None => Vec::from_iter(backups.recent_blank_volume(now)),
             };
             if let [new] = volumes[..]
                 && new.snapshot.is_none()

@@ -76,8 +76,8 @@ pub fn response(
                 refusal.message = lead_with_outage(&mut response, observed, refusal.message);
                 steps = repair_steps(observed, None);
                 let change = volume_change(None);
-// A volume that lost its tags by accident has to get them back.
-if change.old.iter().all(|old| old.is_retired()) {
+                // A volume that lost its tags by accident has to get them back.
+                if change.old.iter().all(|old| old.is_retired()) {
                     steps.extend(change.steps(false));
                 }
             }

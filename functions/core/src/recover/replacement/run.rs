@@ -227,9 +227,14 @@ impl<'a> ReplacementRun<'a> {
             ..
         } = self;
         let is_untagged = |volume: &&Volume| {
-            volume.is_attached() && !volume.is_retired() && tags::etcd_tags(&volume.tags).next().is_none()
+            volume.is_attached()
+                && !volume.is_retired()
+                && tags::etcd_tags(&volume.tags).next().is_none()
         };
-        let mut returned = observed.sent_tokens.volumes().filter_map(|id| observed.volume(id));
+        let mut returned = observed
+            .sent_tokens
+            .volumes()
+            .filter_map(|id| observed.volume(id));
         if let Some(Volume { id, .. }) = returned.find(is_untagged) {
             return Err(RecoveryAction::stop(text![
                 "the member's new volume {id} is attached, but has lost its tags. If its data is \

@@ -9,7 +9,7 @@ use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::{BackupSettings, ForeignSnapshots, RestoreSettings};
 use crate::recover::{
-    self, AwsCall, PhaseAction, ObservedCluster, ProposalOutcome, RecoveryAction, RecoveryJob,
+    self, AwsCall, ObservedCluster, PhaseAction, ProposalOutcome, RecoveryAction, RecoveryJob,
     RecoveryProposal, RecoveryRequest, RecoverySettings, Response, StopReason,
 };
 

@@ -256,7 +256,11 @@ fn key_chosen_by_ec2_is_reported_after_restore() {
         old_volumes(),
         snapshots_with_key(Some("arn:own")),
     );
-    assert_eq!(key_warnings(&known), [], "a planned key should cause no warning");
+    assert_eq!(
+        key_warnings(&known),
+        [],
+        "a planned key should cause no warning"
+    );
 }
 
 #[test]

@@ -187,7 +187,12 @@ fn second_stage_carries_over_retired_volumes() {
         (plan.apply.retire.clone(), None)
     );
     let mut request = RestoreRequest::for_slot(SLOT).with_apply_stage(&[&["c", "a"], &["b"]], 2);
-    request.apply.as_mut().expect("an apply request").confirmed.retire = plan.retire.clone();
+    request
+        .apply
+        .as_mut()
+        .expect("an apply request")
+        .confirmed
+        .retire = plan.retire.clone();
     let second = plan_restore(&request, MEMBERS.map(live_volume).to_vec(), snapshots);
     assert_eq!(second.retire, plan.retire);
 }

@@ -42,7 +42,9 @@ fn idempotently_returned_volume_is_not_retired() {
         plan.retirement_changes(&all, &volumes, now()),
         Ok(Vec::new())
     );
-    let tag_changes = plan.kops_tag_changes(&all, &volumes).expect("valid tag changes");
+    let tag_changes = plan
+        .kops_tag_changes(&all, &volumes)
+        .expect("valid tag changes");
     assert!(
         tag_changes
             .iter()
@@ -81,8 +83,9 @@ fn claimant_without_cluster_tag_is_refused() {
 
 #[test]
 fn pruned_point_refusal_offers_undo_if_started() {
-    let refused =
-        |volumes| try_plan(&replace_request(), volumes, Vec::new()).expect_err("expected a refusal");
+    let refused = |volumes| {
+        try_plan(&replace_request(), volumes, Vec::new()).expect_err("expected a refusal")
+    };
     let started = refused(vec![new_volume("a", ID)]);
     assert_eq!(started.kind, RefusalKind::NoSuchRecoveryPoint);
     let undo = format!(
@@ -95,8 +98,8 @@ fn pruned_point_refusal_offers_undo_if_started() {
 #[test]
 fn partial_undo_is_refused() {
     let volumes = [MEMBERS.map(retired_volume), MEMBERS.map(live_volume)].concat();
-    let refusals =
-        try_undo(&undo_request_for(&["a"]), volumes.clone()).expect_err("a partial undo should be refused");
+    let refusals = try_undo(&undo_request_for(&["a"]), volumes.clone())
+        .expect_err("a partial undo should be refused");
     assert_eq!(refusals[0].kind, RefusalKind::MemberRollback);
     let all = r#"{"a": "vol-new-a", "b": "vol-new-b", "c": "vol-new-c"}"#;
     assert!(refusals[0].message.contains(all), "{}", refusals[0]);

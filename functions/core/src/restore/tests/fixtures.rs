@@ -462,7 +462,9 @@ pub(super) fn apply_changes(
 
 /// Executes an undo like the `restore` function, and returns the resulting volumes.
 pub(super) fn execute_undo(plan: &UndoPlan, volumes: Vec<Volume>) -> Vec<Volume> {
-    let retirements = plan.retirement_changes(&volumes, now()).expect("the tags should fit");
+    let retirements = plan
+        .retirement_changes(&volumes, now())
+        .expect("the tags should fit");
     let volumes = apply_changes(volumes, retirements.into_iter().map(|(_, change)| change));
     let reinstatements = plan
         .reinstatement_changes(&volumes)

@@ -43,7 +43,9 @@ fn advice_between_stages_includes_second_stage_event() {
     let (_, events) = advice
         .split_once("To undo it, send this to the `restore` function: ")
         .expect("an event");
-    let (undo, rest) = events.split_once(". To continue ").expect("advice to continue");
+    let (undo, rest) = events
+        .split_once(". To continue ")
+        .expect("advice to continue");
     let (_, next_stage) = rest
         .split_once("send this to the `restore` function: ")
         .expect("another event");

@@ -133,7 +133,10 @@ fn inspection_volumes_are_created_only_once() {
             (account.volumes.clone(), 3)
         );
         done.remaining_calls = Some(0);
-        assert!(done.apply(&request).is_ok(), "a repeated apply should need no calls");
+        assert!(
+            done.apply(&request).is_ok(),
+            "a repeated apply should need no calls"
+        );
     }
 }
 

@@ -162,7 +162,10 @@ impl KopsTestCluster {
             self.name(),
             plan.forecast
         );
-        let created = self.account.apply(&request).expect("no call should be interrupted");
+        let created = self
+            .account
+            .apply(&request)
+            .expect("no call should be interrupted");
         let progress = ApplyProgress {
             created,
             ..ApplyProgress::default()
@@ -177,7 +180,9 @@ impl KopsTestCluster {
             .plan_undo(created.clone())
             .steps_after
             .to_strings();
-        self.account.undo(created).expect("no call should be interrupted");
+        self.account
+            .undo(created)
+            .expect("no call should be interrupted");
         self.run_terraform_commands(&steps);
     }
 

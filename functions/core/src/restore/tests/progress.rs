@@ -52,7 +52,8 @@ fn two_volumes_with_restore_tags_are_ambiguous() {
         describe_progress(&volumes),
         "unclear: vol-planted vol-new-a"
     );
-    let refusal = try_plan(&replace_request(), volumes, snapshots()).expect_err("ambiguous volumes should be refused");
+    let refusal = try_plan(&replace_request(), volumes, snapshots())
+        .expect_err("ambiguous volumes should be refused");
     assert_eq!(refusal.kind, RefusalKind::InvalidRequest);
     assert!(
         refusal
@@ -281,7 +282,8 @@ fn lost_volume_is_not_recreated_beside_live_members() {
             .into_iter()
             .chain([live_volume("a"), live_volume("b")])
             .collect();
-        let refused = try_plan(&request, volumes, snapshots()).expect_err("an aborted restore should be refused");
+        let refused = try_plan(&request, volumes, snapshots())
+            .expect_err("an aborted restore should be refused");
         assert_eq!(refused.kind, RefusalKind::InvalidRequest);
         let reason = refused.message;
         assert!(

@@ -433,7 +433,8 @@ fn unconfigured_cluster_is_rejected_in_every_mode() {
         valid_undo_event(),
         by_snapshot,
     ] {
-        let error = parse_for_clusters(event, &other).expect_err("the cluster should be out of scope");
+        let error =
+            parse_for_clusters(event, &other).expect_err("the cluster should be out of scope");
         assert_eq!(
             error,
             "cluster: `k8s.example.com` is not one of CLUSTERS (other.example.com)"

@@ -184,7 +184,8 @@ proptest! {
 
 #[test]
 fn saved_kops_tags_are_human_readable() {
-    let retirement = try_retire(&old_volume("a").with_tag("team", "x")).expect("the tags should fit");
+    let retirement =
+        try_retire(&old_volume("a").with_tag("team", "x")).expect("the tags should fit");
     assert_eq!(retirement.remove, kops_tags("a"));
     let encoded = "6;\
                17:15:KubernetesClusterk8s.example.com\

@@ -299,7 +299,11 @@ fn event_must_not_contradict_snapshot_tags() {
         Vec::new(),
         snapshots(),
     );
-    assert_eq!(refusal_kinds(&plan), ["MemberRollback"], "restoring one member of three should be refused");
+    assert_eq!(
+        refusal_kinds(&plan),
+        ["MemberRollback"],
+        "restoring one member of three should be refused"
+    );
     for (field, other) in [
         (
             "cluster",

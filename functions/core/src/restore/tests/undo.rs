@@ -297,7 +297,8 @@ fn multiple_old_volumes_are_reinstated_with_warning() {
 #[test]
 fn undo_handles_interrupted_apply_or_undo() {
     let mut half_retired = live_volume("a");
-    half_retired.write_tags(&retire(&half_retired, None, None, now()).expect("the tags should fit"));
+    half_retired
+        .write_tags(&retire(&half_retired, None, None, now()).expect("the tags should fit"));
     let mut half_reinstated = retired_volume("a");
     half_reinstated.write_tags(&restore_original_tags(&half_reinstated).expect("readable tags"));
     for (old, new) in [

@@ -301,7 +301,11 @@ fn empty_group_needs_start_despite_attached_volume() {
     assert_eq!(advice(&observed).0, Need::Start);
 
     observed.groups[0].size.desired = 1;
-    assert_eq!(advice(&observed).0, Need::Nothing, "a rolling update should need no action");
+    assert_eq!(
+        advice(&observed).0,
+        Need::Nothing,
+        "a rolling update should need no action"
+    );
 }
 
 /// `UpdateAutoScalingGroup` refuses a desired capacity above the maximum (its API reference).
@@ -332,9 +336,17 @@ fn detached_volume_is_tolerated_during_node_replacement() {
     assert_eq!(advice(&observed).0, Need::Nothing);
 
     observed.groups.push(ScalingGroup::stopped("b"));
-    assert_eq!(advice(&observed).0, Need::Nothing, "a spare group should be ignored");
+    assert_eq!(
+        advice(&observed).0,
+        Need::Nothing,
+        "a spare group should be ignored"
+    );
     observed.groups[0].members[0].id = node("a");
-    assert_eq!(advice(&observed).0, Need::Start, "another member's node should not count");
+    assert_eq!(
+        advice(&observed).0,
+        Need::Start,
+        "another member's node should not count"
+    );
 }
 
 #[test]

@@ -137,7 +137,11 @@ fn snapshot_that_may_have_crashed_verify_is_read_last() {
         .iter()
         .map(|inspection| inspection.is_retry)
         .collect();
-    assert_eq!(is_retry, [true, false, true], "the reads should be in member order");
+    assert_eq!(
+        is_retry,
+        [true, false, true],
+        "the reads should be in member order"
+    );
 }
 
 #[test]

@@ -162,7 +162,11 @@ fn daily_notification_reads_first_complete_point_of_interval() {
         SECOND_SLOT,
         corrupt.chain(complete_points(&[SECOND_SLOT])).collect(),
     );
-    assert_eq!(again, skipped_for(FIRST_SLOT), "a corrupt first point should count");
+    assert_eq!(
+        again,
+        skipped_for(FIRST_SLOT),
+        "a corrupt first point should count"
+    );
 }
 
 /// Automatic exports depend on `verify`, so without this rule they would stop during a zone outage.

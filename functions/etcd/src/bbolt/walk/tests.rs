@@ -55,7 +55,10 @@ impl ReadOnlyFile for RecordingFile {
     }
 
     fn prefetch(&self, ranges: &[Range<u64>]) {
-        self.prefetches.lock().expect("the lock should not be poisoned").push(ranges.len());
+        self.prefetches
+            .lock()
+            .expect("the lock should not be poisoned")
+            .push(ranges.len());
     }
 }
 
@@ -83,14 +86,20 @@ fn each_level_is_read_once_in_file_order() {
     ];
     let file = RecordingFile::new(&pages);
     let db = BoltDb::open(&file).expect("the db should open");
-    file.reads.lock().expect("the lock should not be poisoned").clear();
+    file.reads
+        .lock()
+        .expect("the lock should not be poisoned")
+        .clear();
     let mut keys = Vec::new();
     let result = db.walk_all_buckets(&mut |_, key, _| {
         keys.push(key[0]);
         Ok(())
     });
     assert_eq!((result, keys), (Ok(()), vec![3, 7, 5, 1]));
-    assert_eq!(*file.reads.lock().expect("the lock should not be poisoned"), [2, 3, 4, 7, 5, 6, 8, 9]);
+    assert_eq!(
+        *file.reads.lock().expect("the lock should not be poisoned"),
+        [2, 3, 4, 7, 5, 6, 8, 9]
+    );
 }
 
 /// A large tree's branches are far apart, so each one requires a separate block fetch.
@@ -108,10 +117,16 @@ fn distant_pages_are_prefetched_together() {
     );
     let file = RecordingFile::new(&pages);
     let db = BoltDb::open(&file).expect("the db should open");
-    file.prefetches.lock().expect("the lock should not be poisoned").clear();
+    file.prefetches
+        .lock()
+        .expect("the lock should not be poisoned")
+        .clear();
     assert_eq!(db.walk_all_buckets(&mut |_, _, _| Ok(())), Ok(()));
     assert_eq!(
-        *file.prefetches.lock().expect("the lock should not be poisoned"),
+        *file
+            .prefetches
+            .lock()
+            .expect("the lock should not be poisoned"),
         [1, 1, 40],
         "the root, the branch and all leaves should take one prefetch each"
     );

@@ -143,7 +143,10 @@ fn gzip_bomb_stops_at_size_limit() {
         matches!(result, Err(BackupReadError::TooLarge(max_bytes)) if max_bytes == 1 << 20),
         "{result:?}"
     );
-    assert!(received <= 1 << 20, "the limit should hold, but got {received} bytes");
+    assert!(
+        received <= 1 << 20,
+        "the limit should hold, but got {received} bytes"
+    );
     let at_limit = write_backup(&vec![0; 1 << 20], 1 << 20);
     assert_eq!(
         read_back(&at_limit, 1 << 20).map(|db| db.len()),

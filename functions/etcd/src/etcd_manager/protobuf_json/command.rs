@@ -47,15 +47,21 @@ mod tests {
             members: 3,
             etcd_version: "3.6.12".to_owned(),
         };
-        let backup = BackupName::parse("2026-11-23T02:00:00Z-000001").expect("the name should parse");
+        let backup =
+            BackupName::parse("2026-11-23T02:00:00Z-000001").expect("the name should parse");
         let command = restore_command(
             &spec,
             &backup,
-            "2026-11-23T03:00:00.000000007Z".parse().expect("the time should parse"),
+            "2026-11-23T03:00:00.000000007Z"
+                .parse()
+                .expect("the time should parse"),
         );
         let expected = "{\n  \"timestamp\": \"1795402800000000007\",\n  \"restoreBackup\": {\n    \"clusterSpec\": {\n      \
                         \"memberCount\": 3,\n      \"etcdVersion\": \"3.6.12\"\n    },\n    \
                         \"backup\": \"2026-11-23T02:00:00Z-000001\"\n  }\n}";
-        assert_eq!(String::from_utf8(command).expect("the output should be UTF-8"), expected);
+        assert_eq!(
+            String::from_utf8(command).expect("the output should be UTF-8"),
+            expected
+        );
     }
 }

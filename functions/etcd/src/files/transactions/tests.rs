@@ -202,7 +202,11 @@ fn checksums_distinguish_torn_from_corrupt_transaction() {
             run(&broken),
             Err(format!("BadChecksum {{ what: \"{what} block\" }}"))
         );
-        assert_eq!(run(&broken[..3]), Ok(vec![]), "{what}: a torn tail should be ignored");
+        assert_eq!(
+            run(&broken[..3]),
+            Ok(vec![]),
+            "{what}: a torn tail should be ignored"
+        );
         broken[3][BLOCK_SIZE - 8] ^= 1;
         assert_eq!(
             run(&broken),
@@ -220,7 +224,8 @@ fn too_many_revoked_blocks_are_unsupported() {
         .chunks(per_block)
         .map(|numbers| revoke_records(0, numbers))
         .collect();
-    let error = replay_from(1, FEATURE_REVOKE, &log.concat()).expect_err("too many revokes should be rejected");
+    let error = replay_from(1, FEATURE_REVOKE, &log.concat())
+        .expect_err("too many revokes should be rejected");
     assert!(error.starts_with("Unsupported"), "{error}");
     let in_transactions = log.iter().zip(0..).flat_map(|(block, index)| {
         let mut block = block[0].clone();
@@ -238,8 +243,8 @@ fn too_many_revoked_blocks_are_unsupported() {
 fn invalid_lengths_are_rejected() {
     let mut revoke = revoke_records(0, &[70]).concat();
     revoke[12..16].copy_from_slice(&u32::MAX.to_be_bytes());
-    let error =
-        replay_from(1, FEATURE_REVOKE, &[revoke.clone()]).expect_err("a revoke record longer than its block should be rejected");
+    let error = replay_from(1, FEATURE_REVOKE, &[revoke.clone()])
+        .expect_err("a revoke record longer than its block should be rejected");
     assert!(error.starts_with("Corrupt"), "{error}");
     revoke[12..16].copy_from_slice(&[0; 4]);
     assert_eq!(

@@ -67,7 +67,10 @@ fn parse_log_after(after: u64, log: &str) -> MemberLogFixture {
             continue;
         }
         let (term, contents) = word.split_at(1);
-        entries.push((term.parse().expect("the term should be a digit"), contents.into()));
+        entries.push((
+            term.parse().expect("the term should be a digit"),
+            contents.into(),
+        ));
     }
     MemberLogFixture::new(after, &entries, commit)
 }

@@ -198,7 +198,8 @@ pub(super) fn render_versions_after(revision: i64, history: &History) -> String 
 
 /// Renders the versions that `log` adds to [`TestDbBuilder::base`].
 pub(super) fn render_tail(log: &LogEntries) -> String {
-    let history = History::with_tail(TestDbBuilder::base().to_file(), log).expect("the tail should replay");
+    let history =
+        History::with_tail(TestDbBuilder::base().to_file(), log).expect("the tail should replay");
     assert_eq!(history.warnings(), [""; 0]);
     render_versions_after(4, &history)
 }

@@ -56,7 +56,8 @@ fn versions_are_visited_in_revision_or_file_order() {
         leaf(3),
         leaf(2),
     ];
-    let history = open_history(&DbFixture::new(&pages, 2)).expect("the db should open without a `meta` bucket");
+    let history = open_history(&DbFixture::new(&pages, 2))
+        .expect("the db should open without a `meta` bucket");
     assert_eq!(render_versions_after(0, &history), "2 k=, 3 k=");
     for (up_to, expected) in [(3, &[3, 2][..]), (2, &[2])] {
         let mut revisions = Vec::new();
@@ -79,10 +80,12 @@ fn empty_record_is_valid_only_if_compacted() {
             .empty_record(1000)
             .put("b", "2")
     };
-    let bumped = History::from_database(db().compacted_at(1000).to_file()).expect("the db should open");
+    let bumped =
+        History::from_database(db().compacted_at(1000).to_file()).expect("the db should open");
     assert_eq!(render_versions_after(0, &bumped), "2 a=1, 1001 b=2");
 
-    let damaged = History::from_database(db().compacted_at(999).to_file()).expect("opening the db should not read its keys");
+    let damaged = History::from_database(db().compacted_at(999).to_file())
+        .expect("opening the db should not read its keys");
     let result = damaged.for_each_version(i64::MAX, &mut |_| Ok(()));
     assert!(matches!(result, Err(DataError::Corrupt(_))), "{result:?}");
 }
@@ -99,7 +102,8 @@ fn db_without_key_bucket_is_unsupported() {
 fn damaged_meta_page_produces_warning() {
     let mut file = TestDbBuilder::base().to_bytes();
     file[PAGE_SIZE + 40] ^= 1;
-    let history = History::from_database(Arc::new(InMemoryFile(file))).expect("the other meta page should be used");
+    let history = History::from_database(Arc::new(InMemoryFile(file)))
+        .expect("the other meta page should be used");
     let warning = "meta page 1: its checksum is wrong, so the last transaction of the database may \
                  be missing";
     assert_eq!(history.warnings(), [warning]);
@@ -110,7 +114,10 @@ struct MutableFile(Mutex<Vec<u8>>);
 
 impl ReadOnlyFile for MutableFile {
     fn size(&self) -> u64 {
-        self.0.lock().expect("the lock should not be poisoned").len() as u64
+        self.0
+            .lock()
+            .expect("the lock should not be poisoned")
+            .len() as u64
     }
 
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> Result<(), DataError> {
@@ -133,7 +140,10 @@ fn concurrent_modification_is_detected() {
     };
     next[..2 * PAGE_SIZE].copy_from_slice(&metas.to_bytes()[..2 * PAGE_SIZE]);
     let result = history.for_each_version(i64::MAX, &mut |version| {
-        file.0.lock().expect("the lock should not be poisoned").clone_from(&next);
+        file.0
+            .lock()
+            .expect("the lock should not be poisoned")
+            .clone_from(&next);
         assert_eq!(
             history.read(version.location),
             Err(database_changed_error())

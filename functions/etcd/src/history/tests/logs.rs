@@ -199,10 +199,12 @@ fn purged_entries_are_filled_from_other_member() {
     purged.state(1, BASE_INDEX + 2);
     let own = data_dir([([1, BASE_INDEX + 2], purged.bytes())]);
     let spool = Box::new(InMemoryFile(Vec::new()));
-    let mut log = PartialLog::read(&own, "data", BASE_INDEX, spool).expect("the WAL should be readable");
+    let mut log =
+        PartialLog::read(&own, "data", BASE_INDEX, spool).expect("the WAL should be readable");
     assert!(log.has_gap());
     let other = data_dir([([0, 0], build_segment(&[put_request("1")]).bytes())]);
-    log.fill_gaps(&other, "data").expect("the WAL should be readable");
+    log.fill_gaps(&other, "data")
+        .expect("the WAL should be readable");
     assert_eq!(
         render_tail(&log.into_complete().expect("the gaps should be filled")),
         "5 c=1, 6 c=2"

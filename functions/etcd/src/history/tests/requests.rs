@@ -91,8 +91,12 @@ pub(super) fn unconditional_txn(operations: &[EncodedOperation]) -> EncodedOpera
 /// Encodes a compare from text such as `version a = 1`, or `value a..c > x` for a range.
 pub(super) fn compare(text: &str) -> Vec<u8> {
     let words: Vec<&str> = text.split(' ').collect();
-    let position =
-        |names: &[&str], word| names.iter().position(|name| *name == word).expect("the word should be known") as u64;
+    let position = |names: &[&str], word| {
+        names
+            .iter()
+            .position(|name| *name == word)
+            .expect("the word should be known") as u64
+    };
     let target = position(
         &["version", "created", "modified", "value", "lease"],
         words[0],

@@ -18,8 +18,8 @@ fn assert_replay_stops(requests: &[Vec<u8>], reason: &ReplayError) {
     let mut all = vec![put("first", "1").to_request()];
     all.extend_from_slice(requests);
     all.push(delete("first").to_request());
-    let history =
-        History::with_tail(TestDbBuilder::base().to_file(), &build_log(&all)).expect("the tail should replay");
+    let history = History::with_tail(TestDbBuilder::base().to_file(), &build_log(&all))
+        .expect("the tail should replay");
     assert_eq!(render_versions_after(4, &history), "5 first=1");
     assert_eq!(history.coverage().last, 5);
     assert_eq!(
@@ -231,7 +231,8 @@ fn corrupt_alarm_rejects_all_writes() {
 #[test]
 fn tail_is_dropped_if_unknown_alarm_is_disarmed() {
     let log = build_log(&[put("c", "refused").to_request(), disarm_alarm(NO_SPACE, 1)]);
-    let history = History::with_tail(TestDbBuilder::base().to_file(), &log).expect("the history should open without its tail");
+    let history = History::with_tail(TestDbBuilder::base().to_file(), &log)
+        .expect("the history should open without its tail");
     assert_eq!(render_versions_after(4, &history), "");
     assert!(history.warnings()[0].contains("an alarm of etcd has ended"));
 }

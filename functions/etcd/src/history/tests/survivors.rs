@@ -319,7 +319,11 @@ fn run_simulations(
 fn members_never_diverge_after_survivor_rebuild() {
     for members in [3, 5] {
         let (consistent, diverged) = run_simulations(members, MemberLogFixture::ancestry_to);
-        assert_eq!(diverged, Vec::<u64>::new(), "no history should diverge with {members} members");
+        assert_eq!(
+            diverged,
+            Vec::<u64>::new(),
+            "no history should diverge with {members} members"
+        );
         assert!(
             consistent > 1000,
             "too few consistent cases with {members} members: {consistent}"

@@ -203,7 +203,10 @@ fn later_db_may_be_ahead_of_logged_commit() {
     let log = read_segment(&segment).expect("the WAL should be readable");
     let history =
         History::replay_between(TestDbBuilder::base().to_file(), later_db().to_file(), &log);
-    assert_eq!(history.expect("the replay should succeed").coverage().last, 7);
+    assert_eq!(
+        history.expect("the replay should succeed").coverage().last,
+        7
+    );
 }
 
 /// etcd 3.4 saves its consistent index only when a key changes (`saveIndex` in `mvcc/kvstore.go`),

@@ -20,8 +20,11 @@ fn shallow_inspection_misses_damage_in_unread_data() {
         [Intact, Corrupt],
         "only a deep inspection should find a damaged page of keys"
     );
-    let corrupt_value =
-        |db: &mut [u8]| *db.iter_mut().rfind(|byte| **byte == b'v').expect("the db should have a value") = b'w';
+    let corrupt_value = |db: &mut [u8]| {
+        *db.iter_mut()
+            .rfind(|byte| **byte == b'v')
+            .expect("the db should have a value") = b'w'
+    };
     assert_eq!(
         verdicts(DB_PATH, corrupt_value),
         [Intact, Intact],

@@ -30,7 +30,9 @@ fn voters_come_from_list_containing_member() {
     };
     let log = crate::wal::WalReplay::default();
     let store = |is_learner| DbMetadata {
-        conf_state: Some(Ok(serde_json::from_str(r#"{"voters":[7,8]}"#).expect("the JSON should parse"))),
+        conf_state: Some(Ok(
+            serde_json::from_str(r#"{"voters":[7,8]}"#).expect("the JSON should parse")
+        )),
         members: vec![member(10, false), member(11, false), member(12, is_learner)],
         ..DbMetadata::default()
     };
@@ -90,7 +92,10 @@ fn db_term_ahead_of_wal_is_degraded() {
         "the WAL's later term should be reported"
     );
     let later = tree_findings(&with_term(3), InspectionDepth::Shallow);
-    assert_eq!(later.verdict, Degraded, "a db with a later term should only be degraded");
+    assert_eq!(
+        later.verdict, Degraded,
+        "a db with a later term should only be degraded"
+    );
     assert_eq!(
         later.reason.as_deref(),
         Some("the db has reached term 3, but the WAL only term 2")

@@ -18,7 +18,12 @@ fn db_ahead_of_wal_is_corrupt() {
         Some("the db is at index 10, but the WAL ends at 9")
     );
     assert_verdict(
-        |tree| tree.0.get_mut(THIRD_WAL_PATH).expect("the WAL should exist").fill(0),
+        |tree| {
+            tree.0
+                .get_mut(THIRD_WAL_PATH)
+                .expect("the WAL should exist")
+                .fill(0)
+        },
         Corrupt,
         "but the WAL ends at",
     );
@@ -34,7 +39,11 @@ fn follower_db_ahead_of_open_wal_is_degraded() {
             .with_bucket("members", (1..=members).map(member).collect());
         let mut tree = build_data_dir(8);
         tree.0.insert(DB_PATH.to_owned(), db.to_bytes());
-        change(tree.0.get_mut(THIRD_WAL_PATH).expect("the WAL should exist"));
+        change(
+            tree.0
+                .get_mut(THIRD_WAL_PATH)
+                .expect("the WAL should exist"),
+        );
         tree_findings(&tree, InspectionDepth::Shallow).verdict
     };
     let preallocate = |log: &mut Vec<u8>| log.resize(log.len() + 4096, 0);
@@ -78,7 +87,10 @@ fn db_received_from_leader_replaces_stale_db() {
         (findings.verdict, findings.reason.unwrap_or_default())
     };
     let (verdict, reason) = inspect_received(3, DbFixture::at_revision(7, 4).to_bytes());
-    assert_eq!(verdict, Degraded, "the received db should be used: {reason}");
+    assert_eq!(
+        verdict, Degraded,
+        "the received db should be used: {reason}"
+    );
     let truncated = DbFixture::at_revision(7, 4).to_bytes()[..3 * PAGE_SIZE].to_vec();
     let older = DbFixture::at_revision(7, 3).to_bytes();
     let mut rootless = DbFixture::at_revision(7, 4).to_bytes();
@@ -110,7 +122,10 @@ fn db_received_from_leader_replaces_stale_db() {
         "{reason}"
     );
     let (verdict, reason) = inspect_received(3, DbFixture::with_member_pages(200, 4).to_bytes());
-    assert_eq!(verdict, Unsupported, "the db should exceed the size limit: {reason}");
+    assert_eq!(
+        verdict, Unsupported,
+        "the db should exceed the size limit: {reason}"
+    );
     let mut directory = build_data_dir(3);
     directory
         .0

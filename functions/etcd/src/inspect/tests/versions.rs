@@ -65,7 +65,12 @@ fn damage_is_detected_in_every_version() {
     );
     assert_verdicts_by_version(
         8,
-        |tree| tree.0.get_mut(DB_PATH).expect("the db should exist").clear(),
+        |tree| {
+            tree.0
+                .get_mut(DB_PATH)
+                .expect("the db should exist")
+                .clear()
+        },
         all,
         "both meta pages are bad",
     );

@@ -3,7 +3,8 @@
 use super::*;
 
 fn volume_findings(tree: &InMemoryFs) -> Findings {
-    assess_volume(inspect_tree(tree, InspectionDepth::Shallow), tree).expect("the inspection should run")
+    assess_volume(inspect_tree(tree, InspectionDepth::Shallow), tree)
+        .expect("the inspection should run")
 }
 
 #[test]
@@ -21,7 +22,9 @@ fn full_volume_is_degraded() {
         (Degraded, true, false)
     );
     flip_bit(&mut full, LATEST_SNAP_PATH, 12);
-    let reason = volume_findings(&full).reason.expect("the verdict should have a reason");
+    let reason = volume_findings(&full)
+        .reason
+        .expect("the verdict should have a reason");
     assert!(
         reason.starts_with("the volume is full: 0 MB free")
             && reason.contains("; /data/t/member/snap/"),
@@ -62,7 +65,10 @@ fn rolling_upgrade_reports_both_versions() {
 
     let mut tree = build_data_dir(8);
     let without_state = volume_findings(&tree);
-    let db_version = without_state.etcd_version.as_deref().expect("the db should have a version");
+    let db_version = without_state
+        .etcd_version
+        .as_deref()
+        .expect("the db should have a version");
     for (state_version, expected) in [
         (format!("{db_version}.16").as_str(), None),
         ("3.6.12", Some("3.6")),

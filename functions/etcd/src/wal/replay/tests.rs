@@ -48,7 +48,8 @@ fn two_segments() -> [(&'static str, Vec<u8>); 2] {
 
 #[test]
 fn replay_spans_multiple_segments() {
-    let replay = replay_files(&two_segments(), 0, InspectionDepth::Shallow).expect("the WAL should replay");
+    let replay =
+        replay_files(&two_segments(), 0, InspectionDepth::Shallow).expect("the WAL should replay");
     assert_eq!(
         replay.identity,
         Some(MemberIds {
@@ -75,8 +76,8 @@ fn shallow_replay_skips_segments_before_snapshot() {
     let mut files = two_segments();
     files[0].1[100] ^= 1;
     assert!(replay_files(&files, 0, InspectionDepth::Shallow).is_err());
-    let replay =
-        replay_files(&files, 4, InspectionDepth::Shallow).expect("the first segment should not be needed");
+    let replay = replay_files(&files, 4, InspectionDepth::Shallow)
+        .expect("the first segment should not be needed");
     assert_eq!((replay.last.index, replay.has_start_record), (6, true));
     assert!(
         replay_files(&files, 4, InspectionDepth::Deep).is_err(),
@@ -101,7 +102,10 @@ fn only_headers_of_earlier_segments_are_checked() {
             .to_string()
             .starts_with(FIRST_SEGMENT)
     );
-    assert!(replay_after(Vec::new()).is_err(), "an empty segment should be rejected");
+    assert!(
+        replay_after(Vec::new()).is_err(),
+        "an empty segment should be rejected"
+    );
     let member_segment = |member| {
         let mut log = WalWriter::without_snapshot(member);
         log.entry(1, 1, b"value");

@@ -44,7 +44,12 @@ impl MessageGenerator {
         };
         match field.cardinality {
             Cardinality::Single if field.name == "^" => {
-                json.extend(expected.as_object().expect("an inlined message should be an object").clone());
+                json.extend(
+                    expected
+                        .as_object()
+                        .expect("an inlined message should be an object")
+                        .clone(),
+                );
             }
             Cardinality::Single
                 if field.omits_zero && [json!(0), json!(""), json!(false)].contains(&expected) => {}

@@ -197,7 +197,10 @@ fn assert_command_reverts_entry(
             .iter()
             .any(|failed| failed.object.name == name);
         if value != before[&field] {
-            assert!(!has_failed, "{field:?} should be unchanged because its object failed");
+            assert!(
+                !has_failed,
+                "{field:?} should be unchanged because its object failed"
+            );
             assert!(
                 !since_incident.is_empty(),
                 "{field:?} was written, so the log should list a change to it"
@@ -215,7 +218,10 @@ fn assert_command_reverts_entry(
         if !since_incident.iter().all(is_listed) {
             contested.insert(name);
         } else if let Some(first) = since_incident.first() {
-            assert!(has_failed || value == first.before, "{field:?} should be reverted");
+            assert!(
+                has_failed || value == first.before,
+                "{field:?} should be reverted"
+            );
         }
     }
     for failed in &report.failed {
@@ -233,7 +239,10 @@ fn assert_command_reverts_entry(
     {
         scenario.sim.cluster.writes.clear();
         scenario.sim.revert_range(range, &wanted);
-        assert_eq!(scenario.sim.cluster.writes, [""; 0], "a second run should write nothing");
+        assert_eq!(
+            scenario.sim.cluster.writes, [""; 0],
+            "a second run should write nothing"
+        );
     }
 }
 

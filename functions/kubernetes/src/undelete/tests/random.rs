@@ -261,7 +261,10 @@ impl ActivityScenario {
 
         writes.clear();
         self.revert(range);
-        assert_eq!(self.sim.cluster.writes, [""; 0], "a second run should write nothing");
+        assert_eq!(
+            self.sim.cluster.writes, [""; 0],
+            "a second run should write nothing"
+        );
     }
 }
 

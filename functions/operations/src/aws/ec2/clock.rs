@@ -61,7 +61,10 @@ mod tests {
     fn clock_follows_date_header() {
         let clock = Ec2Clock::default();
         let samples = [Timestamp::now(), clock.now(), Timestamp::now()];
-        assert!(samples.is_sorted(), "the clock should use local time until it sees a Date header");
+        assert!(
+            samples.is_sorted(),
+            "the clock should use local time until it sees a Date header"
+        );
         clock.update_offset("Tue, 15 Nov 1994 08:12:31 GMT");
         let header_time: Timestamp = "1994-11-15T08:12:31Z".parse().unwrap();
         assert!((0..60).contains(&clock.now().duration_since(header_time).as_secs()));

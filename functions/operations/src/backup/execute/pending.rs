@@ -210,7 +210,10 @@ mod tests {
         let lent = [pending.lend_reservation(), pending.lend_reservation()];
         assert!(pending.try_reserve(3));
         drop(lent);
-        assert!(!pending.try_reserve(1), "reservations should be reclaimed for the retries");
+        assert!(
+            !pending.try_reserve(1),
+            "reservations should be reclaimed for the retries"
+        );
     }
 
     #[test]

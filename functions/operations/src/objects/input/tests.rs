@@ -238,7 +238,10 @@ impl Read for RepeatingReader<'_> {
             self.0.set_position(0);
         }
         let read = self.0.read(buf)?;
-        self.1 = self.1.checked_sub(read as u64).expect("reads should stay within the byte limit");
+        self.1 = self
+            .1
+            .checked_sub(read as u64)
+            .expect("reads should stay within the byte limit");
         Ok(read)
     }
 }

@@ -443,7 +443,8 @@ mod tests {
                 };
                 let args = flags.into_args();
                 let mut event = args.event.clone();
-                super::parse_times(&mut event, &args, session).expect("the time flags should parse");
+                super::parse_times(&mut event, &args, session)
+                    .expect("the time flags should parse");
                 args.command_line(&event)
             });
             dropped.retain(|flag| !["at", "to-at", "fresh", "exit-code"].contains(&flag.as_str()));

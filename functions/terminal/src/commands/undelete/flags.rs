@@ -213,8 +213,16 @@ mod tests {
             let Commands::Undelete(flags) = command else {
                 panic!("expected the `undelete` command")
             };
-            let period = flags.period.bounds(session).expect("the time range should be valid");
-            flags.command_line(&flags.event(session).expect("the flags should form a valid event"), period)
+            let period = flags
+                .period
+                .bounds(session)
+                .expect("the time range should be valid");
+            flags.command_line(
+                &flags
+                    .event(session)
+                    .expect("the flags should form a valid event"),
+                period,
+            )
         });
         assert_eq!(dropped, ["at", "fresh", "dry-run", "yes"]);
     }

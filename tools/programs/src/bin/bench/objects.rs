@@ -107,9 +107,11 @@ pub(crate) async fn time_fetch_from(
             let threads: Vec<_> = parts
                 .map(|part| scope.spawn(|| fetch(&address, part)))
                 .collect();
-            threads
-                .into_iter()
-                .try_for_each(|thread| thread.join().map_err(|_| io::Error::other("a thread panicked"))?)
+            threads.into_iter().try_for_each(|thread| {
+                thread
+                    .join()
+                    .map_err(|_| io::Error::other("a thread panicked"))?
+            })
         })?;
         Ok(started.elapsed())
     };

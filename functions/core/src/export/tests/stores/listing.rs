@@ -12,7 +12,9 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::warning::has_warning;
 use crate::model::fixtures::{main_etcd_cluster, point};
 use crate::model::snapshot_selection::ListedSnapshots;
-use crate::model::store::contents::{StoreContents, StoreControlState, StoredBackup, UnreadableStore};
+use crate::model::store::contents::{
+    StoreContents, StoreControlState, StoredBackup, UnreadableStore,
+};
 
 fn stores(
     backups: Vec<StoredBackup>,

@@ -8,7 +8,9 @@ use crate::export::*;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::warning::has_warning;
 use crate::model::fixtures::main_etcd_cluster;
-use crate::model::store::contents::{StoreAddress, StoreContents, StoreControlState, StoredBackup, UnreadableStore};
+use crate::model::store::contents::{
+    StoreAddress, StoreContents, StoreControlState, StoredBackup, UnreadableStore,
+};
 
 /// Checks these stores, for etcd clusters with three days of recovery points.
 fn watch_stores<const N: usize>(

@@ -9,7 +9,9 @@ use crate::export::*;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::warning::has_warning;
 use crate::model::fixtures::main_etcd_cluster;
-use crate::model::store::contents::{StoreContents, StoreControlState, StoredSpec, UnreadableStore};
+use crate::model::store::contents::{
+    StoreContents, StoreControlState, StoredSpec, UnreadableStore,
+};
 
 /// A backup that etcd-manager can restore.
 fn intact_backup(etcd_version: &str, fingerprint: &str) -> BackupIntegrity {

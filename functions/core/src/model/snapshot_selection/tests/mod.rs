@@ -39,7 +39,10 @@ fn run_selection(
             Err(SelectionError::Refused(refusal)) => return Err(refusal),
             Err(SelectionError::NeedsInspection(uninspected)) => uninspected,
         };
-        assert!(!uninspected.is_empty(), "an empty read request would loop forever");
+        assert!(
+            !uninspected.is_empty(),
+            "an empty read request would loop forever"
+        );
         for id in uninspected {
             let before = cache.insert(id.clone(), inspect(&id));
             assert_eq!(before, None, "{id} should be requested only once");

@@ -240,7 +240,9 @@ impl ClusterLifecycle {
         let accepted =
             restore::RestoreOperation::from_event(event, &ClusterSet::All, RestoreId::new(now, 0));
         let Ok(restore::RestoreOperation::Plan(request)) = accepted else {
-            return Err(Refusal::invalid(format!("expected a plan request: {accepted:?}")));
+            return Err(Refusal::invalid(format!(
+                "expected a plan request: {accepted:?}"
+            )));
         };
         restore::plan(
             &self.observed_by_restore(),

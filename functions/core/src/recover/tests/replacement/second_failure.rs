@@ -47,7 +47,10 @@ fn lost_quorum_stops_the_run_and_leads_to_a_recovery() {
             sim.advance_seconds(7200);
             sim.back_up();
             sim.aws.findings.clear();
-            assert_eq!(snapshots_to_delete(&sim.aws, SnapshotCleanup::OnlyExpired, sim.now), []);
+            assert_eq!(
+                snapshots_to_delete(&sim.aws, SnapshotCleanup::OnlyExpired, sim.now),
+                []
+            );
             let proposal = sim.expect_proposal(&RecoveryRequest::default());
             assert_eq!(
                 proposal
@@ -156,5 +159,11 @@ fn deep_damage_in_events_is_found_at_the_deadline() {
     sim.lose_volumes("events", &["b"]);
     let mut replacement = waiting_in(&mut sim, RecoveryPhase::Rejoin);
     damage_leaf_page(disk(&mut sim, "vol-old-events-c"));
-    assert!(replacement.finish(&mut sim).outage().unwrap().needs_recovery);
+    assert!(
+        replacement
+            .finish(&mut sim)
+            .outage()
+            .unwrap()
+            .needs_recovery
+    );
 }

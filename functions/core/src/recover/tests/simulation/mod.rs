@@ -482,7 +482,9 @@ impl RecoverySimulation {
         for read in reads {
             match read {
                 RequiredRead::Snapshot(snapshot) => self.read(&[snapshot]),
-                RequiredRead::Survivor(snapshot) | RequiredRead::Leftover(snapshot) => self.read_deeply(&snapshot),
+                RequiredRead::Survivor(snapshot) | RequiredRead::Leftover(snapshot) => {
+                    self.read_deeply(&snapshot)
+                }
                 RequiredRead::Ancestry(comparison) => {
                     let known = self.ancestries.get(comparison.earlier.as_str());
                     let ancestry = match &self.etcds {

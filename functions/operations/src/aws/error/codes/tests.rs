@@ -395,8 +395,7 @@ fn remedy_names_relevant_parameter_or_permission() {
             .is_some_and(|remedy| remedy.contains(word))
     };
     assert!(
-        mentions("CreateSnapshot", "`SnapshotTags`")
-            && mentions("CreateVolume", "`VolumeTags`")
+        mentions("CreateSnapshot", "`SnapshotTags`") && mentions("CreateVolume", "`VolumeTags`")
     );
     assert!(!mentions("DeleteTags", "Tags`"));
     assert!(mentions(

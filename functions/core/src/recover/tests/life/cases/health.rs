@@ -44,7 +44,10 @@ fn point_without_voter_majority_requires_exact_time() {
     lifecycle.wait_days(3).unwrap();
     lifecycle.wait_days(3).unwrap();
     lifecycle.assert_outage(FindingKind::MissingVoters);
-    assert!(lifecycle.has_point("08:00:00"), "the point with the new voter should be kept");
+    assert!(
+        lifecycle.has_point("08:00:00"),
+        "the point with the new voter should be kept"
+    );
     assert_eq!(lifecycle.planned_point(), "23T07:00");
     let by_default = lifecycle.expect_plan(&rollback_request()).etcd_clusters[0].recovery_point;
     assert_eq!(by_default, "2026-11-23T07:00Z".parse().ok());

@@ -33,7 +33,10 @@ fn last_good_and_last_verified_points_are_retained() {
         incident(&mut lifecycle);
         lifecycle.wait_days(3).unwrap();
         assert!(lifecycle.has_point("05:00:00") && lifecycle.has_point("07:00:00"));
-        assert!(lifecycle.has_point("08:00:00"), "the incident's point should be kept");
+        assert!(
+            lifecycle.has_point("08:00:00"),
+            "the incident's point should be kept"
+        );
         lifecycle.assert_recovers();
     }
 }
