@@ -166,7 +166,7 @@ impl AwsStub {
         let listener = listener.tap_io(|connection| {
             connection
                 .set_nodelay(true)
-                .expect("TCP_NODELAY should be set")
+                .expect("TCP_NODELAY should be set");
         });
         let server = tokio::spawn(async move {
             axum::serve(listener, router)

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::status::TroubleKind;
+
 use super::data::volume_cluster_ids;
 use super::fault::HealthFault;
 use super::member_list::MemberList;
@@ -68,7 +70,9 @@ pub(super) fn detect_membership_change(
     let is_shrinking = voters.count < current_count
         && !members.has_lost_members
         && only_removed_members_are_down(members, point);
-    if !has_unlisted_voters && !is_growing && !is_shrinking {
+    let has_smaller_quorum = quorum(voters.count) < quorum(current_count)
+        && only_working_members_vote(members, point, voters);
+    if !has_unlisted_voters && !is_growing && !is_shrinking && !has_smaller_quorum {
         return None;
     }
 
@@ -111,6 +115,37 @@ fn only_removed_members_are_down(members: &MemberEvidence<'_>, point: &RecoveryP
     };
     let down = &members.down;
     !down.is_empty() && down.iter().copied().all(is_removed)
+}
+
+/// Returns whether etcd has removed the IDs of all stalled and damaged members. They cannot have
+/// joined since the point, because that takes a new volume.
+fn only_working_members_vote(
+    members: &MemberEvidence<'_>,
+    point: &RecoveryPoint,
+    voters: Voters,
+) -> bool {
+    let is_stalled = |fault: &&HealthFault| fault.kind() == TroubleKind::Stalled;
+    let is_working = |snapshot: &&ManagedSnapshot| {
+        let id = &snapshot.volume.id;
+        members
+            .member_list
+            .volumes
+            .iter()
+            .any(|(_, volume)| volume.id == *id)
+            && members.down.iter().all(|fault| fault.volume.id != *id)
+    };
+    let working_ids = point
+        .snapshots
+        .iter()
+        .filter(is_working)
+        .filter_map(|snapshot| snapshot.position()?.member);
+    // A stall proves that the other members were writing.
+    members.down.iter().any(is_stalled)
+        && members
+            .down
+            .iter()
+            .all(|fault| is_stalled(fault) || fault.is_damaged())
+        && Voters::from_ids(working_ids) == voters
 }
 
 /// Detects whether `main` has stopped writing. Kubernetes renews leases there every few seconds,

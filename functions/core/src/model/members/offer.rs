@@ -18,6 +18,7 @@ use super::shared_nodes::{SharedNodes, loses_quorum};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, Member};
 use crate::model::raft::etcdctl::EtcdctlVersion;
+use crate::model::raft::quorum;
 use crate::model::trial;
 
 pub(crate) fn replace_member_offer(cluster: &Cluster, member: &Member) -> Text {
@@ -98,7 +99,7 @@ impl MembershipHealth<'_> {
         self.quorum() == QuorumState::Available
             && !may_be_joining
             && !has_duplicate_volume
-            && self.serving().len() >= self.quorum_size()
+            && self.serving().len() >= self.quorum_size().max(quorum(self.states.len()))
             && !is_one_of_several
             && !self.has_stranded_nodes()
             && !self.faults().any(HealthFault::suggests_zone_outage)

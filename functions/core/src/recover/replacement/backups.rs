@@ -39,9 +39,8 @@ impl<'a> MemberBackups<'a> {
 
     /// Returns the member's only volume, if it was recently created blank in place of another.
     pub(super) fn recent_blank_volume(&self, now: Timestamp) -> Option<&'a Volume> {
-        let [volume] =
-            Vec::from_iter(claiming_volumes(&self.observed.volumes, &self.member_ref))[..]
-        else {
+        let volumes: Vec<_> = claiming_volumes(&self.observed.volumes, &self.member_ref).collect();
+        let [volume] = volumes[..] else {
             return None;
         };
         let is_recent_blank = volume.snapshot.is_none()

@@ -42,8 +42,9 @@ pub(super) fn repair_steps(observed: &ObservedCluster, retry: Option<Recover>) -
     let has_main = all.iter().any(|health| health.etcd_cluster.is_main());
     if !has_main || all.iter().any(MembershipHealth::needs_recovery) {
         return vec![text![
-            "Do not run kops, and do not restart any node. A recovery checks whether etcd has lost \
-             quorum, and keeps a survivor's data if it can. To plan it, ",
+            "Do not run kops, and do not restart any node. The status may be outdated until the \
+             next verified backup. A recovery checks whether etcd has lost quorum, and keeps a \
+             survivor's data if it can. To plan it, ",
             commands::recover(cluster)
         ]];
     }

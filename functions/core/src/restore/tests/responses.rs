@@ -339,9 +339,8 @@ fn operator_steps_name_instances_and_groups_in_order() {
              them to 0: `aws autoscaling update-auto-scaling-group --auto-scaling-group-name \
              masters-a --min-size 0 --desired-capacity 0`, `aws autoscaling \
              update-auto-scaling-group --auto-scaling-group-name masters-b --min-size 0 \
-             --desired-capacity 0`. Wait until the instances in masters-a (i-a, i-a2) are \
-             terminated. kops' lifecycle hook delays that by minutes, unless you terminate them yourself, \
-             masters-b (i-b)",
+             --desired-capacity 0`. Wait until the instances in masters-a (i-a, i-a2), masters-b \
+             (i-b) are terminated",
             "Stop these instances, which are not in an Auto Scaling group, and detach their etcd \
              volumes: i-c",
             "Stop etcd on these instances, and detach their etcd volumes: i-other",

@@ -23,7 +23,7 @@ fn shallow_inspection_misses_damage_in_unread_data() {
     let corrupt_value = |db: &mut [u8]| {
         *db.iter_mut()
             .rfind(|byte| **byte == b'v')
-            .expect("the db should have a value") = b'w'
+            .expect("the db should have a value") = b'w';
     };
     assert_eq!(
         verdicts(DB_PATH, corrupt_value),

@@ -22,7 +22,7 @@ fn db_ahead_of_wal_is_corrupt() {
             tree.0
                 .get_mut(THIRD_WAL_PATH)
                 .expect("the WAL should exist")
-                .fill(0)
+                .fill(0);
         },
         Corrupt,
         "but the WAL ends at",

@@ -69,7 +69,7 @@ fn damage_is_detected_in_every_version() {
             tree.0
                 .get_mut(DB_PATH)
                 .expect("the db should exist")
-                .clear()
+                .clear();
         },
         all,
         "both meta pages are bad",

@@ -71,7 +71,7 @@ fn concurrent_runs_with_delayed_listings_create_one_successor() {
                     let response = run.execute(&mut sim, action);
                     response
                         .inspect(|end| {
-                            assert_eq!(end.outcome, Outcome::Recovered, "{:#?}", run.run.log)
+                            assert_eq!(end.outcome, Outcome::Recovered, "{:#?}", run.run.log);
                         })
                         .is_none()
                 });

@@ -124,12 +124,11 @@ fn restore_or_recovery_can_begin_and_stops_the_run() {
 
 #[test]
 fn change_since_the_plan_prevents_the_first_change() {
-    let changes: [fn(&mut RecoverySimulation); 6] = [
+    let changes: [fn(&mut RecoverySimulation); 5] = [
         |sim| hang(sim, "vol-old-main-c"),
         |sim| change_main(sim, |data| data.has_learner = true),
         |sim| disk(sim, OLD_VOLUME).verdict = Verdict::Ok,
         |sim| sim.volume(OLD_VOLUME).attached_since = Some(sim.now),
-        |sim| sim.volume("vol-old-main-c").tags.clear(),
         |sim| sim.advance_seconds(4 * 3600),
     ];
     let mut planned = damaged_member();
@@ -139,6 +138,24 @@ fn change_since_the_plan_prevents_the_first_change() {
         change(&mut sim);
         assert_stops_without_changes(&mut sim, replacement.clone());
     }
+}
+
+#[test]
+fn untagged_peer_stops_the_run_until_it_is_tagged_again() {
+    let mut sim = damaged_member();
+    let mut replacement = plan(&mut sim);
+    let peer_tags = std::mem::take(&mut sim.volume("vol-old-main-c").tags);
+    let response = replacement.finish(&mut sim);
+    assert_eq!(
+        (response.outcome, response.outage()),
+        (Outcome::Stopped, None)
+    );
+    assert!(!sim.volume(OLD_VOLUME).is_retired());
+    assert!(terminated_nodes(&sim).is_empty());
+
+    sim.volume("vol-old-main-c").tags = peer_tags;
+    assert_replaced(&mut sim);
+    assert!(!has_temp_snapshots(&sim));
 }
 
 #[test]

@@ -141,7 +141,12 @@ fn delete_volume(sim: &mut RecoverySimulation, id: &str) {
 
 /// Returns the position of the step that imports the new volume into Terraform's state.
 fn import_step(response: &Response) -> Option<usize> {
-    let is_import = |part: &Part| matches!(part, Part::Run(command) if command.tool == Tool::Terraform && command.arguments.contains(&NEW_VOLUME.to_owned()));
+    let is_import = |part: &Part| {
+        let Part::Run(command) = part else {
+            return false;
+        };
+        command.tool == Tool::Terraform && command.arguments.contains(&NEW_VOLUME.to_owned())
+    };
     response
         .next_steps
         .iter()

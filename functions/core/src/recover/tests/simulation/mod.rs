@@ -483,7 +483,7 @@ impl RecoverySimulation {
             match read {
                 RequiredRead::Snapshot(snapshot) => self.read(&[snapshot]),
                 RequiredRead::Survivor(snapshot) | RequiredRead::Leftover(snapshot) => {
-                    self.read_deeply(&snapshot)
+                    self.read_deeply(&snapshot);
                 }
                 RequiredRead::Ancestry(comparison) => {
                     let known = self.ancestries.get(comparison.earlier.as_str());

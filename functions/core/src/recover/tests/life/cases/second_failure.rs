@@ -91,9 +91,10 @@ fn assert_survives_any_second_fault(lifecycle: ClusterLifecycle) {
                     lifecycle.inject_fault(fault, "main", member);
                     lifecycle.sim.advance_seconds(0);
                     if let Err(violation) = lifecycle.finish_and_repair(replacement.clone()) {
-                        let (phase, log) =
-                            (replacement.run.job.phase(), lifecycle.event_log.join("\n"));
-                        failures.push(format!("{fault:?} of {member} in {phase:?}, backup {has_backup}: {violation}\n{log}"));
+                        let phase = replacement.run.job.phase();
+                        let log = lifecycle.event_log.join("\n");
+                        let case = format!("{fault:?} of {member} in {phase:?}");
+                        failures.push(format!("{case}, backup {has_backup}: {violation}\n{log}"));
                     }
                 }
             }
