@@ -14,7 +14,7 @@ const POINTS: u32 = 48;
 
 /// Runs the benchmark and returns whether all targets are met.
 pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
-    println!("console: {POINTS} points an etcd cluster.");
+    println!("console: {POINTS} recovery points per etcd cluster.");
     print_header(LATENCY);
     let mut targets = Vec::new();
     for (view, clusters, mut event, max_ms) in [

@@ -30,7 +30,7 @@ const MIB: f64 = 1024.0 * 1024.0;
 /// disk image outside the repository.
 pub(crate) async fn bench(binary: &str, disk: Option<&str>) -> Result<bool, String> {
     let disk = disk.map_or_else(|| LargeDisk::load("large-3.5"), LargeDisk::from_path);
-    println!("export: the db of a snapshot.");
+    println!("export: a snapshot's database.");
     print_header(LATENCY);
     let (mut runs, mut inspections, mut response) = (Vec::new(), Vec::new(), json!(null));
     for _ in 0..RUNS {
@@ -63,7 +63,7 @@ pub(crate) async fn bench(binary: &str, disk: Option<&str>) -> Result<bool, Stri
     let percent_of_baseline = 100.0 * measured.wall.div_duration_f64(baseline);
     Ok(print_targets(&[
         ("peak memory, MiB", 256.0, measured.peak_mib),
-        ("per cent of the bare work", 130.0, percent_of_baseline),
+        ("percent of the baseline", 130.0, percent_of_baseline),
     ]))
 }
 

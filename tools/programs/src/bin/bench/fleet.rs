@@ -52,7 +52,7 @@ const CASES: [FleetCase; 4] = [
         max_pending: None,
     },
     FleetCase {
-        name: "new, others take half",
+        name: "new, half the rate",
         hours: 0,
         competing_share: 0.5,
         max_pending: None,

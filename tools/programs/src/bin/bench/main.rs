@@ -37,15 +37,13 @@ async fn main() -> ExitCode {
         ["console", binary] => console::bench(binary).await,
         ["fleet", binary, clusters] => match clusters.parse() {
             Ok(clusters) if clusters > 16 => fleet::bench(binary, clusters).await,
-            _ => Err(
-                "fleet: how many clusters? More than 16, or EC2's limits do not show".to_owned(),
-            ),
+            _ => Err("fleet: expected more than 16 clusters, to reach EC2's limits".to_owned()),
         },
         ["objects", binary] => objects::bench(binary).await,
         ["history", binary] => history::bench(binary, history::DEFAULT_NODES).await,
         ["history", binary, nodes] => match nodes.parse() {
             Ok(nodes @ 1..) => history::bench(binary, nodes).await,
-            _ => Err("history: how many nodes?".to_owned()),
+            _ => Err("history: expected a number of nodes".to_owned()),
         },
         ["many", binary, ref before @ ..] if before.len() <= 1 => {
             many_objects::bench(binary, before.first().copied()).map_err(|error| error.to_string())
@@ -61,7 +59,7 @@ async fn main() -> ExitCode {
         }
         ["large-survivor", binary, megabytes] => match megabytes.parse() {
             Ok(megabytes @ 1..) => Box::pin(large_survivor::bench(binary, megabytes)).await,
-            _ => Err("large-survivor: how many MB has the database?".to_owned()),
+            _ => Err("large-survivor: expected a database size in MB".to_owned()),
         },
         ["undelete", binary] => undelete::bench(binary)
             .await

@@ -59,7 +59,7 @@ fn measure(binary: &str, before: Option<&str>, directory: &Path) -> io::Result<b
     let mut targets = vec![
         ("peak memory, MB", 150.0, peak),
         (
-            "times as long as a tenth of them",
+            "time ratio with ten times the objects",
             12.0,
             many.div_duration_f64(few),
         ),
@@ -77,7 +77,7 @@ fn measure(binary: &str, before: Option<&str>, directory: &Path) -> io::Result<b
             milliseconds(previous)
         );
         targets.push((
-            "one namespace, per cent of the other version",
+            "one namespace, percent of the other version",
             100.0,
             100.0 * current.div_duration_f64(previous),
         ));

@@ -127,10 +127,7 @@ impl Measurement {
 }
 
 pub(crate) fn print_header(latency: Duration) {
-    println!(
-        "Every call is answered {} ms after its arrival.\n",
-        latency.as_millis()
-    );
+    println!("Each call takes {} ms.\n", latency.as_millis());
     println!("case                      wall ms  wall/latency  rounds  init ms  peak MiB");
 }
 

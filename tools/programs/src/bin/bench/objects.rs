@@ -25,7 +25,7 @@ const RUNS: usize = 3;
 /// Runs the benchmark and returns whether all targets are met.
 pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     let disk = LargeDisk::load("large-3.5");
-    println!("objects: all keys of the db in a snapshot are counted.");
+    println!("objects: counts all keys in a snapshot's database.");
     print_header(LATENCY);
     let inspection = measure_inspection(binary, &disk).await?;
     inspection.print("examining it first", "");
@@ -53,14 +53,14 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     let latency_floor =
         inspection.wall + LATENCY.mul_f64(to_f64(blocks.div_ceil(FETCH_CONCURRENCY)));
     println!(
-        "reading alone: {:.0} ms; if blocks cost no work: {:.0} ms",
+        "fetch only: {:.0} ms; latency only: {:.0} ms",
         milliseconds(baseline),
         milliseconds(latency_floor)
     );
     Ok(print_targets(&[
         ("peak memory, MiB", 256.0, measured.peak_mib),
         (
-            "per cent of reading alone",
+            "percent of the fetch time",
             130.0,
             100.0 * measured.wall.div_duration_f64(baseline),
         ),

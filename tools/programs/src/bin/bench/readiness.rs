@@ -64,7 +64,7 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
             ),
             ("MiB", memory, to_f64(peak.ok_or("the memory is unknown")?)),
             (
-                "tokens missing from an EC2 bucket",
+                "peak EC2 request tokens in use",
                 BUCKET_CAPACITY,
                 peak_tokens_used(&calls),
             ),

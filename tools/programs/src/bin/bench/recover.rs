@@ -38,7 +38,7 @@ const POLL_INTERVAL_SECS: f64 = 1.0;
 /// which must not be faster.
 pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, String> {
     println!(
-        "recover: a roll-back of three members. A node shuts down in {SHUTDOWN_SECS} s and boots in \
+        "recover: a rollback of three members. A node shuts down in {SHUTDOWN_SECS} s and boots in \
          {BOOT_SECS} s; a call takes {LATENCY:?}."
     );
     let recover = "etcd-backup recover --replace --yes";
@@ -60,7 +60,7 @@ pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, Str
     for (label, current, script) in [
         ("no lifecycle hook", current, script),
         (
-            "the hook of kops since 1.28",
+            "lifecycle hook (kops 1.28+)",
             current_with_hook,
             script_with_hook,
         ),
@@ -72,7 +72,7 @@ pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, Str
     }
     let overhead = current.max(current_with_hook) - SHUTDOWN_SECS - BOOT_SECS;
     let mut targets = vec![(
-        "ms down without waiting for a node",
+        "downtime beyond node delays, ms",
         15_000.0,
         overhead * 1000.0,
     )];
@@ -83,7 +83,7 @@ pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, Str
         );
         let regression = (current - baseline).max(current_with_hook - baseline_with_hook);
         targets.push((
-            "ms down longer than with the other version",
+            "extra downtime over the other version, ms",
             POLL_INTERVAL_SECS * 1000.0,
             regression * 1000.0,
         ));

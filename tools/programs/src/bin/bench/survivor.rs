@@ -27,11 +27,11 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     );
     let rebuild_secs = seconds_until_quorum(binary, false).await?;
     let rollback_secs = seconds_until_quorum(binary, true).await?;
-    println!("from the survivor {rebuild_secs:.1} s, back to the point {rollback_secs:.1} s");
+    println!("from the survivor {rebuild_secs:.1} s, rollback {rollback_secs:.1} s");
     let peak_mib = large_survivor_peak_mib(binary).await?;
     Ok(print_targets(&[
         (
-            "per cent of the time back to the point",
+            "percent of a rollback's time",
             110.0,
             rebuild_secs / rollback_secs * 100.0,
         ),

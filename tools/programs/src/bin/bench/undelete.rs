@@ -118,17 +118,17 @@ fn measure(binary: &str, cluster: &LocalKubernetes, directory: &Path) -> io::Res
     );
     Ok(print_targets(&[
         (
-            "per cent of kubectl's time",
+            "percent of kubectl's time",
             40.0,
             100.0 * undelete_secs / kubectl_secs,
         ),
         (
-            "ten times the objects, times as long",
+            "time ratio with ten times the objects",
             12.0,
             tenfold_secs / undelete_secs,
         ),
         (
-            "memory among others, per cent",
+            "memory among others, percent",
             125.0,
             100.0 * mixed_peak / peak,
         ),

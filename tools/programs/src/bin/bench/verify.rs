@@ -37,7 +37,7 @@ const CASES: [VerifyCase; 4] = [
         runs: 5,
     },
     VerifyCase {
-        name: "as many as wanted",
+        name: "unlimited calls",
         deep: false,
         concurrency: "256",
         runs: 5,
@@ -60,7 +60,7 @@ const CASES: [VerifyCase; 4] = [
 pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     let disk = LargeDisk::load("large-3.5");
     println!(
-        "verify: a volume of {} GiB, {} blocks of which hold something.",
+        "verify: a volume of {} GiB, {} blocks in use.",
         disk.volume_gib,
         disk.blocks.len()
     );
@@ -92,16 +92,16 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
         .fold(0.0, f64::max);
     Ok(print_targets(&[
         (
-            "shallow, per cent of the volume",
+            "shallow, percent of the volume",
             2.0,
             percent_of_volume(usual),
         ),
-        ("peak memory of any, MiB", 256.0, peak),
+        ("highest peak memory, MiB", 256.0, peak),
         // Finding the files takes ten sequential round trips, and replaying the ext4 journal takes
         // ten more. The remaining round trips read 155 blocks, 16 at a time.
         ("rounds, 16 at once", 30.0, to_f64(usual.rounds)),
         (
-            "wall time / time of its rounds",
+            "wall time / round-trip time",
             2.0,
             usual.latency_ratio() / to_f64(usual.rounds),
         ),

@@ -73,7 +73,7 @@ impl<'a> RestoreDriver<'a> {
         match self.function.invoke(json!(next_stage)).await {
             Err(error) if error.error_type == "QuorumNotUp" => Ok(()),
             result => Err(format!(
-                "the next stage is not refused while the first is not attached: {result:?}"
+                "the next stage should be refused until the first is attached: {result:?}"
             )
             .into()),
         }

@@ -63,7 +63,7 @@ impl ExperimentResults {
             "                      all at once   as planned   judged safe in any order   apply to"
         );
         println!(
-            "writes/s  apart       whole         whole        of these whole at once     healthy"
+            "writes/s  apart       succeeded     succeeded    and succeeded at once      healthy"
         );
         for ((rate, _), sets) in &self.0 {
             let any_order = sets
@@ -99,13 +99,13 @@ impl ExperimentResults {
         if broken + misclassified > 0 {
             let sets = all().count();
             return Err(format!(
-                "of {sets} sets, {broken} were not whole as planned, and {misclassified} were judged \
+                "of {sets} sets, {broken} failed as planned, and {misclassified} were judged \
                  safe in any order and were not whole all at once"
             )
             .into());
         }
         println!(
-            "Every set was whole as planned, and every one that was judged safe in any order also \
+            "Every set succeeded as planned, and every one that was judged safe in any order also \
              all at once."
         );
         Ok(())

@@ -63,7 +63,7 @@ enum BenchQuery {
 /// Runs the benchmark and returns whether all targets are met.
 pub(crate) async fn bench(binary: &str, nodes: u64) -> Result<bool, String> {
     println!(
-        "history: an hour of {nodes} nodes. Every call is answered {} ms after its arrival.\n",
+        "history: an hour of {nodes} nodes. Each call takes {} ms.\n",
         LATENCY.as_millis()
     );
     let now = Timestamp::now().as_second();
@@ -91,29 +91,25 @@ pub(crate) async fn bench(binary: &str, nodes: u64) -> Result<bool, String> {
     };
     Ok(print_targets(&[
         (
-            "log, per cent of reading alone",
+            "log, percent of the fetch time",
             150.0,
             percent_of_baseline(usual.log),
         ),
         (
-            "get, per cent of reading alone",
+            "get, percent of the fetch time",
             200.0,
             percent_of_baseline(usual.get),
         ),
         ("log, peak memory, MB", 250.0, usual.log.peak_mb),
-        (
-            "log, lines of its screen",
-            40.0,
-            to_f64(usual.log_text.lines),
-        ),
+        ("log, lines of output", 40.0, to_f64(usual.log_text.lines)),
         ("get, peak memory, MB", 200.0, usual.get.peak_mb),
         (
-            "log, times as long for ten times the log",
+            "log, time ratio with ten times the WAL",
             12.0,
             growth(busy.log, usual.log),
         ),
         (
-            "get, times as long for ten times the log",
+            "get, time ratio with ten times the WAL",
             12.0,
             growth(busy.get, usual.get),
         ),
@@ -131,7 +127,7 @@ async fn measure(binary: &str, hour: SimulatedHour) -> io::Result<HistoryMeasure
     let earlier_blocks = block_count(sizes.earlier_db)?;
     let later_blocks = block_count(sizes.later_db + sizes.wal)?;
     println!(
-        "{} MB of log, between databases of {} and {} MB",
+        "{} MB of WAL, between databases of {} and {} MB",
         sizes.wal / 1_000_000,
         sizes.earlier_db / 1_000_000,
         sizes.later_db / 1_000_000
@@ -160,7 +156,7 @@ async fn measure(binary: &str, hour: SimulatedHour) -> io::Result<HistoryMeasure
         get: CommandMeasurement::summarize(gets),
     };
     println!(
-        "  reading alone{:>8.0} ms, {} blocks",
+        "  fetch only   {:>8.0} ms, {} blocks",
         milliseconds(case.fetch_baseline),
         earlier_blocks + later_blocks
     );

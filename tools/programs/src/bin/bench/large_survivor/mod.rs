@@ -77,7 +77,7 @@ async fn measure_downtime(
     let extra_downtime = function.down_seconds - fast.down_seconds;
     Ok(vec![
         (
-            "command: per cent of the distinct blocks",
+            "CLI: percent of the distinct blocks",
             110.0,
             fast.read_amplification.max(slow.read_amplification) * 100.0,
         ),
@@ -87,7 +87,7 @@ async fn measure_downtime(
             fast.peak_mib.max(slow.peak_mib),
         ),
         (
-            "function: s down longer than the command",
+            "function: extra downtime over the CLI, s",
             5.0,
             extra_downtime,
         ),
@@ -246,7 +246,7 @@ async fn measure_planning(
     let peak_mib = mib(function.peak_memory().ok_or(NO_PROCFS_ERROR)?);
     Ok(vec![
         (
-            "ten times the size: s of the plan",
+            "ten times the size: planning time, s",
             STEP_TIMEOUT.as_secs_f64(),
             function.run_time().as_secs_f64(),
         ),

@@ -78,7 +78,7 @@ fn write_member(
     let database = store.write_database(&data_directory.join("member/snap"), &wal, &voters)?;
     if name == SURVIVOR {
         println!(
-            "a database of {} MB, and a log of {} MB:",
+            "a database of {} MB, and a WAL of {} MB:",
             database / 1_000_000,
             wal.bytes / 1_000_000
         );
