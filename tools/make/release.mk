@@ -7,7 +7,7 @@ ARCHITECTURES := arm64 x86_64
 
 RELEASE = PATH="$(INSTALLED)/release/bin:$(INSTALLED)/bin:$$PATH" python tools/stack/release.py $(ARCHITECTURES)
 
-# A separate target, so that the SBOM tool can compile while link-time optimization occupies a single CPU.
+# A separate target, so that the SBOM tool can compile while the AWS SDK occupies a single CPU.
 executables:
 	@MAKEFLAGS= $(RELEASE) --only-compile
 
