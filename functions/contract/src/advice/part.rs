@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::shell::Shell;
-use super::text::Text;
 use crate::fields::FieldName;
 use crate::one_line::InlineJson;
 use crate::recover::Recover;
@@ -167,12 +166,6 @@ pub fn field_value(field: FieldName, value: impl Serialize) -> Fields {
 #[must_use]
 pub fn enabled_flag(field: FieldName) -> Fields {
     field_value(field, true)
-}
-
-/// Builds an error message about a field, prefixed with the field's name.
-#[must_use]
-pub fn field_error(field: FieldName, message: impl Into<Text>) -> Text {
-    crate::text![Part::About(field.as_str().to_owned()), message]
 }
 
 impl From<FieldName> for Part {

@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::docs_url;
 use super::part::{Part, Remedy, Request};
 use super::precondition::Precondition;
+use crate::fields::FieldName;
 use crate::links::DocLink;
 
 /// Builds a [`Text`] by concatenation. Literals are format strings, and other arguments can be
@@ -111,6 +112,12 @@ pub enum Piece {
     /// A part that each front end renders differently.
     #[serde(untagged)]
     Part(Part),
+}
+
+/// Builds an error message about a field, prefixed with the field's name.
+#[must_use]
+pub fn field_error(field: FieldName, message: impl Into<Text>) -> Text {
+    crate::text![Part::About(field.as_str().to_owned()), message]
 }
 
 impl Text {

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::position::{RaftPosition, Voters};
-use super::start_order::quorum;
+use super::position::{RaftPosition, Voters, quorum};
 use crate::model::ec2::ids::Member;
 
 /// Returns one message per contradiction between the members. Unknown values are not compared.

@@ -20,6 +20,6 @@ pub mod verdict;
 
 pub use consistent_subset::ConsistentSubset;
 pub(crate) use contradictions::{can_start_alone, has_diverged};
-pub use position::{InvalidPosition, LogEnd, RaftPosition, Voters};
+pub use position::{InvalidPosition, LogEnd, RaftPosition, Voters, quorum};
 pub(crate) use ranking::MemberRank;
-pub use start_order::{StartOrder, StartOrderResult, plan_start_order, quorum};
+pub use start_order::{StartOrder, StartOrderResult, plan_start_order};

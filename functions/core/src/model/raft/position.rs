@@ -72,6 +72,12 @@ pub struct Voters {
 #[error("not in the format that `verify` writes")]
 pub struct InvalidPosition;
 
+/// Returns the minimum number of members needed to elect a leader.
+#[must_use]
+pub fn quorum(members: usize) -> usize {
+    members / 2 + 1
+}
+
 impl Voters {
     /// Computes the count and digest of `ids`, regardless of their order.
     pub fn from_ids(ids: impl IntoIterator<Item = u64>) -> Self {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::contradictions::find_contradictions;
-use super::position::RaftPosition;
+use super::position::{RaftPosition, quorum};
 use crate::model::ec2::ids::Member;
 
 /// The result of planning a start order for members whose positions are all known.
@@ -34,12 +34,6 @@ pub struct StartOrder {
     pub any_order: bool,
     /// An explanation of why the order does or does not matter.
     pub reason: String,
-}
-
-/// Returns the minimum number of members needed to elect a leader.
-#[must_use]
-pub fn quorum(members: usize) -> usize {
-    members / 2 + 1
 }
 
 /// Determines a safe start order for members that are restored together. `expected` is the member

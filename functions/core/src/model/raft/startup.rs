@@ -12,7 +12,8 @@ use etcd_backup_contract::point::{SetOrder, SetReport};
 
 use super::consistent_subset::{ConsistentSubset, find_consistent_subset};
 use super::position::RaftPosition;
-use super::start_order::{StartOrder, StartOrderResult, plan_start_order, quorum};
+use super::quorum;
+use super::start_order::{StartOrder, StartOrderResult, plan_start_order};
 use super::verdict::Verdict;
 use crate::model::ec2::ids::{Member, SnapshotId};
 
