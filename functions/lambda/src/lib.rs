@@ -70,7 +70,9 @@ async fn serve_named_function() -> Result<(), Error> {
         return run::serve::<RestoreService>(plan::read_config).await;
     }
     let result = with_function!(name.as_str(), F => run::serve::<F>(run::read_config).await);
-    result.unwrap_or_else(|| Err(format!("`{name}` is not a function of etcd-backup").into()))
+    result.unwrap_or_else(|| {
+        Err(format!("_HANDLER: `{name}` is not a function of etcd-backup").into())
+    })
 }
 
 /// Parses a function's configuration from the given variables and returns its debug representation,

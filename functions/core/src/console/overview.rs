@@ -38,7 +38,7 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
         html! { (viewer.refresh_button(&viewer.home)) (readiness::button(viewer, only_cluster)) };
     let body = html! {
         @if assessment.etcd_clusters.len() > SEARCH_THRESHOLD && viewer.functions.is_some() { (render_search_form(viewer)) }
-        @if matching.is_empty() { p { (no_results_message(&viewer.query)) } }
+        @if matching.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
         ul class="rows" { @for details in matching.iter().take(MAX_ROWS) { (render_row(viewer, details)) } }
         @if matching.len() > MAX_ROWS {
             p { (count(matching.len() - MAX_ROWS, "more etcd cluster")) " not shown: those that need the least attention. Find one by its name." }
@@ -89,12 +89,17 @@ fn render_search_form(viewer: &ViewContext) -> Markup {
     }
 }
 
-fn no_results_message(query: &str) -> String {
-    if query.is_empty() {
+fn no_results_message(query: &str, only_cluster: Option<&str>) -> String {
+    if !query.is_empty() {
+        format!("No etcd cluster has \"{}\" in its name.", sanitize(query))
+    } else if let Some(cluster) = only_cluster {
+        format!(
+            "Cluster \"{}\" was not found in this region.",
+            sanitize(cluster)
+        )
+    } else {
         "No volume has an etcd tag, and there is no recovery point. Is this the right region?"
             .to_owned()
-    } else {
-        format!("No etcd cluster has \"{}\" in its name.", sanitize(query))
     }
 }
 

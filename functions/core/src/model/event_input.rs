@@ -11,9 +11,10 @@ const MAX_FIELD_BYTES: usize = 4096;
 /// A mistyped field name may have one wrong letter in this many.
 const LETTERS_PER_TYPO: usize = 3;
 /// The events that operators write, by the function that takes them.
-const EVENTS: [(&str, &[EventField]); 6] = [
+const EVENTS: [(&str, &[EventField]); 7] = [
     ("backup", backup::Event::FIELDS),
     ("plan", restore::Event::FIELDS),
+    ("restore", restore::Event::FIELDS),
     ("recover", recover::Event::FIELDS),
     ("verify", verify::Event::FIELDS),
     ("export", export::Event::FIELDS),

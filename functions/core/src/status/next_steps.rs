@@ -126,7 +126,8 @@ fn restore_step(health: &HealthReport) -> Step {
     } else if !health.may_have_joined.is_empty() {
         let members = humanize::members(&health.may_have_joined);
         summary = text![
-            "The new volume of {members} is not counted, but may have the latest data, which a recovery keeps. ",
+            "The new volume of {members} is not counted, but may have the latest data, which a \
+             recovery keeps. ",
             summary
         ];
     }

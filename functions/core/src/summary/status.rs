@@ -16,7 +16,7 @@ use super::events::{suggested_restore, with_suggestion};
 pub fn summarize(status: &Status) -> Summary {
     match status.etcd_clusters.split_first() {
         Some((most_urgent, others)) => Summary::from_status(most_urgent, others),
-        None => Summary::new("No etcd cluster was found in this account and region."),
+        None => Summary::new("No matching etcd cluster was found in this account and region."),
     }
 }
 

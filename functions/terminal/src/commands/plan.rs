@@ -45,7 +45,7 @@ pub(crate) struct PlanCommand {
     /// Uses the newest recovery point with an `ok` verdict
     #[arg(long, hide_short_help = true, conflicts_with = "at")]
     verified: Option<bool>,
-    /// The --at of the plan that is suggested for the next etcd cluster
+    /// The --at of the plan that is suggested for the next etcd cluster. --at takes precedence
     #[arg(long, value_name = "TIME", value_parser = string_parser(), hide_short_help = true)]
     next_at: Option<String>,
     /// Replaces the members' current volumes. The old volumes are kept, so that you can undo the

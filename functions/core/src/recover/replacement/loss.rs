@@ -148,9 +148,10 @@ impl MemberBackups<'_> {
         }
         if is_dead && !is_replacement {
             let minutes = JOIN_TIMEOUT.as_mins();
+            let member = &self.member_ref.member;
             let message = text![
-                "etcd cannot run on {id}, but it has been attached for less than {minutes} \
-                 minutes, and a member that is still joining looks the same. Try again later"
+                "member {member} of {name} cannot run on {id}, but may still be joining. Try again \
+                 once that volume has been attached for {minutes} minutes"
             ];
             return Err(Refusal::new(RefusalKind::NothingLost, message));
         }

@@ -56,7 +56,7 @@ pub(super) fn repair_steps(observed: &ObservedCluster, retry: Option<Recover>) -
         }
         Some(diagnosis) => {
             steps.push(
-                "The manual steps follow. A risk that is reported above applies to them too".into(),
+                "The manual alternative follows. Any risk reported above applies to it too".into(),
             );
             steps.extend(diagnosis.standalone_steps());
         }

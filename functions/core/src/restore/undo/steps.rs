@@ -63,8 +63,6 @@ fn terraform_step(members: &[MemberUndoPlan]) -> Step {
             None => commands.push(state_rm_command(&member.member_ref)),
         }
     }
-    Step::new(
-        "If you imported the restored volumes into Terraform's state, import the old volumes again",
-    )
-    .with_details(pre_apply_advice(commands.into_iter()))
+    Step::new("If you imported the restored volumes into Terraform's state, revert that")
+        .with_details(pre_apply_advice(commands.into_iter()))
 }

@@ -25,8 +25,8 @@ pub(crate) async fn send_with_fallback<T>(
             let response = send(older).await?;
             if let Some(limit) = limit {
                 warn(&format!(
-                    "The deployed stack is too old to keep your time limit. Add --at {limit} when you plan \
-                     the next etcd cluster."
+                    "The deployed stack is too old to remember --at. Add --at {limit} when you \
+                     plan the next etcd cluster."
                 ));
             }
             Ok(response)
