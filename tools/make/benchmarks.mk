@@ -2,6 +2,8 @@
 
 .PHONY: bench bench-rto bench-undelete compare-objects prove measure-costs costs
 
+# A benchmark fails if it misses its target. `make -i bench` runs the rest.
+
 # FLEET=300 takes 12 minutes, because EC2 accepts only five snapshots a second, or half that with a concurrent caller.
 FLEET := 40
 

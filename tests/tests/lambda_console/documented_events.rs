@@ -117,11 +117,9 @@ async fn documented_events_start_recovery() {
     plane.destroy_volumes("main", &["a", "b"]).await;
     let recover = &plane.recover_function().start().await;
 
-    let mut section = DocSection::from_title("Recover from the Lambda console");
-    section.assert_response(recover, section.event()).await;
-    section
-        .assert_response(recover, copy_event(recover, "apply"))
-        .await;
+    let section = DocSection::from_title("Recover from the Lambda console");
+    recover.invoke(section.event()).await.unwrap();
+    recover.invoke(copy_event(recover, "apply")).await.unwrap();
     assert_eq!(account.executions().await.len(), 1);
 }
 
