@@ -71,8 +71,8 @@ impl FaultProfile {
 
 impl LocalAccount {
     /// Starts injecting random faults into the functions' calls.
-    pub async fn inject_faults(&self, weather: FaultInjection) {
-        let settings = json!({ "seed": weather.seed, "sort": weather.profile,
+    pub async fn inject_faults(&self, faults: FaultInjection) {
+        let settings = json!({ "seed": faults.seed, "sort": faults.profile,
             "timeout_ms": TIMEOUT_DELAY.as_millis(), "lag_ms": MAX_LISTING_LAG.as_millis() });
         self.control.put("weather", &settings).await;
     }

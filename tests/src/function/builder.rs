@@ -152,7 +152,9 @@ impl TestFunction {
         let started = tokio::select! {
             started = api.wait_for_init() => started,
             status = process.wait_for_exit() => Err(format!("the process exited immediately: {status}")),
-            () = tokio::time::sleep(wait::HANG_TIMEOUT) => Err("the process never polled for an event".to_owned()),
+            () = tokio::time::sleep(wait::HANG_TIMEOUT) => {
+                Err("the process never polled for an event".to_owned())
+            }
         };
         let polled = started.unwrap_or_else(|reason| {
             panic!("{name} did not start: {reason}\n{}", process.output())

@@ -327,7 +327,7 @@ async fn rollback_happens_once_under_faults() {
         account
             .inject_faults(FaultInjection { seed: 1, profile })
             .await;
-        let shell = shell.env("AWS_SESSION_TOKEN", "in bad weather");
+        let shell = shell.env("AWS_SESSION_TOKEN", "with injected faults");
         let recover = format!("recover --cluster {CLUSTER} --replace --yes");
         let mut tries = Vec::new();
         while tries

@@ -122,8 +122,8 @@ async fn rerun_completes_after_kill_at_any_write() {
         (ns, before)
     };
     let names = (1..=MAX_WRITES)
-        .map(|index| format!("death-{index}"))
-        .chain(["weather".into(), "twice".into()]);
+        .map(|index| format!("crash-{index}"))
+        .chain(["faults".into(), "twice".into()]);
     let namespaces: Vec<_> = stream::iter(names).map(set_up).buffered(8).collect().await;
     futures::future::join_all(
         namespaces

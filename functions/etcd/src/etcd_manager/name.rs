@@ -237,11 +237,12 @@ mod tests {
     proptest! {
         #[test]
         fn export_name_round_trips(id in "snap-[0-9a-f]{17}", second in -62_167_219_200..253_402_300_800_i64) {
-            let name = BackupName::for_snapshot(&id, Timestamp::from_second(second).expect("the time should be valid"));
+            let time = Timestamp::from_second(second).expect("the time should be valid");
+            let name = BackupName::for_snapshot(&id, time);
             prop_assert_eq!(BackupName::parse(name.as_str()), Ok(name.clone()));
             prop_assert_eq!(name.time().map(Timestamp::as_second), Some(second));
             prop_assert_eq!(name.creator(), Maker::EtcdVolumeBackup);
-            prop_assert_eq!(parse_time(name.as_str()), None, "etcd-manager's cleanup should ignore the name");
+            prop_assert_eq!(parse_time(name.as_str()), None, "etcd-manager should ignore it");
         }
 
         #[test]

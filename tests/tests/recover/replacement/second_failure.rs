@@ -55,7 +55,10 @@ async fn second_attempt_succeeds_once_the_key_is_fixed() {
         account.clear_calls().await;
         let first = run_recover(&shell, REPLACE_FLAG, "stopped").await;
         assert!(
-            first["stopped"].as_str().unwrap().contains("KMS"),
+            first["stopped"]["message"]
+                .as_str()
+                .unwrap()
+                .contains("KMS"),
             "{first:#}"
         );
 

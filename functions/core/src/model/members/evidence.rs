@@ -118,7 +118,8 @@ fn only_removed_members_are_down(members: &MemberEvidence<'_>, point: &RecoveryP
 }
 
 /// Returns whether etcd has removed the IDs of all stalled and damaged members. They cannot have
-/// joined since the point, because that takes a new volume.
+/// joined since the point, because that takes a new volume. A lost member could have, but assuming
+/// so would report an outage that no later point could disprove.
 fn only_working_members_vote(
     members: &MemberEvidence<'_>,
     point: &RecoveryPoint,

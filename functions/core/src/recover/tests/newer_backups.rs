@@ -6,9 +6,31 @@ use etcd_backup_contract::field;
 use etcd_backup_contract::warning::WarningType;
 
 use super::super::{RecoveryRequest, Response};
+use super::operator::rollback_request;
 use super::simulation::RecoverySimulation;
+use super::survivors::{SURVIVOR, at, delete_volumes, with_survivor_c};
+use super::timeouts::response_text;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::store::contents::{StoreContents, StoredBackup};
+
+impl RecoverySimulation {
+    /// Fills the store with etcd-manager backups at these times.
+    fn set_backups(&mut self, times: &[&str]) {
+        let backup = |clock: &&str| StoredBackup {
+            name: format!("{}-000001", at(clock)),
+            taken_at: Some(at(clock)),
+            creator: Maker::EtcdManager,
+            bytes: 1,
+            is_complete: true,
+        };
+        let store = StoreContents {
+            backups: times.iter().map(backup).collect(),
+            ..StoreContents::default()
+        };
+        let main = EtcdCluster::parse("main").unwrap();
+        self.aws.backups.insert(main, Ok(store));
+    }
+}
 
 /// Creates a cluster in which the given members of these etcd clusters are lost. The survivors'
 /// last write is at 02:10, and each store has a backup from 02:25.
@@ -158,4 +180,62 @@ fn deleted_backup_is_offered_only_if_copied() {
         });
         assert_eq!(offered, is_copied.then_some(copy_name));
     }
+}
+
+#[test]
+fn total_loss_reports_last_backup_before_blank_volumes() {
+    let mut sim = RecoverySimulation::with_three_members();
+    sim.lose_volumes("main", &["a", "b", "c"]);
+    for member in ["a", "b", "c"] {
+        sim.create_blank_volume(member);
+    }
+    sim.advance_minutes(20);
+    sim.set_backups(&["01:55", "02:10", "02:25", "02:40"]);
+    let proposed = sim.expect_proposal(&RecoveryRequest::default()).response;
+    let name = "2026-11-23T02:25:00Z-000001";
+    assert_eq!(
+        proposed.etcd_clusters[0].newer_backup.as_deref(),
+        Some(name)
+    );
+    assert!(response_text(&proposed).contains("would save 25 min of writes"));
+    let output = response_text(&sim.recover(&RecoveryRequest::default()));
+    assert!(output.contains(name), "{output}");
+}
+
+#[test]
+fn older_or_discarded_backup_is_not_reported() {
+    let mut sim = RecoverySimulation::with_three_members();
+    assert!(sim.recover(&rollback_request()).is_success());
+    delete_volumes(
+        &mut sim,
+        &["vol-new-main-a", "vol-new-main-b", "vol-new-main-c"],
+    );
+    delete_volumes(&mut sim, &["vol-old-main-a", "vol-old-main-b", SURVIVOR]);
+    sim.advance_minutes(20);
+    for (times, is_reported) in [
+        (&["01:55", "02:25"][..], false),
+        (&["02:25", "02:45"], true),
+    ] {
+        sim.set_backups(times);
+        let response = sim.expect_proposal(&RecoveryRequest::default()).response;
+        assert_eq!(
+            response.etcd_clusters[0].newer_backup.is_some(),
+            is_reported,
+            "{times:?}"
+        );
+    }
+}
+
+#[test]
+fn backup_newer_than_survivor_requires_worker_replacement() {
+    let mut sim = with_survivor_c();
+    sim.last_write = Some(at("02:10"));
+    sim.set_backups(&["02:25"]);
+    let output = response_text(&sim.expect_proposal(&RecoveryRequest::default()).response);
+    assert!(output.contains("had probably fallen behind"), "{output}");
+    let output = response_text(&sim.recover(&RecoveryRequest::default()));
+    assert!(
+        output.contains("Replace the worker nodes. They have cached"),
+        "{output}"
+    );
 }

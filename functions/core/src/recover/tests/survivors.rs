@@ -2,7 +2,6 @@
 
 use etcd_backup_contract::advice::{Part, Remedy, Text};
 use etcd_backup_contract::error::RefusalKind;
-use etcd_backup_contract::export::Maker;
 use etcd_backup_contract::findings::{EtcdId, Findings};
 use etcd_backup_contract::position::Ancestry;
 use etcd_backup_contract::warning::WarningType;
@@ -16,16 +15,15 @@ use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::verdict::Verdict;
-use crate::model::store::contents::{StoreContents, StoredBackup};
 use crate::recover::timeline::rollback_command;
 
-const SURVIVOR: &str = "vol-old-main-c";
+pub(super) const SURVIVOR: &str = "vol-old-main-c";
 
-fn at(clock: &str) -> Timestamp {
+pub(super) fn at(clock: &str) -> Timestamp {
     format!("2026-11-23T{clock}:00Z").parse().unwrap()
 }
 
-fn with_survivor_c() -> RecoverySimulation {
+pub(super) fn with_survivor_c() -> RecoverySimulation {
     let mut sim = RecoverySimulation::with_three_members();
     sim.lose_volumes("main", &["a", "b"]);
     sim.last_write = Some(at("02:29"));
@@ -69,7 +67,7 @@ fn suggested_rollback(response: &Response) -> RecoveryRequest {
 
 impl RecoverySimulation {
     /// Simulates kops creating a blank volume for a member that has none.
-    fn create_blank_volume(&mut self, member: &str) -> VolumeId {
+    pub(super) fn create_blank_volume(&mut self, member: &str) -> VolumeId {
         let template = Self::with_three_members()
             .volume(&format!("vol-old-main-{member}"))
             .clone();
@@ -88,23 +86,6 @@ impl RecoverySimulation {
         self.disks.insert(id.clone(), empty);
         self.aws.volumes.push(volume);
         id
-    }
-
-    /// Fills the store with etcd-manager backups at these times.
-    fn set_backups(&mut self, times: &[&str]) {
-        let backup = |clock: &&str| StoredBackup {
-            name: format!("{}-000001", at(clock)),
-            taken_at: Some(at(clock)),
-            creator: Maker::EtcdManager,
-            bytes: 1,
-            is_complete: true,
-        };
-        let store = StoreContents {
-            backups: times.iter().map(backup).collect(),
-            ..StoreContents::default()
-        };
-        let main = EtcdCluster::parse("main").unwrap();
-        self.aws.backups.insert(main, Ok(store));
     }
 }
 
@@ -483,7 +464,7 @@ fn with_abandoned_point() -> RecoverySimulation {
     sim
 }
 
-fn delete_volumes(sim: &mut RecoverySimulation, volumes: &[&str]) {
+pub(super) fn delete_volumes(sim: &mut RecoverySimulation, volumes: &[&str]) {
     let listed = &mut sim.aws.volumes;
     listed.retain(|volume| !volumes.contains(&volume.id.as_str()));
 }
@@ -535,64 +516,6 @@ fn manual_undo_reinstates_discarded_volume_as_survivor() {
     assert_eq!(
         survivor_names(&sim.expect_proposal(&RecoveryRequest::default()).response),
         "c"
-    );
-}
-
-#[test]
-fn total_loss_reports_last_backup_before_blank_volumes() {
-    let mut sim = RecoverySimulation::with_three_members();
-    sim.lose_volumes("main", &["a", "b", "c"]);
-    for member in ["a", "b", "c"] {
-        sim.create_blank_volume(member);
-    }
-    sim.advance_minutes(20);
-    sim.set_backups(&["01:55", "02:10", "02:25", "02:40"]);
-    let proposed = sim.expect_proposal(&RecoveryRequest::default()).response;
-    let name = "2026-11-23T02:25:00Z-000001";
-    assert_eq!(
-        proposed.etcd_clusters[0].newer_backup.as_deref(),
-        Some(name)
-    );
-    assert!(response_text(&proposed).contains("would save 25 min of writes"));
-    let output = response_text(&sim.recover(&RecoveryRequest::default()));
-    assert!(output.contains(name), "{output}");
-}
-
-#[test]
-fn older_or_discarded_backup_is_not_reported() {
-    let mut sim = RecoverySimulation::with_three_members();
-    assert!(sim.recover(&rollback_request()).is_success());
-    delete_volumes(
-        &mut sim,
-        &["vol-new-main-a", "vol-new-main-b", "vol-new-main-c"],
-    );
-    delete_volumes(&mut sim, &["vol-old-main-a", "vol-old-main-b", SURVIVOR]);
-    sim.advance_minutes(20);
-    for (times, is_reported) in [
-        (&["01:55", "02:25"][..], false),
-        (&["02:25", "02:45"], true),
-    ] {
-        sim.set_backups(times);
-        let response = sim.expect_proposal(&RecoveryRequest::default()).response;
-        assert_eq!(
-            response.etcd_clusters[0].newer_backup.is_some(),
-            is_reported,
-            "{times:?}"
-        );
-    }
-}
-
-#[test]
-fn backup_newer_than_survivor_requires_worker_replacement() {
-    let mut sim = with_survivor_c();
-    sim.last_write = Some(at("02:10"));
-    sim.set_backups(&["02:25"]);
-    let output = response_text(&sim.expect_proposal(&RecoveryRequest::default()).response);
-    assert!(output.contains("had probably fallen behind"), "{output}");
-    let output = response_text(&sim.recover(&RecoveryRequest::default()));
-    assert!(
-        output.contains("Replace the worker nodes. They have cached"),
-        "{output}"
     );
 }
 

@@ -134,7 +134,8 @@ proptest! {
         let name = index.get(&kinds);
         let (wire, json) = MessageGenerator(seed | 1).message(name, 0);
         let mut decoder = MessageDecoder::default();
-        let decoded = decoder.decode_message(&wire, name, names::message_schema(name).expect("the message should have a schema"));
+        let schema = names::message_schema(name).expect("the message should have a schema");
+        let decoded = decoder.decode_message(&wire, name, schema);
         prop_assert_eq!(decoded, Ok(json));
         prop_assert!(decoder.unknown.is_empty());
     }

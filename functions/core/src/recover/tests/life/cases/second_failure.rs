@@ -120,6 +120,20 @@ fn advice_repairs_any_second_fault_while_old_id_blocks_lost_member() {
 }
 
 #[test]
+fn only_remaining_voter_has_quorum() {
+    let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
+    lifecycle.fail_members(MemberFault::RemovedFromEtcd, &["a"]);
+    for _ in 0..2 {
+        lifecycle.sim.advance_minutes(60);
+        lifecycle.create_verified_point().unwrap();
+    }
+    assert!(lifecycle.has_quorum("main"));
+    assert_eq!(lifecycle.required_action("main"), Need::Repair);
+    assert_eq!(offered_member(&lifecycle.status_advice()), None);
+}
+
+#[test]
 fn deep_verdict_outlasts_the_next_verification() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.settle();
