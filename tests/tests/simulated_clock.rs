@@ -69,3 +69,27 @@ async fn scenario_reacts_before_next_aws_call() {
 
     assert_eq!(account.snapshots().await.len(), 2);
 }
+
+/// The CLI's spinner ticks in `Condvar::wait_timeout_while`, which waits again for zero time until
+/// its deadline has passed. That must not keep the clock from advancing.
+#[tokio::test]
+async fn clock_advances_from_exact_deadline_of_timed_wait() {
+    const SPINNER_INTERVAL: Duration = Duration::from_millis(250);
+    let account = LocalAws::account();
+    KopsCluster::builder(CLUSTER).create(&account).await;
+    let listing = account.on_next("DescribeVolumes");
+    listing.delay_response(Duration::from_secs(1)).await;
+    let pause_at_deadline = async {
+        clock::sleep(SPINNER_INTERVAL).await;
+        // The spinner's thread wakes in real time.
+        std::thread::sleep(SPINNER_INTERVAL * 2);
+    };
+
+    let shell = TestShell::new(&account);
+    tokio::join!(pause_at_deadline, shell.run_json("backup"));
+
+    assert_eq!(
+        account.snapshots().await.len(),
+        account.volumes().await.len()
+    );
+}

@@ -21,8 +21,8 @@
 
 #define MILLISECOND 1000000LL
 #define SECOND 1000000000LL
-/* A thread repeats its wait until the simulated deadline. With only microseconds left, it would wake too often to ever
- * look idle, and the clock would never advance. This is several times the driver's longest poll interval. */
+/* A thread repeats its wait until the simulated deadline has passed. With little or no time left, it would wake too often
+ * to ever look idle, and the clock would never advance. This is several times the driver's longest poll interval. */
 #define MIN_FUTEX_WAIT (100 * MILLISECOND)
 
 static int (*real_clock_gettime)(clockid_t, struct timespec *);
@@ -104,9 +104,9 @@ long syscall(long number, ...) {
   int is_wait = number == SYS_futex && (a[1] & FUTEX_CMD_MASK) == FUTEX_WAIT_BITSET && !(a[1] & FUTEX_CLOCK_REALTIME);
   if (state && is_wait && a[3]) {
     int64_t left = nanoseconds((struct timespec *)a[3]) - simulated_now();
-    if (left > 0 && left < MIN_FUTEX_WAIT) left = MIN_FUTEX_WAIT;
+    if (left < MIN_FUTEX_WAIT) left = MIN_FUTEX_WAIT;
     real_clock_gettime(CLOCK_MONOTONIC, &until);
-    until = timespec(nanoseconds(&until) + (left > 0 ? left : 0));
+    until = timespec(nanoseconds(&until) + left);
     a[3] = (long)&until;
   }
   return real_syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]);
