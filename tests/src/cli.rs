@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 use tokio::process::Command;
 
 use crate::function::{CERT_FILE_VAR, ROOT_CERT_PATH, cli_path};
-use crate::{LocalAccount, REGION, RunningFunction, clock, wait};
+use crate::{LocalAccount, REGION, RunningFunction, clock, scratch, wait};
 
 impl CommandOutput {
     /// Returns stdout and stderr as a single line, so that assertions do not depend on line
@@ -90,8 +90,7 @@ impl TestShell {
     /// Creates a shell with the credentials of `account`, in its own empty working directory.
     #[must_use]
     pub fn new(account: &LocalAccount) -> Self {
-        let directory =
-            std::env::temp_dir().join(format!("terminal-{}-{}", std::process::id(), account.id()));
+        let directory = scratch::directory().join(account.id());
         std::fs::create_dir_all(&directory).expect("the directory should be created");
         let home = directory
             .to_str()

@@ -52,6 +52,7 @@ pub mod patch;
 mod python;
 pub mod raw;
 pub mod resources;
+mod scratch;
 pub mod stack;
 pub mod tag_history;
 pub mod tags;
