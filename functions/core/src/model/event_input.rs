@@ -198,6 +198,15 @@ mod tests {
     }
 
     #[test]
+    fn shared_field_names_each_of_its_functions() {
+        let hint = unknown_field_hint("zones", backup::Event::FIELDS);
+        assert!(
+            hint.contains("`plan`") && hint.contains("`restore`"),
+            "{hint}"
+        );
+    }
+
+    #[test]
     fn only_similar_names_are_suggested() {
         let names = ["at", "cluster", "etcd_cluster", "snapshot", "snapshots"];
         for (typed, expected) in [

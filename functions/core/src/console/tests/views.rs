@@ -73,6 +73,15 @@ fn overview_links_lost_volumes_to_restore_plan() {
 }
 
 #[test]
+fn empty_overview_names_requested_cluster() {
+    let mut viewer = default_viewer();
+    viewer.home = json!({"cluster": "typo.example.com"});
+    let view = render_overview(&viewer, &DashboardFixture::default().assessment());
+    // The buttons' events contain the name too, but without escaped quotes.
+    assert!(view.contains("&quot;typo.example.com&quot;"), "{view}");
+}
+
+#[test]
 fn single_lost_member_is_replaced_not_restored() {
     let account = account(0).without_volumes(&["b"]);
     let first = render_overview(&default_viewer(), &account.assessment());
