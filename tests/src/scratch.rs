@@ -16,7 +16,7 @@ pub(crate) fn directory() -> &'static Path {
             .expect("the directory should be created")
             .keep();
         let remover = Command::new("/bin/sh")
-            .args(["-c", r#"trap '' INT TERM; read -r _; rm -rf "$0""#])
+            .args(["-c", r#"trap '' HUP INT QUIT TERM; read -r _; rm -rf "$0""#])
             .arg(&path)
             .stdin(Stdio::piped())
             .spawn()

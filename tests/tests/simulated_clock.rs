@@ -77,8 +77,9 @@ async fn clock_advances_from_exact_deadline_of_timed_wait() {
     const SPINNER_INTERVAL: Duration = Duration::from_millis(250);
     let account = LocalAws::account();
     KopsCluster::builder(CLUSTER).create(&account).await;
-    let listing = account.on_next("DescribeVolumes");
-    listing.delay_response(Duration::from_secs(1)).await;
+    // The spinner starts before this first call, while the clock is still at its start time.
+    let first_call = account.on_next("DescribeVolumes");
+    first_call.delay_response(Duration::from_secs(1)).await;
     let pause_at_deadline = async {
         clock::sleep(SPINNER_INTERVAL).await;
         // The spinner's thread wakes in real time.
