@@ -83,10 +83,28 @@ def build(package: str, architecture: str) -> Built:
     cyclonedx = ["env", "SOURCE_DATE_EPOCH=0", "cargo", "cyclonedx", "--quiet"]
     run(*cyclonedx, "--format=json", "--spec-version=1.5", "--describe=binaries", "--target", target)
     [listed] = REPOSITORY.glob(f"functions/*/{package}_bin.cdx.json")
-    components = without_paths(listed.read_text())
+    components = without_paths(without_unused(listed.read_text(), used_crates(package, target)))
     for file in [*REPOSITORY.glob("*/*_bin.cdx.json"), *REPOSITORY.glob("*/*/*_bin.cdx.json")]:
         file.unlink()
     return Built(executable, components)
+
+
+def used_crates(package: str, target: str) -> set[tuple[str, str]]:
+    """The name and version of each crate that a build of this package compiles."""
+    options = ["--locked", "--target", target, "--edges=normal,build", "--prefix=none"]
+    tree = subprocess.check_output(["cargo", "tree", "--package", package, *options], cwd=REPOSITORY, text=True)
+    return set(re.findall(r"^(\S+) v(\S+)", tree, re.MULTILINE))
+
+
+def without_unused(components: str, used: set[tuple[str, str]]) -> str:
+    """cargo-cyclonedx enables the features of the whole workspace, so it lists the CLI's crates for the functions too."""
+    bom = json.loads(components)
+    unused = {crate["bom-ref"] for crate in bom["components"] if (crate["name"], crate["version"]) not in used}
+    bom["components"] = [crate for crate in bom["components"] if crate["bom-ref"] not in unused]
+    bom["dependencies"] = [entry for entry in bom["dependencies"] if entry["ref"] not in unused]
+    for entry in bom["dependencies"]:
+        entry["dependsOn"] = [ref for ref in entry.get("dependsOn", []) if ref not in unused]
+    return json.dumps(bom, indent=2)
 
 
 def run(*command: str) -> None:

@@ -112,6 +112,16 @@ class Release(unittest.TestCase):
         here = f"path+file://{plain.REPOSITORY}/functions/core#0.3.0"
         self.assertEqual(release.without_paths(here), "path+file:///functions/core#0.3.0")
 
+    def test_components_omit_unused_crates(self) -> None:
+        used = {"bom-ref": "new", "name": "sha2", "version": "0.11.0"}
+        unused = {"bom-ref": "old", "name": "sha2", "version": "0.10.9"}
+        bom = {
+            "components": [used, unused],
+            "dependencies": [{"ref": "program", "dependsOn": ["new", "old"]}, {"ref": "old"}],
+        }
+        filtered = json.loads(release.without_unused(json.dumps(bom), {("sha2", "0.11.0")}))
+        self.assertEqual(filtered, {"components": [used], "dependencies": [{"ref": "program", "dependsOn": ["new"]}]})
+
     def test_the_documented_commands_deploy_it_in_each_region_of_an_account(self) -> None:
         aws = LocalAws(self, self.folder)
         _, deploy = commands("From a release")
