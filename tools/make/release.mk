@@ -26,7 +26,7 @@ SOURCE := .
 PLAIN_OF_SOURCE = $(or $(wildcard $(SOURCE)/tools/stack/plain.py),$(SOURCE)/infra/stack/plain.py)
 SOURCE_CASES = $(abspath $(TARGET))/source-cases.jsonl
 
-record: check-tools local-aws stack-tools build-program $(KUBERNETES)/kube-apiserver ## Records compatibility fixtures for what is new in VERSION=0.9
+record: check-tools local-aws stack-tools build-program $(KUBERNETES)/kube-apiserver ## Records compatibility fixtures for what is new in VERSION=X.Y
 	@test ! -e tests/released/$(VERSION) || { echo "Name a VERSION that has no folder in tests/released. To record it again, delete its folder."; exit 1; }
 	$(STACK_PYTHON) tools/stack/accepted.py $(SOURCE) > $(SOURCE_CASES)
 	$(STACK_PYTHON) $(PLAIN_OF_SOURCE) | $(STACK_PYTHON) tools/stack/lasting.py >> $(SOURCE_CASES)
