@@ -424,6 +424,11 @@ impl ControlPlane<'_> {
             .await;
     }
 
+    /// Lets real members start a new etcd cluster on blank volumes, until the next write.
+    pub async fn allow_new_etcd(&self) {
+        self.account.control.post("etcd/new", &json!({})).await;
+    }
+
     /// Corrupts the database on a real member's volume. The member keeps running, but cannot
     /// restart.
     pub async fn corrupt_database(&self, etcd: &str, member: &str) {

@@ -270,12 +270,12 @@ async fn cli_backs_up_prunes_restores_and_undoes() {
         cluster.assert_only_kept(&backups[1..]).await;
 
         let restore = async |snapshot: &str| {
-            let mut arguments = format!("plan --snapshot {snapshot} --replace");
+            let mut arguments = format!("plan --snapshot {snapshot} --replace --allow-unordered");
             if members.len() > 1 {
                 let refused = shell.run(&arguments).await;
                 let whole_point = refused.next_command().trim_start_matches("etcd-backup ");
                 let (whole_point, _) = whole_point.split_once(" --save").unwrap();
-                arguments = format!("{whole_point} --allow-unordered");
+                arguments = whole_point.to_owned();
             }
             let plan = shell.run_json(&arguments).await;
             shell.run_json(&format!("apply {}", plan["apply"])).await

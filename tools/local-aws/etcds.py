@@ -251,6 +251,10 @@ class Etcds(Members):
         # etcd commits its database before it hashes it.
         self.call(server, "maintenance/hash", {})
 
+    def allow_new_cluster(self) -> None:
+        """Starts a new cluster on blank volumes, as protokube does, or etcd-manager without the store's marker."""
+        self.is_new = True
+
     def restore(self, name: str) -> None:
         """Creates a new etcd cluster from a backup on the same volumes, like etcd-manager's `restore-backup`."""
         members, backup = self.cluster_members(name), str(self.folder / "backup.db")

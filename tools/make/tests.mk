@@ -99,7 +99,8 @@ WITH_ETCDS = ETCD=$(ETCD) ETCD_3_1=$(ETCD_3_1) ETCD_3_2=$(ETCD_3_2) ETCD_3_3=$(E
 # Needs Linux, e2fsprogs, micromamba or etcd 3.1 to 3.4, and apt-get or etcd 3.5.
 test-etcd: check-tools check-clock local-aws $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) ## Tests verdicts, recoveries and replays against real etcd
 	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test etcds -- --ignored
-	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_
+	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_ \
+		lambda_console::real_
 
 # Needs Linux, e2fsprogs, openssl and micromamba.
 test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## Tests undelete against a real control plane and Helm

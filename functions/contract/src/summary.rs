@@ -9,6 +9,9 @@ use crate::recover::Recover;
 use crate::status::{EtcdClusterStatus, Need};
 use crate::{restore, verify};
 
+/// The sentence that ends the summary of a response with warnings.
+pub const READ_WARNINGS: &str = "Read the `warnings`.";
+
 /// A response's summary and suggested events. The events are separate fields, because JSON would
 /// escape their quotes inside a string and they could not be pasted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,8 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::advice::{Remedy, Request, Text};
-use crate::text;
+use crate::advice::Text;
 
 /// The caution shown first when unverified volumes are assumed to be blank.
 pub const UNVERIFIED_VOLUMES_CAUTION: &str = "Some volumes are new and have not been verified. If the cluster \
@@ -204,27 +203,6 @@ pub fn overwrite_caution(warnings: &[Warning]) -> Option<&'static str> {
     kinds
         .any(|kind| kind == WarningType::VolumesUnread)
         .then_some(UNVERIFIED_VOLUMES_CAUTION)
-}
-
-/// Returns how to get the earlier data back, if a warning reports that etcd's data was replaced.
-/// The later recovery points are then valid, but may hold an empty etcd.
-pub fn earlier_data_advice<'a>(warnings: impl IntoIterator<Item = &'a Warning>) -> Option<Text> {
-    let mut warnings = warnings.into_iter();
-    let replaced = warnings.find(|warning| warning.kind == WarningType::DataReplaced)?;
-    let requests = || replaced.message.requests();
-    let (purpose, request) = match requests().find(|request| matches!(request, Request::Verify(_)))
-    {
-        Some(verify) => ("find the last point with the earlier data", verify),
-        None => (
-            "discard it and restore the earlier data",
-            requests().find(|request| matches!(request, Request::Restore(_)))?,
-        ),
-    };
-    Some(text![
-        "etcd's data was replaced before this point, so it may be empty. If you do not want the new \
-         data, then to {purpose}, ",
-        Remedy::send(request.clone())
-    ])
 }
 
 /// Removes consecutive warnings with the same message, such as one reported for several members.

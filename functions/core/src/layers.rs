@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The model's modules in layer order. Each may import only those before it.
-const MODEL: [&str; 19] = [
+const MODEL: [&str; 20] = [
     "event_input",
     "ec2",
     "raft",
@@ -24,6 +24,7 @@ const MODEL: [&str; 19] = [
     "members",
     "restores",
     "inventory",
+    "catalog",
     "snapshot_selection",
     "volume_plan",
     "readiness",

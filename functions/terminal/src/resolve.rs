@@ -8,7 +8,6 @@ use etcd_backup_contract::fields::{FieldName, flag};
 use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, Mode, Response};
 use etcd_backup_contract::{defaults, field, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
-use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::point::by_time::{is_usable, newest_at};
 use etcd_backup_core::model::point::time_limit::parse_at;
 use etcd_backup_operations::OperationError;
@@ -29,25 +28,6 @@ pub(super) struct PointFields<'a> {
     pub(super) cluster: &'a mut Option<String>,
     pub(super) etcd_cluster: &'a mut Option<String>,
     pub(super) recovery_point: &'a mut Option<String>,
-    pub(super) purpose: PointPurpose,
-    /// A restore's time limit for the next etcd cluster.
-    pub(super) next_at: Option<&'a mut Option<String>>,
-}
-
-/// The recovery point for a time flag.
-pub(super) struct FoundPoint {
-    pub(super) recovery_point: String,
-    /// The flag's time, unless a restore can infer a limit because a later point was passed over.
-    limit: Option<Timestamp>,
-}
-
-/// The intended use of a selected recovery point.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum PointPurpose {
-    Read,
-    /// Starting etcd. The point's members must form a working cluster, unless its exact time is
-    /// given.
-    StartEtcd,
 }
 
 /// Borrows an event's recovery point fields as `PointFields`.
@@ -57,8 +37,6 @@ macro_rules! point_fields {
             cluster: &mut $event.cluster,
             etcd_cluster: &mut $event.etcd_cluster,
             recovery_point: &mut $event.recovery_point,
-            purpose: $crate::resolve::PointPurpose::Read,
-            next_at: None,
         }
     };
 }
@@ -72,29 +50,38 @@ impl CliSession {
         fields: PointFields<'_>,
         at: Option<&str>,
     ) -> Result<(), OperationError> {
+        let (cluster, etcd_cluster) = self
+            .resolve_names(fields.cluster, fields.etcd_cluster, at)
+            .await?;
+        if let Some(at) = at {
+            *fields.recovery_point = Some(
+                self.find_point_at(cluster, etcd_cluster, flag::AT, at)
+                    .await?,
+            );
+        }
+        Ok(())
+    }
+
+    /// Fills in the cluster and the etcd cluster where they are missing, after checking `--at`.
+    pub(super) async fn resolve_names<'e>(
+        &mut self,
+        cluster: &'e mut Option<String>,
+        etcd_cluster: &'e mut Option<String>,
+        at: Option<&str>,
+    ) -> Result<(&'e str, &'e str), OperationError> {
         self.related.current = self.related.current.clone().flag(flag::AT, at);
         // Reject an invalid time before making any AWS call.
         if let Some(at) = at {
             parse_time_flag(flag::AT, at, time::now())?;
         }
-        let cluster = match fields.cluster.take() {
-            Some(cluster) => cluster,
+        let name = match cluster.take() {
+            Some(name) => name,
             None => self.default_cluster().await?,
         };
-        let cluster = fields.cluster.insert(cluster);
-        let etcd_cluster = fields
-            .etcd_cluster
-            .get_or_insert(defaults::ETCD_CLUSTER.into());
-        if let Some(at) = at {
-            let point = self
-                .find_point_at(cluster, etcd_cluster, flag::AT, at, fields.purpose)
-                .await?;
-            *fields.recovery_point = Some(point.recovery_point);
-            if let Some(next_at) = fields.next_at {
-                *next_at = point.limit.map(|limit| Slot::at(limit).to_string());
-            }
-        }
-        Ok(())
+        Ok((
+            cluster.insert(name),
+            etcd_cluster.get_or_insert(defaults::ETCD_CLUSTER.into()),
+        ))
     }
 
     /// Returns the cluster in `KOPS_CLUSTER_NAME`, or else the only cluster that has volumes or
@@ -125,25 +112,56 @@ impl CliSession {
         etcd_cluster: &str,
         flag: FieldName,
         input: &str,
-        purpose: PointPurpose,
-    ) -> Result<FoundPoint, OperationError> {
+    ) -> Result<String, OperationError> {
         let list = Event {
             mode: Some(Mode::List),
             cluster: Some(cluster.to_owned()),
             etcd_cluster: Some(etcd_cluster.to_owned()),
             ..Event::default()
         };
-        let all_points = Event {
-            limit: Some(u32::MAX),
-            ..list.clone()
-        };
-        let listed = self.list_internal(all_points).await?;
+        let (listed, time) = self.list_up_to(&list, flag, input).await?;
         let points = &listed.recovery_points;
         let Some(now) = points.first().map(listing_time) else {
             let warnings = listed.warnings.into_iter().map(|warning| warning.message);
             let reason = Text::join(warnings, ". ");
             return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, reason).into());
         };
+        if let Some(point) = newest_at(points, time) {
+            return Ok(point.recovery_point.to_string());
+        }
+        let mut reason = text![
+            "{etcd_cluster} of {cluster} has no usable recovery point at or before ",
+            time_with_age(time, now),
+        ];
+        if let Some(oldest) = points.iter().rfind(|point| is_usable(point)) {
+            reason.push(text![
+                ". The oldest one is from ",
+                time_with_age(oldest.recovery_point, now)
+            ]);
+        }
+        let reason = text![reason, ". To see the recovery points, ", Remedy::send(list)];
+        Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, reason).into())
+    }
+
+    /// Lists all points of the event's etcd cluster, and parses the value of `flag` by the clock of
+    /// that listing.
+    pub(super) async fn list_up_to(
+        &self,
+        event: &Event,
+        flag: FieldName,
+        input: &str,
+    ) -> Result<(ListResult, Timestamp), OperationError> {
+        let all_points = Event {
+            cluster: event.cluster.clone(),
+            etcd_cluster: event.etcd_cluster.clone(),
+            limit: Some(u32::MAX),
+            ..Event::default()
+        };
+        let listed = self.list_internal(all_points).await?;
+        let now = listed
+            .recovery_points
+            .first()
+            .map_or_else(time::now, listing_time);
         // With `--invoke`, the session has not synchronized its clock with EC2, so use the time of
         // the listing.
         if self.options.invoke {
@@ -156,45 +174,13 @@ impl CliSession {
                 "Is the time zone right? {input} is {interpreted}."
             ));
         }
-        let candidates = points.iter().filter(|point| {
-            let is_inconsistent = point.set.set.as_ref().is_some_and(|set| set.contradicts);
-            purpose == PointPurpose::Read || !is_inconsistent || point.recovery_point == time
-        });
-        let Some(point) = newest_at(candidates.clone(), time) else {
-            let mut reason = text![
-                "{etcd_cluster} of {cluster} has no usable recovery point at or before ",
-                time_with_age(time, now),
-            ];
-            if let Some(oldest) = points.iter().rfind(|point| is_usable(point)) {
-                reason.push(text![
-                    ". The oldest one is from ",
-                    time_with_age(oldest.recovery_point, now)
-                ]);
-            }
-            let reason = text![reason, ". To see the recovery points, ", Remedy::send(list)];
-            return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, reason).into());
-        };
-        if let Some(skipped) = newest_at(points, time)
-            && skipped.recovery_point != point.recovery_point
-        {
-            self.spinner.note(&format!(
-                "Skipping {}, whose members would not form a working etcd. To see why, specify \
-                 that exact time.",
-                skipped.recovery_point
-            ));
-        }
-        if point.taken.is_none() {
+        if newest_at(&listed.recovery_points, time).is_some_and(|point| point.taken.is_none()) {
             self.spinner.note(
                 "The deployed stack is too old to report snapshot start times, so the chosen \
                  recovery point may have been taken after the time you specified.",
             );
         }
-        let has_later_point = newest_at(candidates, now)
-            .is_some_and(|latest| latest.recovery_point > point.recovery_point);
-        Ok(FoundPoint {
-            recovery_point: point.recovery_point.to_string(),
-            limit: (!has_later_point).then_some(time),
-        })
+        Ok((listed, time))
     }
 
     /// Lists recovery points for internal use. Drops any partial result on error, so that it is

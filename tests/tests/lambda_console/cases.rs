@@ -78,8 +78,6 @@ pub(super) enum Start {
 pub(super) enum Ending {
     /// `main` is restored, and so is `events` if it lost quorum.
     Restored,
-    /// `main` is restored, and the operator must choose the snapshots of `events`.
-    MainRestored,
     /// No volume has changed, and the last summary contains these words.
     Decision(&'static str),
 }
@@ -316,19 +314,17 @@ impl Case {
             return Ending::Decision("to the `recover` function");
         }
         if self.backups.is_from_other_tool() {
-            return self.ending_with_other_tool(start);
+            return self.ending_with_other_tool();
         }
         Ending::Restored
     }
 
     /// Returns the ending for another tool's snapshots, which have no zones and no verdicts.
-    fn ending_with_other_tool(self, start: Start) -> Ending {
-        if start == Start::Empty {
+    fn ending_with_other_tool(self) -> Ending {
+        if self.backups == Backups::OtherTool {
             Ending::Decision("Decide whether to restore another tool's snapshots")
         } else if self.size > 1 {
             Ending::Decision("Decide how to continue: the safe order")
-        } else if self.damage_to("events").loses_quorum() {
-            Ending::MainRestored
         } else {
             Ending::Restored
         }
@@ -338,7 +334,7 @@ impl Case {
     pub(super) fn restores(self, etcd: &str) -> bool {
         match self.ending() {
             Ending::Restored => etcd == "main" || self.damage_to(etcd).loses_quorum(),
-            Ending::MainRestored => etcd == "main",
+
             Ending::Decision(_) => false,
         }
     }

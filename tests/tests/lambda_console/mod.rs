@@ -6,6 +6,7 @@ mod incident;
 mod next_steps;
 mod operator;
 mod pasting;
+mod real_etcd;
 mod summary_model;
 
 use scenarios::{KopsCluster, LocalAccount, RunningFunction, TestFunction};

@@ -13,7 +13,7 @@ use super::incident::Incident;
 use crate::etcds::CLUSTER;
 
 /// More invocations than two etcd clusters ever need.
-const MAX_INVOCATIONS: usize = 20;
+pub(super) const MAX_INVOCATIONS: usize = 20;
 
 /// An event, and the function to send it to.
 #[derive(Debug, Clone, PartialEq)]

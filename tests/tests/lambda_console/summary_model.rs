@@ -100,7 +100,7 @@ async fn run(case: Case, transcript: &mut Vec<String>) {
 
     let expected: &[&str] = match case.ending() {
         Ending::Restored => &["Restored:", "Follow `next_steps` in order"],
-        Ending::MainRestored => &["Do not start any node yet", "Decide which snapshots"],
+
         Ending::Decision(words) => &[words],
     };
     for words in expected {

@@ -42,7 +42,7 @@ pub(super) async fn start_real_cluster_with_binary<'a>(
 }
 
 /// Starts real etcd clusters, and writes 30 keys to each.
-pub(super) async fn launch_real_cluster<'a>(
+pub(crate) async fn launch_real_cluster<'a>(
     variable: &str,
     account: &'a LocalAccount,
     members: usize,
@@ -115,7 +115,7 @@ pub(super) async fn assert_key_counts(
 
 /// Waits for the next second, because another backup in the same second would not create a new
 /// recovery point.
-async fn wait_for_new_slot(account: &LocalAccount) {
+pub(crate) async fn wait_for_new_slot(account: &LocalAccount) {
     let first = account.snapshots().await[0].start_time.as_second();
     wait::until("the next second has started", async || {
         clock::now().as_second() > first

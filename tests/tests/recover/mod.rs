@@ -5,7 +5,7 @@ mod aws_failures;
 mod block_reads;
 mod crashes;
 mod damage;
-mod etcds;
+pub(crate) mod etcds;
 mod flows;
 pub(crate) mod function;
 pub(crate) mod interference;

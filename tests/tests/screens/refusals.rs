@@ -326,6 +326,7 @@ async fn node_shutdown_steps_never_hide_warnings() {
     cluster
         .verified_point("main", POINT)
         .without_member("b")
+        .without_member("c")
         .await;
 
     assert_refused(

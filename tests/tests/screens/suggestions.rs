@@ -164,7 +164,7 @@ async fn suggestions_work_through_deployed_stack() {
     );
     // The check keeps the plan's point, and only mentions the unverified backup taken above.
     assert!(
-        policy_check.stdout.contains(" is newer."),
+        policy_check.stdout.contains(" is newer, but"),
         "{policy_check:?}"
     );
     assert!(

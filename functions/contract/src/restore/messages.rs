@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use super::{Acceptance, Outcome, RestoreResult};
+use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
 use crate::humanize::{members, time_with_age};
@@ -59,6 +60,23 @@ impl RestoreResult {
         }
     }
 
+    /// Returns whether the suggestion leads away from this plan's etcd cluster or recovery point.
+    #[must_use]
+    pub fn suggests_other_data(&self) -> bool {
+        let (etcd_cluster, point) = match self.suggestion.iter().flat_map(Text::requests).next() {
+            Some(Request::Restore(event)) => (&event.etcd_cluster, &event.recovery_point),
+            Some(Request::Verify(event)) => (&event.etcd_cluster, &event.recovery_point),
+            _ => return false,
+        };
+        let own = self.recovery_point.or(self.data_time);
+        etcd_cluster
+            .as_ref()
+            .is_some_and(|name| *name != self.etcd_cluster)
+            || point
+                .as_ref()
+                .is_some_and(|point| point.parse().ok() != own)
+    }
+
     /// Returns the request that the steps lead up to, if any.
     #[must_use]
     pub fn next_request(&self) -> Option<Remedy> {
@@ -77,7 +95,7 @@ impl RestoreResult {
     #[must_use]
     pub fn headline(&self, now: Timestamp) -> Headline {
         let etcd = format!("{} of {}", self.etcd_cluster, self.cluster);
-        let source = match self.recovery_point {
+        let source = match self.recovery_point.or(self.data_time) {
             Some(point) => time_with_age(point, now),
             None => "the named snapshots".into(),
         };
@@ -210,9 +228,8 @@ impl RestoreResult {
 #[must_use]
 pub fn foreign_snapshot_caution() -> Text {
     text![
-        "With ",
+        "Use ",
         field!(restore.allow_foreign),
-        ", whoever created the snapshots controls what the cluster contains, so continue only if \
-         you trust them"
+        " only if you trust whoever created the snapshots"
     ]
 }

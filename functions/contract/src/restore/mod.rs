@@ -11,7 +11,7 @@ pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 pub use messages::{Headline, NextAction, Tone, foreign_snapshot_caution};
 pub use resolved::ResolvedRequest;
 pub use result::{
-    Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+    Acceptance, Highlights, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
     VolumeSettings,
 };
 use serde::{Deserialize, Serialize};

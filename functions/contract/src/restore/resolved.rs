@@ -30,26 +30,34 @@ impl ResolvedRequest {
         }
     }
 
-    /// Resolves an event with the plan that it produced.
+    /// Resolves an event with the plan that it produced. A point that the plan advises against stays
+    /// open.
     #[must_use]
     pub fn from_plan(event: Event, result: &RestoreResult) -> Self {
         Self::new(
             event,
             &result.cluster,
             &result.etcd_cluster,
-            result.recovery_point,
+            result
+                .recovery_point
+                .filter(|_| !result.suggests_other_data()),
         )
     }
 
-    /// Resolves the `plan` field of a `verify` event with the point that was verified.
+    /// Resolves the `plan` field of a `verify` event with the point that was verified, unless it
+    /// names another.
     #[must_use]
     pub fn from_verification(plan: Option<&Event>, result: &VerifyResult) -> Self {
         let event = plan.cloned().unwrap_or_default();
+        let named = event
+            .recovery_point
+            .as_ref()
+            .and_then(|point| point.parse().ok());
         Self::new(
             event,
             &result.cluster,
             &result.etcd_cluster,
-            Some(result.recovery_point),
+            named.or(Some(result.recovery_point)),
         )
     }
 

@@ -38,6 +38,9 @@ pub struct RestoreResult {
     pub etcd_cluster: String,
     /// The recovery point; `null` for a foreign snapshot, and for an undo.
     pub recovery_point: Option<Timestamp>,
+    /// When the restored data was captured. Absent for an undo, and for copies without backup tags.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data_time: Option<Timestamp>,
     /// The time between the first and the last of the restored snapshots, in milliseconds.
     pub skew_ms: Option<i64>,
     /// The members' safe start order, if it is relevant to this restore.
@@ -62,9 +65,13 @@ pub struct RestoreResult {
     /// The reasons why the plan cannot be applied.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<Refusal>,
-    /// In a plan: the etcd cluster's current state, any newer point, and what was not checked.
+    /// In a plan: the etcd cluster's current state, the newest data that it skips, and what was
+    /// not checked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diagnosis: Option<String>,
+    /// The parts of `diagnosis` that the summary repeats.
+    #[serde(skip)]
+    pub highlights: Highlights,
     /// What to do next, if that is not simply to follow the steps. It contains at most one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,
@@ -82,6 +89,15 @@ pub struct RestoreResult {
     /// The event that undoes the restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undo: Option<Event>,
+}
+
+/// The main sentences of a plan's diagnosis.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Highlights {
+    /// The state of the etcd cluster, and of any other that has lost quorum.
+    pub state: Option<String>,
+    /// The newest data that the restore skips.
+    pub skipped: Option<String>,
 }
 
 /// A member in the response.

@@ -7,7 +7,7 @@ use etcd_backup_contract::restore::{
     Acceptance, Event, Headline, MemberReport, NextAction, Outcome, ResolvedRequest, RestoreResult,
     StepName, StepReport, StepState, Tone,
 };
-use etcd_backup_contract::warning::earlier_data_advice;
+
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, navigation_event, to_payload};
@@ -153,7 +153,7 @@ fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
     }
 }
 
-/// Lets the operator continue with this point although the suggestion is to restore earlier data.
+/// Lets the operator continue with this point although the suggestion is to restore other data.
 fn replace_button(viewer: &ViewContext, result: &RestoreResult) -> Markup {
     let replace = field!(restore.replace).as_str();
     let needs_replace = viewer.event[replace] != true
@@ -161,7 +161,7 @@ fn replace_button(viewer: &ViewContext, result: &RestoreResult) -> Markup {
             .refusals
             .iter()
             .any(|refusal| refusal.kind == RefusalKind::MemberClaimed);
-    if !needs_replace || earlier_data_advice(&result.warnings).is_none() {
+    if !needs_replace || !result.suggests_other_data() {
         return html! {};
     }
     let mut event = viewer.event.clone();

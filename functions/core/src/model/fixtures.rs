@@ -1,5 +1,7 @@
 //! Test builders for volumes, snapshots and recovery points.
 
+use std::fmt::Debug;
+use std::str::FromStr;
 use std::sync::Arc;
 
 use jiff::SignedDuration;
@@ -59,6 +61,7 @@ pub(crate) fn managed_snapshot(slot: &str, member: &str, state: SnapshotState) -
         state,
         state_message: None,
         started: slot.time(),
+        archived: false,
         pinned: false,
         verified: None,
         request: "another".to_owned(),
@@ -282,7 +285,7 @@ impl ManagedSnapshot {
             size_gib: self.volume.size_gib,
             encrypted: self.volume.encrypted,
             kms_key: self.volume.kms_key.clone(),
-            archived: false,
+            archived: self.archived,
             tags,
         }
     }
@@ -444,4 +447,13 @@ impl ScalingGroup {
             activities_error: None,
         }
     }
+}
+
+/// Returns the number in an environment variable that selects a model test's cases.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the environment only selects the cases"
+)]
+pub(crate) fn env_number<T: FromStr<Err: Debug>>(variable: &str) -> Option<T> {
+    Some(std::env::var(variable).ok()?.parse().expect(variable))
 }

@@ -1,5 +1,6 @@
 //! The domain model shared by all features: AWS state and its interpretation.
 
+pub(crate) mod catalog;
 pub mod ec2;
 pub mod event_input;
 #[cfg(test)]

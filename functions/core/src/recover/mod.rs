@@ -16,10 +16,10 @@ mod health;
 mod nodes;
 mod outage;
 mod points;
+mod rollback;
 mod stores;
 mod survivors;
 mod temp_snapshots;
-mod timeline;
 mod volume_plan;
 mod volumes;
 

@@ -3,10 +3,13 @@
 use jiff::Timestamp;
 
 use super::observed::ObservedCluster;
+use crate::model::catalog::DataCatalog;
+use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::is_within_time_limit;
+use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::Snapshot;
 
 /// The etcd cluster without which Kubernetes cannot work.
@@ -41,6 +44,27 @@ impl<'a> PointCatalog<'a> {
 
     pub(super) fn name(&self) -> &EtcdCluster {
         &self.etcd_cluster.name
+    }
+
+    pub(super) fn timeline(&self, records: &[RecoveryRecord]) -> DataTimeline<'_> {
+        DataTimeline::new(
+            &self.etcd_cluster,
+            &self.all,
+            &self.observed.volumes,
+            records,
+        )
+    }
+
+    /// Lists the data as a manual restore would see it, given this run's verdicts.
+    pub(super) fn data(&self, now: Timestamp) -> DataCatalog {
+        let snapshots = self.observed.snapshots.iter().collect();
+        DataCatalog::new(
+            &self.etcd_cluster,
+            &self.all,
+            &snapshots,
+            &self.observed.volumes,
+            now,
+        )
     }
 
     /// Returns the usable recovery points with no data from after `at`, newest first.

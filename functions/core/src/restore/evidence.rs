@@ -2,13 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
+
 use super::observed::RestoreObservation;
+use crate::model::catalog::{DataCatalog, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::missing::{ClusterRemains, is_recent};
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::{HealthSignals, MembershipHealth};
-use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::finished::finished_restores;
@@ -26,12 +29,17 @@ pub(crate) struct EtcdClusterEvidence<'a> {
     /// The recovery points, newest first.
     pub points: Vec<RecoveryPoint>,
     pub health: MembershipHealth<'a>,
+    pub catalog: DataCatalog,
     pub lifecycle: Lifecycle,
     pub has_unfinished_recovery: bool,
 }
 
 impl<'a> ClusterEvidence<'a> {
-    pub(crate) fn collect(observed: &'a RestoreObservation, own: &EtcdClusterId) -> Self {
+    pub(crate) fn collect(
+        observed: &'a RestoreObservation,
+        own: &EtcdClusterId,
+        now: Timestamp,
+    ) -> Self {
         let volumes = &observed.volumes;
         let snapshots: ClassifiedSnapshots = observed.snapshots.iter().collect();
         let recoveries = unfinished_recoveries(&snapshots.recoveries, volumes);
@@ -47,6 +55,7 @@ impl<'a> ClusterEvidence<'a> {
                     Lifecycle::Running
                 },
                 has_unfinished_recovery: recoveries.contains_key(id),
+                catalog: DataCatalog::new(id, &points, &snapshots, volumes, now),
                 points,
             }
         };
@@ -59,13 +68,18 @@ impl<'a> ClusterEvidence<'a> {
         names.retain(|other| other.cluster == own.cluster && other != own);
         let own = assess(own);
         let mut others: Vec<_> = names.iter().map(assess).collect();
+        let points = others
+            .iter()
+            .chain([&own])
+            .map(|evidence| (&evidence.health.etcd_cluster, &evidence.points[..]));
+        let remains = ClusterRemains::new(points, volumes, &snapshots.recoveries, now);
         for other in &mut others {
             let finished = finished_restores(&other.health.etcd_cluster, volumes);
             if other.has_unfinished_recovery
                 || finished.iter().any(|restore| restore.is_undo_started)
             {
                 other.lifecycle = Lifecycle::Restoring;
-            } else if other.lifecycle == Lifecycle::Running && other.was_removed(&own) {
+            } else if other.lifecycle == Lifecycle::Running && other.was_removed(&remains, &own) {
                 other.lifecycle = Lifecycle::Deleted;
             }
         }
@@ -85,15 +99,26 @@ impl<'a> ClusterEvidence<'a> {
 }
 
 impl EtcdClusterEvidence<'_> {
-    /// Returns whether this etcd cluster was removed while `own` lived on. If the whole cluster was
-    /// deleted, it needs all of its etcd clusters back.
-    fn was_removed(&self, own: &Self) -> bool {
-        let (Some(last), Some(own_last)) = (self.points.first(), own.points.first()) else {
-            return false;
-        };
-        let is_accepted = accepted_at(last).is_some() && accepted_at(own_last).is_none();
-        let is_long_gone = own_last.slot.since(last.slot) >= ASSUME_DELETED_AFTER;
-        self.health.member_list.volumes.is_empty() && (is_accepted || is_long_gone)
+    /// Returns whether the etcd cluster has no quorum on its continuing data.
+    pub(crate) fn needs_restore(&self) -> bool {
+        self.lifecycle == Lifecycle::Running
+            && (self.health.needs_recovery() || self.catalog.live_data != LiveData::Continues)
+    }
+
+    fn was_removed(&self, remains: &ClusterRemains, own: &Self) -> bool {
+        let id = &self.health.etcd_cluster;
+        match (
+            self.points.first(),
+            own.catalog.newest(),
+            self.catalog.newest(),
+        ) {
+            (Some(last), ..) => remains.was_removed(id, Some(last.slot.time())),
+            // Without recovery points, as in another region, only the other snapshots can tell.
+            (None, Some(own), Some(last)) => {
+                self.health.names().is_empty() && !is_recent(last, own)
+            }
+            _ => false,
+        }
     }
 }
 
@@ -103,8 +128,13 @@ pub fn lost_volumes(
     observed: &RestoreObservation,
     etcd_cluster: &EtcdClusterId,
 ) -> BTreeSet<VolumeId> {
-    let own = ClusterEvidence::collect(observed, etcd_cluster).own;
-    let snapshots = own.health.snapshots_of_lost_members(&own.points);
+    let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots).newest_first;
+    let health = MembershipHealth::assess(
+        etcd_cluster,
+        HealthSignals::from_volumes(&observed.volumes),
+        &points,
+    );
+    let snapshots = health.snapshots_of_lost_members(&points);
     snapshots
         .iter()
         .map(|snapshot| snapshot.volume.id.clone())

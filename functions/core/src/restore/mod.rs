@@ -7,6 +7,8 @@
 //! - `request` validates the event.
 //! - `selection` finds the snapshots to restore.
 //! - `evidence` prepares the diagnosis of the cluster.
+//! - `offer` builds the event for the data that [`crate::model::catalog`] recommends.
+//! - `situation` normalizes the request, and `list` gives the advice where there is none.
 //! - `steps` describes the operator's manual steps.
 //! - `plan` makes all decisions, using [`crate::model::volume_plan`].
 //! - `apply` turns the plan into tag changes, and `undo` plans their reversal.
@@ -16,11 +18,14 @@
 mod apply;
 pub mod check;
 mod evidence;
+mod list;
 mod observed;
+mod offer;
 mod plan;
 mod request;
 mod response;
 mod selection;
+mod situation;
 mod steps;
 #[cfg(test)]
 mod tests;
@@ -35,8 +40,8 @@ pub use etcd_backup_contract::restore::{
     MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings,
 };
 pub use evidence::lost_volumes;
+pub use list::suggest_restore;
 pub use observed::{ControlPlaneNode, RestoreObservation};
-pub use plan::other_point::suggest_restore;
 pub use plan::planner::plan;
 pub use plan::restore_plan::RestorePlan;
 pub use request::parse::accepts_field;

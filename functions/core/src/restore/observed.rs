@@ -14,8 +14,7 @@ pub struct RestoreObservation {
     /// The etcd cluster's volumes: those that have its etcd tag, a `Name` that kops would give
     /// them, or a tag of this tool. Also the volumes of the cluster's other etcd clusters.
     pub volumes: Vec<Volume>,
-    /// The cluster's snapshots that have backup tags, and any that the event names. If it names
-    /// another tool's snapshot, also those with kops tags.
+    /// The cluster's snapshots that have backup tags or kops tags, and any that the event names.
     pub snapshots: Vec<Snapshot>,
     /// The volumes that the event's snapshots were taken of, if nothing else identifies them.
     pub source_volumes: Vec<Volume>,

@@ -1,10 +1,13 @@
 //! The summary of a plan, an apply and an undo.
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::advice::{Remedy, Request};
 use etcd_backup_contract::restore::{
     Event, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
 };
+use etcd_backup_contract::summary::READ_WARNINGS;
 use etcd_backup_contract::summary::{Summary, single_suggested_recovery};
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{UNVERIFIED_VOLUMES_CAUTION, WarningType};
 use jiff::Timestamp;
 
@@ -12,20 +15,31 @@ use super::events::with_suggestion;
 use super::status;
 use crate::model::point::time_limit::with_absolute_times;
 
-/// The gist of each warning that may be a reason not to apply a plan.
-const CAUTIONS: [(WarningType, &str); 9] = [
+/// The most words in a plan's summary. An operator in an outage reads no more.
+const MAX_PLAN_WORDS: usize = 80;
+
+/// The gist of each warning that is a reason not to stop any node.
+const URGENT_CAUTIONS: [(WarningType, &str); 3] = [
+    (
+        WarningType::ApplyWouldFail,
+        "EC2 would deny this restore, so do not stop any node yet.",
+    ),
     (WarningType::VolumesUnread, UNVERIFIED_VOLUMES_CAUTION),
     (
         WarningType::TimeInFuture,
         "`at` is in the future: check the time zone, which is UTC by default.",
     ),
-    (
-        WarningType::NewerPointPassedOver,
-        "Newer snapshots were skipped.",
-    ),
+];
+
+/// The gist of each other warning that may be a reason not to apply a plan.
+const CAUTIONS: [(WarningType, &str); 6] = [
     (
         WarningType::DataReplaced,
-        "Earlier points have different data.",
+        "Earlier points may have different data.",
+    ),
+    (
+        WarningType::MembersContradict,
+        "A restored member's database has diverged.",
     ),
     (
         WarningType::VolumeReplaced,
@@ -43,10 +57,6 @@ const CAUTIONS: [(WarningType, &str); 9] = [
         WarningType::VolumeTagsUnclear,
         "An inherited tag marks a new volume for cleanup.",
     ),
-    (
-        WarningType::ApplyWouldFail,
-        "EC2 would deny this restore, so do not stop any node yet.",
-    ),
 ];
 
 /// Summarizes a restore response, given the event that produced it.
@@ -58,29 +68,85 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
     };
     let mut summary = Summary::new(format!("{}.", result.headline(now).text.as_str()));
     if result.outcome == Outcome::Planned {
-        if let Some(diagnosis) = &result.diagnosis {
-            summary = summary.with_sentence(diagnosis);
-        }
-        for warning in &result.warnings {
-            if warning.kind == WarningType::WritesLost {
-                summary.recover = single_suggested_recovery([&warning.message]).cloned();
-                summary = summary
-                    .with_sentence("Warning:")
-                    .with_advice(&warning.message.first_step());
-            }
-        }
-        for (kind, caution) in CAUTIONS {
-            if result.warnings.iter().any(|warning| warning.kind == kind) {
-                summary = summary.with_sentence(caution);
-            }
-        }
         let event = with_absolute_times(event.clone(), now);
         summary.plan = plan_again(result, &ResolvedRequest::from_plan(event, result));
+        return summarize_plan(summary, result);
     }
     if result.undo.is_some() {
         summary = summary.with_sentence("Save this response, which has the `undo` event.");
     }
     with_next_action(summary, result)
+}
+
+/// Adds the next action to a plan's headline, and between them as much as fits.
+fn summarize_plan(mut summary: Summary, result: &RestoreResult) -> Summary {
+    summary.recover = single_suggested_recovery(losses(result)).cloned();
+    let words = |text: &str| text.split_whitespace().count();
+    let limit = MAX_PLAN_WORDS - words(READ_WARNINGS);
+    let is_too_long = words(&with_next_action(summary.clone(), result).sentences) > limit;
+    let finish = if is_too_long {
+        with_pointer_to_next_action
+    } else {
+        with_next_action
+    };
+    let mut room = limit.saturating_sub(words(&finish(summary.clone(), result).sentences));
+    let mut fits = |sentence: &String| {
+        let left = room.checked_sub(words(sentence));
+        room = left.unwrap_or(room);
+        left.is_some()
+    };
+
+    let mut shown = cautions(result);
+    shown.retain(&mut fits);
+    let state = result.highlights.state.clone().filter(fits);
+    for sentence in state.iter().chain(&shown) {
+        summary = summary.with_sentence(sentence);
+    }
+    finish(summary, result)
+}
+
+/// Returns the messages about newer data on volumes that the restore would discard.
+fn losses(result: &RestoreResult) -> impl Iterator<Item = &Text> {
+    let warnings = result.warnings.iter();
+    warnings
+        .filter(|warning| warning.kind == WarningType::WritesLost)
+        .map(|warning| &warning.message)
+}
+
+/// Returns the reasons not to apply a plan, most important first.
+fn cautions(result: &RestoreResult) -> Vec<String> {
+    let gists = |table: &'static [(WarningType, &str)]| {
+        let found = table
+            .iter()
+            .filter(|(kind, _)| result.warnings.iter().any(|warning| warning.kind == *kind));
+        found.map(|(_, caution)| (*caution).to_owned())
+    };
+    let mut losses = losses(result).map(|loss| format!("Warning: {}.", loss.first_step().as_str()));
+    let mut cautions: Vec<String> = gists(&URGENT_CAUTIONS).collect();
+    cautions.extend(losses.next());
+    match &result.highlights.skipped {
+        // A suggestion of other data says why.
+        Some(_) if result.suggests_other_data() => {}
+        Some(skipped) => cautions.push(skipped.clone()),
+        None => cautions.extend(gists(&[(
+            WarningType::NewerPointPassedOver,
+            "Newer snapshots were skipped.",
+        )])),
+    }
+    cautions.extend(gists(&CAUTIONS).chain(losses));
+    cautions
+}
+
+/// Refers to advice that is too long for a summary.
+fn with_pointer_to_next_action(summary: Summary, result: &RestoreResult) -> Summary {
+    let NextAction::Suggestion(advice) = result.next_action() else {
+        return summary.with_sentence("Decide between the options in `refusals`.");
+    };
+    let send = advice
+        .requests()
+        .next()
+        .map(|request| text!["Then ", Remedy::send(request.clone())]);
+    with_suggestion(summary, &text!["Read `suggestion` first"].and(send))
 }
 
 /// Returns the event with which the operator plans again: to check policies, after stopping the

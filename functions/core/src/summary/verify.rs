@@ -7,7 +7,7 @@ use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::text;
 use etcd_backup_contract::verify::{Response, VerifyResult};
-use etcd_backup_contract::warning::{WarningType, earlier_data_advice};
+use etcd_backup_contract::warning::WarningType;
 
 use super::events::with_suggestion;
 
@@ -45,7 +45,7 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
         Verdict::Degraded => "Degraded: the data can be restored, but there is damage.",
         Verdict::Ok => "Verified: etcd can start from these snapshots.",
     };
-    let summary = Summary::new(verdict).with_sentence(&details);
+    let mut summary = Summary::new(verdict).with_sentence(&details);
     // `plan` reads the verdict tags, and would only ask for this verification again.
     if point
         .warnings
@@ -54,11 +54,16 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
     {
         return summary.with_sentence("A verdict was not saved, so `plan` cannot use it. Fix that, or decide on another point.");
     }
-    if let Some(advice) = earlier_data_advice(&point.warnings) {
-        return with_suggestion(summary, &request.carry_into(&advice));
+    let is_replaced = point
+        .warnings
+        .iter()
+        .any(|warning| warning.kind == WarningType::DataReplaced);
+    if is_replaced {
+        summary = summary
+            .with_sentence("etcd's data was replaced before this point, so it may be empty.");
     }
     // The plan for an unusable point offers the next best data that is no later.
-    let purpose = if worst == Verdict::Corrupt || point.members_contradict() {
+    let purpose = if is_replaced || worst == Verdict::Corrupt || point.members_contradict() {
         "see the alternatives"
     } else {
         "plan a restore"

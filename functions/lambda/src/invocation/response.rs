@@ -1,7 +1,7 @@
 //! Handler responses, and their field order for the Lambda console, which displays fields as they
 //! are serialized.
 
-use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::summary::{READ_WARNINGS, Summary};
 use etcd_backup_operations::aws::links::DocsBaseUrl;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
@@ -68,7 +68,7 @@ impl HandlerResponse {
 pub(crate) fn with_summary(mut response: Value, mut summary: Summary) -> Value {
     let warnings = response["warnings"].as_array();
     if warnings.is_some_and(|warnings| !warnings.is_empty()) {
-        summary = summary.with_sentence("Read the `warnings`.");
+        summary = summary.with_sentence(READ_WARNINGS);
     }
     if let (Value::Object(response), Value::Object(summary)) = (&mut response, json!(summary)) {
         response.extend(summary);

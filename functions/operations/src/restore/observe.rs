@@ -6,7 +6,6 @@ use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
 use etcd_backup_core::model::snapshot::Snapshot;
-use etcd_backup_core::model::snapshot::provenance::{Provenance, provenance};
 use etcd_backup_core::model::volume_plan::encryption::NeededDefaults;
 use etcd_backup_core::restore::{
     RestoreObservation, RestoreRequest, UndoRequest, lost_volumes, needed_defaults,
@@ -28,13 +27,14 @@ pub(crate) async fn for_restore(
     // Look up named snapshots first, because they may be needed to identify the etcd cluster.
     let named = Box::pin(named_snapshots(ec2, request)).await?;
     let etcd_cluster = target_etcd_cluster(request, &named, settings)?;
-    let mut observed = Box::pin(for_point(ec2, &etcd_cluster)).await?;
-    let is_foreign = |snapshot| provenance(snapshot) == Provenance::Foreign;
-    if named.snapshots.iter().any(is_foreign) {
-        let others = ec2.snapshots_with_kops_tags(&etcd_cluster.cluster).await;
-        let (others, _unreadable) = others.map_err(listing_error)?;
-        observed.snapshots.extend(others);
-    }
+    let other_tools = async {
+        ec2.snapshots_with_kops_tags(&etcd_cluster.cluster)
+            .await
+            .map_err(listing_error)
+    };
+    let (mut observed, (others, _unreadable)) =
+        tokio::try_join!(Box::pin(for_point(ec2, &etcd_cluster)), other_tools)?;
+    observed.snapshots.extend(others);
     observed.warnings.extend(named.warnings);
     observed.snapshots = merge(named.snapshots, observed.snapshots);
     observed.source_volumes = named.source_volumes;

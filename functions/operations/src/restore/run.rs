@@ -1,5 +1,6 @@
 //! One run of a list, a plan, an apply or an undo: observe, plan, execute, report.
 
+use etcd_backup_contract::advice::Request;
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::field;
@@ -115,7 +116,13 @@ impl RestoreRunner<'_> {
         } else {
             Vec::new()
         };
-        let suggestion = restore::suggest_restore(&observed, &etcd_clusters);
+        let suggestion = restore::suggest_restore(
+            &observed,
+            &etcd_clusters,
+            self.restore.ec2.region().as_deref(),
+            &config.settings,
+            now,
+        );
         let max_skew = config.settings.max_skew;
         let listed = list_points(
             observed,
@@ -173,7 +180,13 @@ impl RestoreRunner<'_> {
             }
             Err(refusal) => refusal,
         };
-        if let SourceSelector::Point { etcd_cluster, .. } = &request.selector {
+        let offers_ignored = refusal
+            .message
+            .requests()
+            .any(|request| matches!(request, Request::Restore(event) if event.snapshots.is_some()));
+        if let SourceSelector::Point { etcd_cluster, .. } = &request.selector
+            && !offers_ignored
+        {
             let until = self.run.deadline.stop_waiting;
             refusal = Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, until)).await;
         }

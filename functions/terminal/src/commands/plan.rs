@@ -4,8 +4,10 @@ use std::path::Path;
 
 use clap::Args;
 use etcd_backup_contract::field;
+use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, Response};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
+use etcd_backup_core::model::point::by_time::{is_contradictory, limit_plan, newest_at};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::RestoreConfig;
@@ -23,7 +25,7 @@ use crate::flags::{
 };
 use crate::input_file::{InputJson, parse_normalized_event};
 use crate::output::CliOutput;
-use crate::resolve::{PointPurpose, point_fields, resolve_saved_time};
+use crate::resolve::resolve_saved_time;
 use crate::session::CliSession;
 use crate::settings::{SettingOverrides, SettingsFlags};
 
@@ -178,12 +180,21 @@ impl CliCommand for PlanCommand {
         let named_etcd_cluster = event.etcd_cluster.clone();
         let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();
         if !names_snapshots || at.is_some() {
-            let mut fields = point_fields!(event);
-            fields.next_at = Some(&mut event.next_at);
-            if event.cut_over != Some(false) && event.members.is_none() {
-                fields.purpose = PointPurpose::StartEtcd;
-            }
-            session.resolve_point(fields, at.as_deref()).await?;
+            session
+                .resolve_names(&mut event.cluster, &mut event.etcd_cluster, at.as_deref())
+                .await?;
+        }
+        let mut older_defaults = Event {
+            etcd_cluster: event.etcd_cluster.clone(),
+            ..Event::default()
+        };
+        if let Some(at) = &at {
+            let (listed, time) = session.list_up_to(&event, flag::AT, at).await?;
+            let points = &listed.recovery_points;
+            event = limit_plan(event, points, time);
+            let startable = points.iter().filter(|point| !is_contradictory(point));
+            older_defaults.recovery_point =
+                newest_at(startable, time).map(|point| point.recovery_point.to_string());
         }
         session.related =
             plan_follow_ups(CommandLine::from_request(event.clone()), save.as_deref());
@@ -202,7 +213,7 @@ impl CliCommand for PlanCommand {
         };
         let response = if session.options.invoke {
             let warn = |note: &str| session.spinner.note(note);
-            send_with_fallback(as_typed, event.etcd_cluster.clone(), send, warn).await?
+            send_with_fallback(as_typed, older_defaults, send, warn).await?
         } else {
             send(as_typed).await?
         };

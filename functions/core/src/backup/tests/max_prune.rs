@@ -9,6 +9,7 @@ use super::histories::{RunInput, run_inputs, snapshot_ids};
 use super::plans::{PruneResult, run_prune};
 use crate::model::ec2::slot::Slot;
 use crate::model::fixtures::point;
+use crate::model::point::grouping::group_raw_points;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::policies;
@@ -149,4 +150,57 @@ fn pruning_never_makes_partial_point_look_complete() {
             .deletions,
         []
     );
+}
+
+/// EC2 counts failed snapshots toward its limit of five unfinished ones per volume.
+#[test]
+fn failed_snapshots_are_pruned_if_tags_list_no_peers() {
+    let self_listed = |hour: u8, state_of_b| {
+        let mut point = point(
+            &format!("2026-11-23T{hour:02}:00:00Z"),
+            &[Completed, state_of_b, Completed],
+        );
+        for snapshot in &mut point.snapshots {
+            snapshot.members = Arc::new([snapshot.member_ref.member.clone()].into());
+        }
+        point
+    };
+    let mut points: Vec<RecoveryPoint> =
+        (2..8).rev().map(|hour| self_listed(hour, Error)).collect();
+    points.push(self_listed(1, Completed));
+    let this_run = Slot::parse("2026-11-23T08:00:00Z").expect("a slot");
+    let PruneResult {
+        plan, remaining, ..
+    } = run_prune(
+        &points,
+        this_run,
+        &BackupSettings::from_retention("keep-last=1"),
+    );
+    assert_eq!(plan.deletions.len(), 5);
+    assert!(
+        plan.deletions
+            .iter()
+            .all(|deletion| deletion.is_unconditional)
+    );
+
+    // The next run must not take a point without b for a backup, and prune the whole one.
+    let snapshots = remaining
+        .into_iter()
+        .flat_map(|point| point.snapshots)
+        .collect();
+    let regrouped = group_raw_points(snapshots)
+        .into_values()
+        .next()
+        .expect("points");
+    let next = run_prune(
+        &regrouped,
+        this_run,
+        &BackupSettings::from_retention("keep-last=1"),
+    );
+    let valid: Vec<_> = next
+        .remaining
+        .iter()
+        .filter(|point| point.is_valid())
+        .collect();
+    assert_eq!(valid, [&points[6]]);
 }

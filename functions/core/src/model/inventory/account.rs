@@ -7,16 +7,18 @@ use jiff::Timestamp;
 use super::classified::ClassifiedSnapshots;
 use super::discovery::{VolumeDiscovery, discover};
 use super::ignored::NotFoundHints;
-use super::missing::{VolumeExpectation, is_recent};
+use super::missing::ClusterRemains;
+use super::missing::is_recent;
 use super::state::{EtcdClusterListing, EtcdClusterState, InventoryContext, PointViews};
 use super::untrusted::UntrustedSnapshots;
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::HealthSignals;
+use crate::model::point::grouping::group_points;
 use crate::model::point::grouping::group_raw_points;
-use crate::model::point::removal::removed_volumes;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::{UnfinishedRecovery, unfinished_recoveries};
 use crate::model::restores::in_progress::{InProgressRestore, restores_in_progress};
@@ -43,6 +45,8 @@ pub(crate) struct AccountInventory<'a> {
     pub restores: Vec<InProgressRestore>,
     /// The records of all recoveries.
     records: Vec<RecoveryRecord>,
+    /// The trusted snapshots of the other etcd clusters of the kops clusters in scope.
+    siblings: Vec<ManagedSnapshot>,
     signals: HealthSignals<'a>,
     scope: &'a Scope,
     now: Timestamp,
@@ -80,7 +84,16 @@ impl<'a> AccountInventory<'a> {
         // snapshots of out-of-scope etcd clusters are needed to recognize the untrusted snapshots
         // of those etcd clusters.
         let untrusted = UntrustedSnapshots::classify(all_untrusted, &trusted, scope);
-        trusted.retain(|snapshot| scope.contains(&snapshot.member_ref.etcd_cluster));
+        trusted.retain(|snapshot| {
+            scope
+                .clusters
+                .contains(&snapshot.member_ref.etcd_cluster.cluster)
+        });
+        let siblings = trusted
+            .extract_if(.., |snapshot| {
+                !scope.contains(&snapshot.member_ref.etcd_cluster)
+            })
+            .collect();
 
         let mut recoveries = unfinished_recoveries(&records, volumes);
         recoveries.retain(|etcd_cluster, _| scope.contains(etcd_cluster));
@@ -96,6 +109,7 @@ impl<'a> AccountInventory<'a> {
             recoveries,
             restores,
             records,
+            siblings,
             signals,
             scope,
             now,
@@ -109,16 +123,14 @@ impl<'a> AccountInventory<'a> {
             .into_iter()
             .map(|(etcd_cluster, raw_points)| (etcd_cluster, PointViews::new(raw_points)))
             .collect();
-        let removed: BTreeSet<_> = points
-            .values()
-            .flat_map(|points| removed_volumes(&points.without_leftovers))
-            .collect();
-        let with_volumes = self
-            .volumes
+        let siblings = group_points(self.siblings);
+        let in_scope = points
             .iter()
-            .filter(|volume| !volume.is_deleting_or_deleted() && !removed.contains(&volume.id))
-            .filter_map(volume_etcd_cluster)
-            .collect();
+            .map(|(id, points)| (id, &points.without_leftovers));
+        let all_points = in_scope
+            .chain(&siblings)
+            .map(|(id, points)| (id, &points[..]));
+        let remains = ClusterRemains::new(all_points, self.volumes, &self.records, self.now);
         let mut restores: BTreeMap<EtcdClusterId, Vec<InProgressRestore>> = BTreeMap::new();
         for restore in self.restores {
             let etcd_cluster = restore.etcd_cluster.clone();
@@ -135,11 +147,8 @@ impl<'a> AccountInventory<'a> {
         let context = InventoryContext {
             signals: self.signals,
             records: &self.records,
-            expectation: VolumeExpectation {
-                with_volumes: &with_volumes,
-                scope: self.scope,
-                now: self.now,
-            },
+            remains,
+            names_clusters: matches!(self.scope.clusters, ClusterSet::Named(_)),
             slot,
         };
 

@@ -15,6 +15,7 @@ use crate::model::inventory::unmigrated::migration_warnings;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::backup_tags::ResourceIdentity;
 use crate::model::snapshot::provenance::{Provenance, TrustIssue, UntrustedSnapshot, provenance};
+use crate::model::snapshot::source_details::SourceDetails;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 /// A listing's snapshots, classified by provenance. An account can have a hundred thousand
@@ -45,6 +46,8 @@ pub struct ForeignSnapshot {
     pub member: Option<Member>,
     /// The original's slot, if this is a copy of one of this tool's snapshots.
     pub slot: Option<Slot>,
+    /// What a restore from the snapshot needs to know.
+    pub source: Arc<SourceDetails>,
     /// Whether the snapshot is a copy, in which case its volume may be in another region.
     pub is_copy: bool,
     /// Whether the snapshot has backup tags, which makes it a copy of one of this tool's snapshots.
@@ -128,11 +131,13 @@ impl ClassifiedSnapshots {
                 if let Some(keys) = &mut untrusted.disqualifying_tags {
                     intern(&mut self.interner.kops_tags, keys);
                 }
+                intern(&mut self.interner.sources, &mut untrusted.source);
                 self.untrusted.push(untrusted);
             }
             provenance @ (Provenance::Copy | Provenance::Foreign) => {
                 if let Some(mut foreign) = ForeignSnapshot::from_snapshot(snapshot, &provenance) {
                     intern(&mut self.interner.etcd_clusters, &mut foreign.etcd_cluster);
+                    intern(&mut self.interner.sources, &mut foreign.source);
                     self.foreign.push(foreign);
                 }
             }
@@ -152,6 +157,7 @@ impl ForeignSnapshot {
             etcd_cluster: Arc::new(names.etcd_cluster()?),
             member: membership.map(|membership| membership.member),
             slot: slot.and_then(|slot| Slot::parse(slot)),
+            source: Arc::new(SourceDetails::from_snapshot(snapshot)),
             is_copy: snapshot.is_copy(),
             has_backup_tags: matches!(provenance, Provenance::Copy),
         })
@@ -182,6 +188,7 @@ struct SnapshotInterner {
     volumes: BTreeSet<Arc<RecordedVolume>>,
     etcd_clusters: BTreeSet<Arc<EtcdClusterId>>,
     kops_tags: BTreeSet<Arc<BTreeSet<String>>>,
+    sources: BTreeSet<Arc<SourceDetails>>,
 }
 
 impl SnapshotInterner {

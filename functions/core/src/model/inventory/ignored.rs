@@ -9,21 +9,18 @@ use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, field_value};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, links, text};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
-use super::classified::{ClassifiedSnapshots, ForeignSnapshot};
-use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
+use super::classified::ClassifiedSnapshots;
+use super::ignored_backup::{IgnoreReason, IgnoredBackup, IgnoredSnapshot};
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
-use crate::model::ec2::slot::Slot;
 use crate::model::ec2::{tags, typos};
 use crate::model::inventory::unmigrated::migration_instructions;
 use crate::model::settings::ForeignSnapshots;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::backup_tags::etcd_cluster_digest;
-use crate::model::snapshot::provenance::{TrustIssue, UntrustedSnapshot};
 
-/// The time window within which another tool's snapshots are treated as one backup.
-const FOREIGN_BACKUP_WINDOW: SignedDuration = SignedDuration::from_hours(1);
 /// The maximum number of snapshots in a suggested command. An etcd cluster has at most seven
 /// members.
 const MAX_SNAPSHOTS_PER_COMMAND: usize = 10;
@@ -36,34 +33,6 @@ pub struct IgnoredSummary {
     /// The start time of the latest ignored snapshot. Excludes copies, whose volumes may be in
     /// another region.
     pub newest: Option<Timestamp>,
-}
-
-/// The reason why a snapshot is ignored. Messages list the reasons in this order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum IgnoreReason {
-    /// The snapshot was created by version 0.1.
-    Unmigrated,
-    /// The snapshot would be trusted if it did not have kops tags.
-    KopsTags,
-    /// The snapshot fails another trust check.
-    Untrusted,
-    /// The snapshot is a copy of one created by this tool.
-    Copy,
-    /// The snapshot was created by another tool.
-    Foreign,
-}
-
-/// A snapshot that is not used as a backup.
-#[derive(Debug, Clone, Copy)]
-struct IgnoredSnapshot<'a> {
-    reason: IgnoreReason,
-    snapshot: &'a SnapshotId,
-    started: Timestamp,
-    etcd_cluster: Option<&'a EtcdClusterId>,
-    member: Option<&'a Member>,
-    slot: Option<Slot>,
-    untrusted: Option<&'a UntrustedSnapshot>,
-    foreign: Option<&'a ForeignSnapshot>,
 }
 
 /// A non-empty group of snapshots that are ignored for the same reason.
@@ -186,96 +155,6 @@ pub fn remedy(snapshot: &Snapshot) -> Option<Text> {
     Some(IgnoredGroup::from(entry).remedy())
 }
 
-/// Returns each member's snapshot from the same backup as the ignored snapshot `id`.
-pub(crate) fn same_backup<'a>(
-    snapshots: &'a ClassifiedSnapshots,
-    id: &SnapshotId,
-) -> BTreeMap<&'a Member, &'a SnapshotId> {
-    let untrusted = snapshots.untrusted.iter().map(IgnoredSnapshot::from);
-    let foreign = snapshots.foreign.iter().map(IgnoredSnapshot::from);
-    let ignored: Vec<_> = untrusted.chain(foreign).collect();
-    match ignored.iter().find(|entry| entry.snapshot == id) {
-        Some(entry) => entry.same_backup(&ignored),
-        None => BTreeMap::new(),
-    }
-}
-
-impl<'a> IgnoredSnapshot<'a> {
-    /// Returns each member's closest snapshot from the same recovery point or, for another tool's
-    /// snapshots, from about the same time.
-    fn same_backup<'s>(
-        &'s self,
-        candidates: impl IntoIterator<Item = &'s Self>,
-    ) -> BTreeMap<&'a Member, &'a SnapshotId> {
-        let distance = |other: &Self| self.started.duration_since(other.started).abs();
-        let mut matching: Vec<&Self> = candidates
-            .into_iter()
-            .filter(|other| other.reason == self.reason && other.etcd_cluster == self.etcd_cluster)
-            .filter(|other| match self.slot {
-                Some(slot) => other.slot == Some(slot),
-                None => distance(other) < FOREIGN_BACKUP_WINDOW,
-            })
-            .collect();
-        matching.sort_by_key(|other| distance(other));
-        let mut members = BTreeMap::new();
-        for entry in iter::once(self).chain(matching) {
-            if let Some(member) = entry.member {
-                members.entry(member).or_insert(entry.snapshot);
-            }
-        }
-        members
-    }
-}
-
-impl<'a> From<&'a UntrustedSnapshot> for IgnoredSnapshot<'a> {
-    fn from(untrusted: &'a UntrustedSnapshot) -> Self {
-        // The keys are untrusted input, so only shell-safe ones may appear in a command.
-        let is_shell_safe = |key: &String| {
-            key.chars()
-                .all(|c| c.is_ascii_alphanumeric() || "./_-".contains(c))
-        };
-        let is_fixable = untrusted
-            .disqualifying_tags
-            .as_ref()
-            .is_some_and(|keys| keys.iter().all(is_shell_safe));
-        let reason = match untrusted.issue {
-            TrustIssue::Unmigrated => IgnoreReason::Unmigrated,
-            _ if is_fixable => IgnoreReason::KopsTags,
-            _ => IgnoreReason::Untrusted,
-        };
-        Self {
-            reason,
-            snapshot: &untrusted.snapshot,
-            started: untrusted.started,
-            etcd_cluster: untrusted.etcd_cluster.as_ref(),
-            member: untrusted.member.as_ref(),
-            slot: untrusted.slot,
-            untrusted: Some(untrusted),
-            foreign: None,
-        }
-    }
-}
-
-impl<'a> From<&'a ForeignSnapshot> for IgnoredSnapshot<'a> {
-    fn from(foreign: &'a ForeignSnapshot) -> Self {
-        let reason = if foreign.has_backup_tags {
-            IgnoreReason::Copy
-        } else {
-            IgnoreReason::Foreign
-        };
-        Self {
-            reason,
-            snapshot: &foreign.snapshot,
-            started: foreign.started,
-            etcd_cluster: Some(&foreign.etcd_cluster),
-            member: foreign.member.as_ref(),
-            slot: foreign.slot,
-            untrusted: None,
-            foreign: Some(foreign),
-        }
-    }
-}
-
 impl IgnoredSummary {
     fn from_groups(IgnoredByReason(groups): &IgnoredByReason<'_>) -> Self {
         let summaries = Text::join(groups.values().map(IgnoredGroup::summary), ". ");
@@ -334,7 +213,7 @@ impl<'a> IgnoredGroup<'a> {
 
     fn newest(&self) -> &IgnoredSnapshot<'a> {
         self.entries()
-            .max_by_key(|entry| (entry.started, entry.snapshot))
+            .max_by_key(|entry| (entry.captured(), entry.snapshot))
             .unwrap_or(&self.first)
     }
 
@@ -386,33 +265,32 @@ impl<'a> IgnoredGroup<'a> {
         }
     }
 
-    /// Builds the event that plans a restore of the latest snapshots, one per member.
+    /// Builds the event that plans a restore of the newest backup that has a quorum.
     fn plan_event(&self) -> Event {
-        let newest = self.newest();
         let event = Event {
             mode: Some(Mode::Plan),
             allow_foreign: Some(true),
             ..Event::default()
         };
-        let single_snapshot = Event {
-            snapshot: Some(newest.snapshot.to_string()),
-            ..event.clone()
+        let backups = IgnoredBackup::group(self.entries().copied().collect());
+        let members = backups
+            .iter()
+            .find(|backup| backup.has_quorum())
+            .map(IgnoredBackup::usable)
+            .unwrap_or_default();
+        let first = members.values().next().copied().unwrap_or(self.newest());
+        let (Some(etcd_cluster), 2..) = (first.etcd_cluster, members.len()) else {
+            return Event {
+                snapshot: Some(first.snapshot.to_string()),
+                ..event
+            };
         };
-        let Some(etcd_cluster) = newest.etcd_cluster else {
-            return single_snapshot;
-        };
-        let members = newest.same_backup(self.entries());
-        if members.len() < 2 {
-            return single_snapshot;
-        }
         let snapshots = members
             .iter()
-            .map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
+            .map(|(member, entry)| (member.to_string(), entry.snapshot.to_string()));
         Event {
-            cluster: Some(etcd_cluster.cluster.to_string()),
-            etcd_cluster: Some(etcd_cluster.name.to_string()),
             snapshots: Some(snapshots.collect()),
-            ..event
+            ..etcd_cluster.event(Mode::Plan).or(event)
         }
     }
 

@@ -10,6 +10,7 @@ pub mod listing;
 
 // Untrusted and unmigrated snapshots.
 pub mod ignored;
+pub(crate) mod ignored_backup;
 pub mod unmigrated;
 pub(crate) mod untrusted;
 

@@ -100,6 +100,8 @@ pub(crate) struct PruneProtections<'a> {
     pub restored_from: BTreeSet<&'a SnapshotId>,
     /// The points that a recovery has used.
     pub recovered: BTreeSet<Slot>,
+    /// The points that show whether a member has diverged.
+    pub evidence: BTreeSet<Slot>,
     /// Locked snapshots. Their points are kept in full.
     pub locked: BTreeSet<&'a SnapshotId>,
 }
@@ -149,7 +151,8 @@ pub(crate) fn plan_prune(
         }
         protections.add_reasons(point, &mut reasons);
 
-        let mut expired = expired_snapshots(point, &reasons, newest_complete, &latest_failures);
+        let mut expired =
+            expired_snapshots(point, points, &reasons, newest_complete, &latest_failures);
         if let Some(paused) = protections.paused
             && !expired.is_empty()
         {
@@ -284,6 +287,9 @@ impl PruneProtections<'_> {
         if point.is_pinned() {
             reasons.insert(KeepReason::Pinned);
         }
+        if self.evidence.contains(&point.slot) {
+            reasons.insert(KeepReason::ShowsDamage);
+        }
         if self.recovered.contains(&point.slot) {
             reasons.insert(KeepReason::Recovery);
         }
@@ -362,6 +368,7 @@ fn latest_failures(points: &[RecoveryPoint]) -> BTreeSet<&SnapshotId> {
 /// deleted.
 fn expired_snapshots(
     point: &RecoveryPoint,
+    points: &[RecoveryPoint],
     reasons: &BTreeSet<KeepReason>,
     newest_complete: Option<Slot>,
     latest_failures: &BTreeSet<&SnapshotId>,
@@ -375,7 +382,7 @@ fn expired_snapshots(
     let is_kept = !reasons.is_empty();
     let is_complete = point.state() == PointState::Complete;
     let is_superseded = newest_complete.is_some_and(|newest| newest > point.slot);
-    let depends_on_failed = state_depends_on_failed_snapshots(point);
+    let depends_on_failed = state_depends_on_failed_snapshots(point, points);
     let keeps_failed = is_kept && depends_on_failed;
     let can_prune_surplus = can_prune_surplus(point);
     let selected: BTreeSet<&SnapshotId> = point
@@ -419,13 +426,27 @@ fn can_prune_surplus(point: &RecoveryPoint) -> bool {
             .all(|snapshot| snapshot.state != SnapshotState::Pending)
 }
 
-/// Returns whether deleting the failed snapshots would change the point's state. If some members
-/// are listed only in the failed snapshots' tags, deleting those snapshots could make the point
-/// look complete.
-fn state_depends_on_failed_snapshots(point: &RecoveryPoint) -> bool {
+/// Returns whether deleting the failed snapshots would make the point look better than it is. If some
+/// members are listed only in the failed snapshots' tags, it would look complete, unless a recent
+/// point shows that it has [shrunk](RecoveryPoint::shrunk).
+fn state_depends_on_failed_snapshots(point: &RecoveryPoint, points: &[RecoveryPoint]) -> bool {
     let mut without_failed = point.clone();
     without_failed
         .snapshots
         .retain(|snapshot| snapshot.state != SnapshotState::Error);
-    !without_failed.snapshots.is_empty() && without_failed.state() != point.state()
+    if without_failed.snapshots.is_empty() || without_failed.state() == point.state() {
+        return false;
+    }
+    let mut earlier = points.iter().filter(|earlier| earlier.slot < point.slot);
+    let last_whole = earlier
+        .find(|earlier| earlier.state() == PointState::Complete && earlier.defect().is_none());
+    let would_have_shrunk = last_whole.is_some_and(|whole| {
+        whole.expected_members().len() > without_failed.expected_members().len()
+            && point.slot.since(whole.slot) < MEMBER_REMOVAL_GRACE_PERIOD
+    });
+    !would_have_shrunk
+        || point
+            .snapshots
+            .iter()
+            .any(|snapshot| snapshot.accepts_members)
 }

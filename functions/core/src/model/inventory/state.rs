@@ -10,17 +10,18 @@ use jiff::Timestamp;
 use super::discovery::DiscoveredEtcdCluster;
 use super::ignored::IgnoredSummary;
 use super::member::{MemberHistory, MemberState};
-use super::missing::{VolumeExpectation, deletion_accepted_at};
+use super::missing::ClusterRemains;
 use super::prune::{PrunePlan, PruneProtections, plan_prune};
 use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
-use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
+use crate::model::ec2::slot::Slot;
 use crate::model::members::data::latest_point_with_data;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::members::lost::MemberLoss;
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::advice::{accept_deletion, accept_members};
+use crate::model::point::divergence::Divergences;
 use crate::model::point::grouping::exclude_leftovers;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::replaced_data;
@@ -112,7 +113,9 @@ pub(super) struct InventoryContext<'a, 's> {
     pub signals: HealthSignals<'a>,
     /// The records of all recoveries.
     pub records: &'s [RecoveryRecord],
-    pub expectation: VolumeExpectation<'s>,
+    pub remains: ClusterRemains,
+    /// Whether the kops clusters are listed by name, and so are expected to exist.
+    pub names_clusters: bool,
     pub slot: Slot,
 }
 
@@ -137,15 +140,11 @@ impl<'a> EtcdClusterState<'a> {
             without_leftovers: points,
             raw_points,
         } = listing.points;
-        // Ignore future times, which only a forged tag can have.
-        let is_past =
-            |time: &Timestamp| time.duration_since(context.expectation.now) <= MAX_CLOCK_SKEW;
-        let accepted =
-            deletion_accepted_at(&etcd_cluster, &points, context.records).filter(is_past);
+        let remains = &context.remains;
         let expects_volumes = |newest| {
-            context
-                .expectation
-                .expects_volumes(&etcd_cluster, newest, accepted)
+            remains
+                .deletion(&etcd_cluster, newest, context.names_clusters)
+                .is_none()
         };
         let ignored_imply_missing = listing
             .ignored
@@ -157,8 +156,9 @@ impl<'a> EtcdClusterState<'a> {
         let health = MembershipHealth::assess(&etcd_cluster, context.signals, &points);
         // Leftover volumes and volumes being deleted do not stop a cluster from counting as
         // deleted.
-        let is_deleted_on_purpose =
-            accepted.is_some() && !is_expected && health.member_list.volumes.is_empty();
+        let is_deleted_on_purpose = remains.is_deletion_accepted(&etcd_cluster)
+            && !is_expected
+            && health.member_list.volumes.is_empty();
 
         let mut state = Self {
             recovered: history::retained_slots(
@@ -188,7 +188,7 @@ impl<'a> EtcdClusterState<'a> {
         }
         if !state.is_being_restored() {
             state.lost = state.health.member_loss();
-            state.accept_deletion = state.accept_deletion_remedy(&context.expectation);
+            state.accept_deletion = state.accept_deletion_remedy(remains);
         }
         match listing.discovered {
             Some(discovered) => state.add_discovered_members(discovered, context.records),
@@ -236,7 +236,7 @@ impl<'a> EtcdClusterState<'a> {
 
     /// Returns the request that confirms an intentional deletion, if all of the etcd cluster's data
     /// is gone.
-    fn accept_deletion_remedy(&self, expectation: &VolumeExpectation<'_>) -> Option<Remedy> {
+    fn accept_deletion_remedy(&self, remains: &ClusterRemains) -> Option<Remedy> {
         let MembershipHealth {
             etcd_cluster,
             member_list,
@@ -251,7 +251,7 @@ impl<'a> EtcdClusterState<'a> {
                 && member_list.is_all_blank_since(latest_point_with_data(&self.points)?);
             return is_recreated.then(|| accept_deletion(cluster, None));
         }
-        if expectation.siblings(etcd_cluster).next().is_none() {
+        if !remains.has_live_sibling(etcd_cluster) {
             return Some(accept_deletion(cluster, None));
         }
         (!etcd_cluster.is_main()).then(|| accept_deletion(cluster, Some(name)))
@@ -388,6 +388,13 @@ impl<'a> EtcdClusterState<'a> {
                 .flat_map(InProgressRestore::source_snapshots)
                 .collect(),
             recovered: self.recovered.clone(),
+            evidence: Divergences::find(&self.points, self.health.signals.volumes).evidence(
+                self.health
+                    .member_list
+                    .volumes
+                    .iter()
+                    .map(|(_, volume)| *volume),
+            ),
             locked: locked.iter().collect(),
         };
         plan_prune(self.raw_points(), self.slot, settings, &protections)

@@ -6,6 +6,7 @@ use etcd_backup_contract::status::TroubleKind;
 use jiff::Timestamp;
 
 use super::confirmed_outage::ConfirmedOutage;
+use super::data::stray_volumes;
 use super::data::{has_data, is_unverified, latest_point_with_data, volume_cluster_ids};
 use super::evidence::{
     MemberEvidence, PartialMembershipChange, WriteStall, detect_membership_change,
@@ -115,6 +116,7 @@ impl<'a> MembershipHealth<'a> {
         let before = latest_point_with_data(points)
             .map(RecoveryPoint::selected_snapshots)
             .unwrap_or_default();
+        let strays = stray_volumes(&member_list, points);
         let mut states = BTreeMap::new();
         let mut volumes_with_data = Vec::new();
         let mut unverified = BTreeMap::new();
@@ -130,7 +132,9 @@ impl<'a> MembershipHealth<'a> {
                 .filter(|(owner, _)| owner == member)
                 .map(|(_, volume)| *volume)
                 .partition(|volume| {
-                    has_joined(volume).unwrap_or_else(|| has_data(member, volume, &before, points))
+                    !strays.contains(&volume.id)
+                        && has_joined(volume)
+                            .unwrap_or_else(|| has_data(member, volume, &before, points))
                 });
             if with_data.is_empty()
                 && let Some(volume) = without_data
@@ -150,7 +154,9 @@ impl<'a> MembershipHealth<'a> {
                     volume,
                     points,
                 )),
-                None => MemberCondition::Lost(unusable_volumes(&without_data, member, points)),
+                None => {
+                    MemberCondition::Lost(unusable_volumes(&without_data, &strays, member, points))
+                }
             };
             states.insert(member.clone(), state);
             volumes_with_data.extend(with_data.iter().map(|volume| volume.id.clone()));
@@ -454,9 +460,10 @@ impl<'a> MembershipHealth<'a> {
 }
 
 /// Returns a lost member's unusable volumes: those that have failed, and those on which the member
-/// should have joined etcd by now but has not.
+/// runs another etcd, or should have joined by now but has not.
 fn unusable_volumes(
     volumes: &[&Volume],
+    strays: &BTreeSet<VolumeId>,
     member: &Member,
     points: &[RecoveryPoint],
 ) -> Vec<VolumeId> {
@@ -466,7 +473,7 @@ fn unusable_volumes(
             detect_symptom(points, member, volume),
             Some(MemberSymptom::Damaged { .. })
         );
-        if is_damaged || volume.state == VolumeState::Error {
+        if is_damaged || strays.contains(&volume.id) || volume.state == VolumeState::Error {
             unusable.push(volume.id.clone());
         }
     }

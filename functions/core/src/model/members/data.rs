@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::member_list::MemberList;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::continuity;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::symptom::{JOIN_TIMEOUT, latest_inspected_snapshot};
 use crate::model::raft::quorum;
@@ -64,6 +66,33 @@ pub(super) fn has_data(
     before
         .values()
         .any(|earlier| !volume_cluster_ids(&earlier.volume.id, points).is_disjoint(&cluster_ids))
+}
+
+/// Returns the volumes on which a member runs another etcd than the continuing quorum.
+pub(super) fn stray_volumes(
+    members: &MemberList<'_>,
+    points: &[RecoveryPoint],
+) -> BTreeSet<VolumeId> {
+    let volumes = members.volumes.iter();
+    let latest: Vec<&ManagedSnapshot> = volumes
+        .filter_map(|(member, volume)| latest_inspected_snapshot(points, member, &volume.id))
+        .collect();
+    let cluster_id = |snapshot: &ManagedSnapshot| snapshot.position()?.cluster;
+    let ids: BTreeSet<u64> = latest.iter().copied().filter_map(cluster_id).collect();
+    if ids.len() <= 1 {
+        return BTreeSet::new();
+    }
+    let lineages = continuity::trace(points);
+    let is_stray = |snapshot: &&ManagedSnapshot| {
+        points.iter().zip(&lineages).any(|(point, lineage)| {
+            point.slot == snapshot.slot && lineage.strays.contains(&snapshot.member_ref.member)
+        })
+    };
+    latest
+        .into_iter()
+        .filter(is_stray)
+        .map(|snapshot| snapshot.volume.id.clone())
+        .collect()
 }
 
 /// Returns whether a volume that counts as blank could hold etcd data. Either `verify` has never

@@ -9,9 +9,30 @@ use super::evidence::WriteStall;
 use super::quorum_state::{ClusterFinding, QuorumState};
 use super::steps::{describe_faults, is_unstartable, repair_files_step};
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{Member, MemberRef};
 use crate::model::point::advice::back_up_and_verify;
+use crate::model::point::divergence;
+use crate::model::point::symptom::MemberSymptom;
 
 impl MembershipHealth<'_> {
+    /// Returns a warning for each of the members that would supply data and has diverged.
+    pub(crate) fn divergence_warnings(
+        &self,
+        supplies_data: impl Fn(&Member) -> bool,
+    ) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for fault in self.faults().filter(|fault| supplies_data(&fault.member)) {
+            if let Some(MemberSymptom::Diverged { point }) = fault.symptom {
+                let member_ref = MemberRef {
+                    etcd_cluster: self.etcd_cluster.clone(),
+                    member: fault.member.clone(),
+                };
+                warnings.push(divergence::warning(&member_ref, point));
+            }
+        }
+        warnings
+    }
+
     /// Returns the cluster-wide finding as a warning for a plan. It does not block the plan.
     pub(crate) fn warning(&self) -> Option<Warning> {
         let Some(finding) = self.finding() else {

@@ -90,6 +90,17 @@ impl<'a> Sample<'a> {
             && peers.iter().filter(has_removed_it).count() >= quorum(former_voters.len())
     }
 
+    /// Returns the ID of the etcd that a quorum of the peers runs, if the member runs another one.
+    pub(crate) fn other_etcd(self, peers: &[Sample<'_>]) -> Option<EtcdId> {
+        let current = most_current(peers)?;
+        let id = current.cluster_id?;
+        let agreeing = peers
+            .iter()
+            .filter(|peer| peer.later.cluster_id == Some(id));
+        let has_quorum = agreeing.count() >= quorum(current.voters.as_ref()?.len());
+        (has_quorum && self.later.cluster_id? != id).then_some(id)
+    }
+
     /// Returns whether the member is a voter in the peers' cluster, and has all that they had
     /// committed one round earlier. `unstartable` is ignored, because etcd-manager's files reach
     /// the disk minutes after it has joined.

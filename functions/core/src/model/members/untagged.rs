@@ -15,19 +15,26 @@ use crate::model::snapshot::backup_tags::decode_volume_tags;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 impl MembershipHealth<'_> {
-    /// Returns each lost member's last snapshot with data, which names the volume to look for.
+    /// Returns the lost members' last snapshots with data, which name the volumes to look for.
     pub(crate) fn snapshots_of_lost_members<'p>(
         &self,
         points: &'p [RecoveryPoint],
     ) -> Vec<&'p ManagedSnapshot> {
-        let Some(before) = latest_point_with_data(self.member_list.own_points(points)) else {
-            return Vec::new();
-        };
-        let lost = self.lost_members();
-        let snapshots = before.selected_snapshots().into_values();
-        snapshots
-            .filter(|snapshot| lost.contains(&snapshot.member_ref.member))
-            .collect()
+        let points = self.member_list.own_points(points);
+        let before = latest_point_with_data(points);
+        let mut found = Vec::new();
+        for member in self.lost_members() {
+            // A later point may be of a blank volume, but a restored one has data.
+            let mut newest_first = points
+                .iter()
+                .filter_map(|point| Some((point, *point.selected_snapshots().get(&member)?)));
+            let last = newest_first.find(|(point, snapshot)| {
+                before.is_none_or(|before| point.slot <= before.slot)
+                    || !snapshot.volume.created_blank
+            });
+            found.extend(last.map(|(_, snapshot)| snapshot));
+        }
+        found
     }
 
     /// Returns whether the volume appears to have been untagged on purpose. When there is a

@@ -3,8 +3,9 @@
 
 pub(crate) mod advice;
 pub mod by_time;
-pub(crate) mod candidate;
+pub(crate) mod continuity;
 pub mod deletion;
+pub(crate) mod divergence;
 pub mod failed_backup;
 pub mod fresh;
 pub mod grouping;

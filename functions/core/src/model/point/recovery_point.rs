@@ -81,6 +81,13 @@ impl RecoveryPoint {
             .any(|snapshot| snapshot.verdict().is_none())
     }
 
+    /// Like [`Self::lacks_verdict`], but an outdated verdict counts as none.
+    pub(crate) fn needs_verdict(&self) -> bool {
+        self.selected_snapshots()
+            .into_values()
+            .any(ManagedSnapshot::needs_verdict)
+    }
+
     /// Returns whether this is a manual rather than a scheduled backup.
     pub(crate) fn is_manual(&self) -> bool {
         self.snapshots.iter().all(|snapshot| snapshot.manual)
@@ -185,28 +192,6 @@ impl RecoveryPoint {
             }
         }
         members
-    }
-
-    /// Returns the members that are known to start and are mutually consistent. Empty if they do
-    /// not form a quorum.
-    #[must_use]
-    pub fn restorable_quorum(&self) -> Vec<Member> {
-        let mut startable = BTreeMap::new();
-        for (member, snapshot) in self.selected_snapshots() {
-            if let Some(position) = snapshot.position()
-                && position.can_start
-            {
-                startable.insert(member, position);
-            }
-        }
-        let positions = startable
-            .iter()
-            .map(|(member, position)| (*member, Ok(position.clone())));
-        match StartupAssessment::assess(self.expected_members().len(), positions) {
-            StartupAssessment::Ordered(_) => startable.into_keys().cloned().collect(),
-            StartupAssessment::Inconsistent(contradiction) => contradiction.consistent.quorum,
-            StartupAssessment::NoMajority(_) | StartupAssessment::Unknown { .. } => Vec::new(),
-        }
     }
 
     /// Returns whether the point is valid, every member is `ok`, and the members can be restored

@@ -90,6 +90,15 @@ impl<'a> PointFindings<'a> {
         let mut changed = 0;
         for (member, new) in &self.members {
             let Some(old) = before.members.get(member) else {
+                // Members that were added since may have formed an etcd of their own (kops#5580).
+                let old_id = before.most_advanced().and_then(|old| old.cluster);
+                let has_other_id = old_id
+                    .zip(new.position.cluster)
+                    .is_some_and(|(old, new)| old != new);
+                if has_other_id && new.snapshot.volume.created_blank {
+                    compared += 1;
+                    changed += 1;
+                }
                 continue;
             };
             if !new.is_comparable_with(old) {

@@ -4,13 +4,13 @@ use std::fmt;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::divergence::Divergences;
 use super::recovery_point::RecoveryPoint;
 use super::replaced_data::is_data_replaced;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::raft::verdict::Verdict;
-use crate::model::raft::{has_diverged, quorum};
+use crate::model::raft::quorum;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// The maximum time between two members' snapshots for their logs to be compared. With a larger
@@ -100,10 +100,16 @@ pub(crate) fn detect_symptom(
     member: &Member,
     volume: &Volume,
 ) -> Option<MemberSymptom> {
+    let diverged = || {
+        let point = Divergences::find(points, std::slice::from_ref(volume)).of_volume(volume)?;
+        Some(MemberSymptom::Diverged { point })
+    };
     let mut samples = points
         .iter()
         .filter_map(|point| MemberSample::find(point, member, &volume.id));
-    let later = samples.next()?;
+    let Some(later) = samples.next() else {
+        return diverged();
+    };
     if later.snapshot.was_full() {
         return Some(MemberSymptom::Full {
             size_gib: later.snapshot.volume.size_gib,
@@ -125,7 +131,7 @@ pub(crate) fn detect_symptom(
     let expects_data = earlier.peek().is_some()
         || volume.snapshot.is_some()
         || has_had_time_to_join(volume, later.snapshot);
-    if expects_data && is_corrupt(later.snapshot) {
+    if expects_data && later.snapshot.is_corrupt() {
         return Some(MemberSymptom::Damaged {
             point: later.point.slot,
         });
@@ -136,7 +142,7 @@ pub(crate) fn detect_symptom(
         .clone()
         .find_map(|earlier| detect_stall(earlier, later));
     let readable = std::iter::once(later).chain(earlier);
-    if let Some(symptom) = stalled.or_else(|| detect_divergence(readable.clone()))
+    if let Some(symptom) = stalled.or_else(diverged)
         && !has_outlived_peers(readable)
     {
         return Some(symptom);
@@ -160,10 +166,6 @@ pub(crate) fn latest_inspected_snapshot<'a>(
         .iter()
         .find_map(|point| MemberSample::find(point, member, volume))?;
     Some(sample.snapshot)
-}
-
-fn is_corrupt(snapshot: &ManagedSnapshot) -> bool {
-    snapshot.verdict() == Some(Verdict::Corrupt) && !snapshot.has_outdated_verdict()
 }
 
 /// Returns whether, when the snapshot was taken, the blank volume had been attached long enough for
@@ -194,7 +196,7 @@ pub(crate) fn is_idle(points: &[RecoveryPoint], member: &Member, volume: &Volume
     };
     // The log in a snapshot with an `unsupported` verdict cannot be read. It may still be growing,
     // so it does not count as idle.
-    if end(last.snapshot).is_none() && !is_corrupt(last.snapshot) {
+    if end(last.snapshot).is_none() && !last.snapshot.is_corrupt() {
         return false;
     }
     let unchanged = samples.take_while(|earlier| end(earlier.snapshot) == end(last.snapshot));
@@ -254,22 +256,6 @@ pub(crate) fn log_progress(
 fn has_same_log(earlier: MemberSample<'_>, later: MemberSample<'_>) -> Option<bool> {
     let (earlier, later) = (earlier.snapshot.position()?, later.snapshot.position()?);
     Some(earlier.cluster == later.cluster && earlier.last == later.last)
-}
-
-/// Judges the member by the latest point in which a quorum of other members could be read.
-fn detect_divergence<'a>(
-    newest_first: impl Iterator<Item = MemberSample<'a>>,
-) -> Option<MemberSymptom> {
-    for MemberSample { point, snapshot } in newest_first {
-        let snapshots = point.selected_snapshots().into_values();
-        let positions: Vec<_> = snapshots.filter_map(ManagedSnapshot::position).collect();
-        let expected = point.expected_members().len();
-        if positions.len() > quorum(expected) || positions.len() == expected {
-            return has_diverged(&snapshot.position()?, &positions)
-                .then_some(MemberSymptom::Diverged { point: point.slot });
-        }
-    }
-    None
 }
 
 /// Returns whether a quorum's data was replaced while this member kept its own, and no operator has

@@ -12,8 +12,9 @@ use crate::model::ec2::ids::Member;
 /// The members of an inconsistent set that can still be restored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsistentSubset {
-    /// The best single member to rebuild etcd from: the one consistent with the most others, with
-    /// ties going to the most recent database. `None` if no member is self-consistent.
+    /// The best single member to rebuild etcd from: in the etcd with the highest revision, the one
+    /// consistent with the most others, with ties going to the most recent database. `None` if no
+    /// member is self-consistent.
     pub best: Option<Member>,
     /// A quorum of mutually consistent members, each of which conflicts with every member outside
     /// the quorum. These members can start while the others rejoin on blank volumes. Empty if no
@@ -43,7 +44,11 @@ pub(crate) fn find_consistent_subset(
                 applied: position.index,
                 member: Reverse(member),
             };
-            (agreeing, rank)
+            // Of several etcds, an empty one that new members have formed has written the least.
+            let same_etcd = members
+                .values()
+                .filter(|other| other.cluster == position.cluster);
+            (same_etcd.map(|other| other.revision).max(), agreeing, rank)
         });
     match best {
         Some((member, position)) => ConsistentSubset {

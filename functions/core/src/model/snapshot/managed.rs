@@ -34,6 +34,8 @@ pub struct ManagedSnapshot {
     pub state_message: Option<String>,
     /// The point in time that the snapshot captures.
     pub started: Timestamp,
+    /// Whether the snapshot is in the archive tier, from which EC2 cannot create a volume.
+    pub archived: bool,
     /// Whether this snapshot pins its recovery point.
     pub pinned: bool,
     /// The value of the tag that `verify` wrote, see [`crate::model::raft::verdict::VerdictTag`].
@@ -69,6 +71,16 @@ impl ManagedSnapshot {
     /// be verified again.
     pub(crate) fn has_outdated_verdict(&self) -> bool {
         self.verified.as_deref().is_some_and(verdict::is_outdated)
+    }
+
+    /// Returns whether `verify` has yet to read the snapshot, or must read it again.
+    pub(crate) fn needs_verdict(&self) -> bool {
+        self.verdict().is_none() || self.has_outdated_verdict()
+    }
+
+    /// Returns whether the snapshot has a `corrupt` verdict that is not outdated.
+    pub(crate) fn is_corrupt(&self) -> bool {
+        self.verdict() == Some(Verdict::Corrupt) && !self.has_outdated_verdict()
     }
 
     /// Returns the member's Raft position, if `verify` found the snapshot restorable.

@@ -18,6 +18,7 @@ use super::backup_tags::{
 };
 use super::listed::Snapshot;
 use super::managed::ManagedSnapshot;
+use super::source_details::SourceDetails;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 use crate::model::ec2::tags;
@@ -60,6 +61,8 @@ pub struct UntrustedSnapshot {
     pub member: Option<Member>,
     /// The slot, according to the snapshot's tags.
     pub slot: Option<Slot>,
+    /// What a restore from the snapshot needs to know.
+    pub source: Arc<SourceDetails>,
     /// The check that the snapshot failed.
     pub issue: TrustIssue,
     /// The etcd cluster [digest](crate::model::snapshot::backup_tags::etcd_cluster_digest) from the
@@ -205,6 +208,7 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
     };
     Provenance::Untrusted(UntrustedSnapshot {
         snapshot: snapshot.id.clone(),
+        source: Arc::new(SourceDetails::from_snapshot(snapshot)),
         started: snapshot.started,
         etcd_cluster: ResourceIdentity::from_tags(&snapshot.tags)
             .and_then(ResourceIdentity::etcd_cluster),
@@ -289,6 +293,7 @@ fn parse_managed(
         slot: backup_tags.slot,
         volume: Arc::new(backup_tags.volume),
         state: snapshot.state,
+        archived: snapshot.archived,
         state_message: snapshot.state_message.clone(),
         started: snapshot.started,
         pinned: snapshot

@@ -14,6 +14,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags::{Membership, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::point::advice::accept_members;
 use crate::model::restore_tags::id::RestoreId;
 
 /// The differences between the members in the cluster spec, as inferred from the volumes, and those
@@ -111,11 +112,20 @@ impl<'s> ChangedMembers<'s> {
         if self.unknown.is_empty() {
             return step;
         }
-        step.with_details(format!(
-            "If you keep {} in the spec, kops creates blank volumes for them, and etcd-manager \
-             adds them as new members",
-            join(self.unknown.keys())
-        ))
+        let unknown = join(self.unknown.keys());
+        let mut step = step.with_details(format!("If you keep {unknown} in the spec, kops creates blank volumes for them, and etcd-manager \
+             adds them as new members"));
+        if self
+            .member_lists
+            .iter()
+            .any(|list| list.len() > self.sources.expected.len())
+        {
+            step.what.push(text![
+                ". Backups fail until you confirm that there are fewer members, so then ",
+                accept_members(cluster)
+            ]);
+        }
+        step
     }
 
     /// Returns a warning that describes the membership change and includes both steps.

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::join;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
 
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::{MemberList, TagCorrections};
@@ -48,6 +50,16 @@ impl<'a> RestoreSource<'a> {
 
     pub(crate) fn member(&self) -> &Member {
         &self.membership.member
+    }
+
+    /// Returns the recovery point that the snapshot or its original belongs to, going by its tags.
+    pub(crate) fn tagged_slot(&self) -> Option<Slot> {
+        Slot::parse(self.snapshot.tags.get(tags::RECOVERY_POINT)?)
+    }
+
+    /// Returns when the data was captured. For a copy without tags, that is only an upper bound.
+    pub(crate) fn captured(&self) -> Timestamp {
+        self.tagged_slot().map_or(self.snapshot.started, Slot::time)
     }
 
     /// Returns the original volume's size, in GiB.

@@ -6,11 +6,11 @@ use etcd_backup_contract::recover::Way;
 use jiff::SignedDuration;
 
 use super::target::RecoveryTarget;
+use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::quorum;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
-use crate::recover::timeline::DataTimeline;
 
 /// The time window in which one kops run creates all of its blank volumes.
 const KOPS_CREATION_WINDOW: SignedDuration = SignedDuration::from_mins(1);

@@ -7,6 +7,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
+use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::slot::Slot;
 use crate::model::members::data::is_blank;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -15,7 +16,6 @@ use crate::model::restore_tags::role::VolumeRole;
 use crate::model::store::version::{EtcdSemver, MinorVersion};
 use crate::recover::observed::ObservedCluster;
 use crate::recover::points::PointCatalog;
-use crate::recover::timeline::DataTimeline;
 
 /// Tolerance for comparing a backup's time with the last write. Times in etcd's history have a
 /// resolution of a few seconds and come from another node, so a backup within this margin may have

@@ -24,12 +24,12 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::QuorumState;
+use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::recovery::record::{MemberIntent, RecoveryRecord, RestoredEtcdCluster};
 use crate::model::restore_tags::retirement::TagChange;
 use crate::model::snapshot::ManagedSnapshot;
-use crate::recover::timeline::DataTimeline;
 use crate::recover::volume_plan::{
     CheckedVolumePlan, RebuildLayout, RecoveryVolumePlanner, RestoredMember,
 };
@@ -54,7 +54,7 @@ pub(super) fn plan(
     }
     let points = &target.points;
     proposer.allow_deferred_read(ensure_live_data_not_replaced(target))?;
-    let timeline = DataTimeline::new(points, &proposer.records);
+    let timeline = points.timeline(&proposer.records);
     let is_damaged = target.members.quorum() == QuorumState::Damaged;
     let mut planned = match try_rebuild(proposer, target, &timeline)? {
         RebuildAttempt::Planned(rebuild_plan) => plan_rebuild(proposer, target, rebuild_plan)?,
@@ -117,6 +117,19 @@ fn plan_rebuild(
 
     let mut warnings = checked.warnings;
     warnings.extend(accepted_data_warning(target, point));
+    warnings.extend(
+        target
+            .members
+            .divergence_warnings(|member| rebuild.survivors.contains_key(member)),
+    );
+    let restored = point.snapshots.iter().filter(|snapshot| {
+        let member = &snapshot.member_ref.member;
+        !rebuild.survivors.contains_key(member)
+            && stages.0.iter().flatten().any(|staged| staged == member)
+    });
+    warnings.extend(
+        Divergences::find(&target.points.all, &proposer.observed.volumes).warnings(restored),
+    );
     for sentence in skipped {
         let message = format!("{}: {sentence}", etcd_cluster.name);
         warnings.push(etcd_cluster.warning(WarningType::MemberPassedOver, message));
@@ -187,7 +200,7 @@ fn plan_rollback(
     let request = proposer.request;
     let RecoveryTarget { points, members } = target;
     let etcd_cluster = &points.etcd_cluster;
-    let point = points.select(request)?;
+    let point = points.select(request, proposer.now)?;
     if !request.replace {
         ensure_not_from_deleted_cluster(target, point)?;
     }
@@ -199,7 +212,7 @@ fn plan_rollback(
     let checked = check_volume_plan(proposer, etcd_cluster, point.slot, None)?;
 
     let mut warnings = Vec::from_iter(accepted_data_warning(target, point));
-    warnings.extend(points.newer_points_warning(point, request.at)?);
+    warnings.extend(points.newer_points_warning(point, request.at, proposer.now)?);
     warnings.extend(lost_survivor_warning(
         &points.all,
         point.slot,

@@ -12,6 +12,7 @@ use super::outcome::{ProposalError, RequiredRead, request_reads};
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
 use super::{damaged, unhealthy};
+use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::{MembershipHealth, QuorumState, confirm_fix_step};
@@ -27,7 +28,6 @@ use crate::model::survivor_rebuild::{
 use crate::model::volume_plan::stages::Stages;
 use crate::recover::points::PointCatalog;
 use crate::recover::survivors::inspection;
-use crate::recover::timeline::DataTimeline;
 
 /// Maximum number of recovery points to try. Kept low because the operator is waiting.
 const MAX_POINTS_TO_TRY: usize = 8;
@@ -405,9 +405,8 @@ impl<'a> RebuildSearch<'a> {
     ) -> BTreeMap<&'a Member, &'a ManagedSnapshot> {
         let mut snapshots = point.selected_snapshots();
         snapshots.retain(|member, managed| {
-            let listed = self.proposer.observed.snapshot(&managed.id);
             self.members.contains(member)
-                && listed.is_some_and(|listed| !listed.archived)
+                && !managed.archived
                 && managed.verdict().is_none_or(Verdict::is_restorable)
         });
         snapshots

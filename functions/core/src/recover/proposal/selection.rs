@@ -12,15 +12,16 @@ use jiff::Timestamp;
 use super::manual::{manual_restore_advice, quorum_plan_event};
 use super::outcome::{ProposalError, request_reads};
 use super::request::RecoveryRequest;
+use crate::model::catalog::{DataNeed, DataRequest};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{unsupported_point_advice, verify_event, voters_missing_warning};
+use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::survivor::is_survivor_point;
 use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit};
 use crate::model::raft::findings::verdict_tag;
-use crate::model::raft::quorum;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, verdict_warnings};
@@ -36,6 +37,7 @@ impl PointCatalog<'_> {
     pub(super) fn select(
         &self,
         request: &RecoveryRequest,
+        now: Timestamp,
     ) -> Result<&RecoveryPoint, ProposalError> {
         let is_eligible = |point: &&RecoveryPoint| {
             let can_start = point.unstartable_members().is_empty()
@@ -44,7 +46,7 @@ impl PointCatalog<'_> {
         };
         match self.first_restorable(self.up_to(request.at).filter(is_eligible))? {
             Some(point) => Ok(point),
-            None => Err(self.no_usable_point_refusal(request)?.into()),
+            None => Err(self.no_usable_point_refusal(request, now)?.into()),
         }
     }
 
@@ -61,7 +63,7 @@ impl PointCatalog<'_> {
         &self,
         points: impl Iterator<Item = &'p RecoveryPoint>,
     ) -> Result<Option<&'p RecoveryPoint>, ProposalError> {
-        for point in points.filter(|point| !self.is_archived(point)) {
+        for point in points.filter(|point| !is_archived(point)) {
             self.read(point)?;
             let all_have_data = point
                 .selected_snapshots()
@@ -103,24 +105,18 @@ impl PointCatalog<'_> {
     }
 
     pub(super) fn read_unless_archived(&self, point: &RecoveryPoint) -> Result<(), ProposalError> {
-        if self.is_archived(point) {
+        if is_archived(point) {
             return Ok(());
         }
         self.read(point)
     }
 
-    /// Returns whether any of the point's snapshots is in the archive tier, where it can be neither
-    /// read nor restored.
-    fn is_archived(&self, point: &RecoveryPoint) -> bool {
-        point
-            .selected_snapshots()
-            .values()
-            .filter_map(|managed| self.observed.snapshot(&managed.id))
-            .any(|snapshot| snapshot.archived)
-    }
-
     /// Builds the refusal for when no point can be selected, with the best available remedy.
-    fn no_usable_point_refusal(&self, request: &RecoveryRequest) -> Result<Refusal, ProposalError> {
+    fn no_usable_point_refusal(
+        &self,
+        request: &RecoveryRequest,
+        now: Timestamp,
+    ) -> Result<Refusal, ProposalError> {
         let etcd_cluster = &self.etcd_cluster;
         let until = describe_time_limit(request.at);
         let restorable = self.newest_restorable(request.at)?;
@@ -131,7 +127,7 @@ impl PointCatalog<'_> {
             message.push(defect);
         }
 
-        if let Some(advice) = self.intact_quorum_advice(None, request.at)? {
+        if let Some(advice) = self.intact_quorum_advice(None, request.at, now)? {
             message.push(advice);
         } else if let Some(advice) = self.unsupported_point_advice(None, request.at) {
             message.push(advice);
@@ -184,35 +180,44 @@ impl PointCatalog<'_> {
         ])
     }
 
-    /// Returns advice on restoring the newest point in this time range in which a quorum of members
-    /// can start.
+    /// Returns advice on restoring the recommended data manually, if it is a quorum of a point later
+    /// than `after`.
     fn intact_quorum_advice(
         &self,
         after: Option<Slot>,
-        up_to: Option<Timestamp>,
+        limit: Option<Timestamp>,
+        now: Timestamp,
     ) -> Result<Option<Text>, ProposalError> {
-        let is_between = |point: &&RecoveryPoint| {
-            after.is_none_or(|after| point.slot > after) && is_within_time_limit(point, up_to)
+        let data = self.data(now);
+        let Some(best) = data.recommend(&DataRequest {
+            limit,
+            ..DataRequest::default()
+        }) else {
+            return Ok(None);
         };
-        let may_have_quorum = |point: &&RecoveryPoint| {
-            let has_enough_snapshots =
-                point.selected_snapshots().len() >= quorum(point.expected_members().len());
-            has_enough_snapshots && point.defect().is_none() && !self.is_archived(point)
+        let find = |slot| self.all.iter().find(|point| Some(point.slot) == slot);
+        let Some(point) = find(best.entry.point).filter(|point| Some(point.slot) > after) else {
+            return Ok(None);
         };
-        for point in self
-            .all
-            .iter()
-            .filter(is_between)
-            .filter(may_have_quorum)
-            .take(MAX_QUORUM_SEARCH_POINTS)
-        {
-            self.read(point)?;
-            let members = point.restorable_quorum();
-            if !members.is_empty() {
-                return Ok(Some(self.describe_quorum_restore(point, &members)));
+        if let Some(unverified) = find(best.verify) {
+            let was_read = |point: &&RecoveryPoint| {
+                point
+                    .snapshots
+                    .iter()
+                    .any(|snapshot| self.observed.findings.contains_key(&snapshot.id))
+            };
+            let partial = self
+                .all
+                .iter()
+                .filter(|point| point.state() != PointState::Complete);
+            if partial.filter(was_read).count() < MAX_QUORUM_SEARCH_POINTS {
+                self.read_unless_archived(unverified)?;
             }
+            return Ok(None);
         }
-        Ok(None)
+        let is_quorum =
+            best.entry.need == DataNeed::Nothing && best.members.len() < best.entry.member_count;
+        Ok(is_quorum.then(|| self.describe_quorum_restore(point, &Vec::from_iter(best.members))))
     }
 
     /// Returns advice on restoring the newest point in this time range that this version cannot
@@ -274,6 +279,7 @@ impl PointCatalog<'_> {
         &self,
         selected: &RecoveryPoint,
         at: Option<Timestamp>,
+        now: Timestamp,
     ) -> Result<Option<Warning>, ProposalError> {
         let is_newer = |point: &&RecoveryPoint| {
             point.slot > selected.slot
@@ -306,7 +312,7 @@ impl PointCatalog<'_> {
         }
         let message = Text::join(sentences, ". ");
         let advice = self
-            .intact_quorum_advice(Some(selected.slot), at)?
+            .intact_quorum_advice(Some(selected.slot), at, now)?
             .or_else(|| self.unsupported_point_advice(Some(selected.slot), at));
         let message = message.and(advice);
         Ok(Some(
@@ -329,9 +335,20 @@ impl PointCatalog<'_> {
             }
         }
         let mut warnings = not_ok.warnings(&self.etcd_cluster);
+        let divergences = Divergences::find(&self.all, &self.observed.volumes);
+        warnings.extend(divergences.warnings(point.selected_snapshots().into_values()));
         if let Some(no_majority) = point.assess_startup().no_majority() {
             warnings.push(voters_missing_warning(&self.etcd_cluster, no_majority));
         }
         warnings
     }
+}
+
+/// Returns whether any of the point's snapshots is in the archive tier, where it can be neither read
+/// nor restored.
+fn is_archived(point: &RecoveryPoint) -> bool {
+    point
+        .selected_snapshots()
+        .values()
+        .any(|snapshot| snapshot.archived)
 }

@@ -19,9 +19,8 @@ use super::unhealthy::refuse_if_unhealthy;
 use super::untagged;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
-use crate::model::inventory::missing::deletion_accepted_at;
+use crate::model::inventory::missing::ClusterRemains;
 use crate::model::members::{QuorumState, would_not_survive_restart};
-use crate::model::point::deletion::ASSUME_DELETED_AFTER;
 use crate::model::raft::quorum;
 use crate::recover::outage::ZoneOutage;
 use crate::recover::points::{MAIN, PointCatalog};
@@ -137,26 +136,19 @@ fn etcd_clusters<'a>(proposer: &Proposer<'a>) -> Result<Vec<PointCatalog<'a>>, R
     refuse_unknown_names(proposer, &names)?;
     let mut all: Vec<PointCatalog<'a>> = names.iter().map(|name| proposer.points(name)).collect();
 
-    let newest_slot = |points: &PointCatalog<'_>| points.all.first().map(|point| point.slot);
-    let newest_of_all = all.iter().filter_map(newest_slot).max();
-    let has_recent_backup = |points: &PointCatalog<'_>| match (newest_of_all, newest_slot(points)) {
-        (Some(overall), Some(own)) => overall.since(own) < ASSUME_DELETED_AFTER,
-        _ => false,
-    };
-    let is_deleted = |points: &PointCatalog<'_>| {
-        deletion_accepted_at(&points.etcd_cluster, &points.all, &proposer.records).is_some()
-    };
-    // If the whole cluster was deleted, restore all of its etcd clusters.
-    let is_main_deleted = all
+    let points = all
         .iter()
-        .any(|points| points.etcd_cluster.is_main() && is_deleted(points));
-    let live = proposer.observed.live_etcd_clusters();
+        .map(|points| (&points.etcd_cluster, &points.all[..]));
+    let remains = ClusterRemains::new(
+        points,
+        &proposer.observed.volumes,
+        &proposer.records,
+        proposer.now,
+    );
     all.retain(|points| {
-        let name = points.name();
-        (has_recent_backup(points) && (is_main_deleted || !is_deleted(points)))
-            || name.as_str() == MAIN
-            || live.contains(name)
-            || proposer.request.etcd_clusters.contains(name)
+        let last_backup = points.all.first().map(|point| point.slot.time());
+        !remains.was_removed(&points.etcd_cluster, last_backup)
+            || proposer.request.etcd_clusters.contains(points.name())
     });
     Ok(all)
 }

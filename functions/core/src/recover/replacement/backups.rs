@@ -87,7 +87,17 @@ impl<'a> MemberBackups<'a> {
         })
     }
 
-    /// Returns the next backup that may show the member's ID, until one does. Any backup of the
+    /// Returns whether any backup is known to show the member in the etcd with this cluster ID.
+    pub(super) fn was_part_of(&self, etcd: EtcdId) -> bool {
+        self.newest_first.iter().any(|snapshot| {
+            let position = snapshot
+                .position()
+                .or_else(|| self.observed.position(&snapshot.id));
+            position.is_some_and(|position| position.cluster == Some(etcd.0))
+        })
+    }
+
+    /// Returns the next backup that may show a volume's IDs, until one does. Any backup of the
     /// current volume can, because later ones may be of a destroyed file system. Of the volume
     /// before, the latest is enough.
     pub(super) fn next_backup_to_read(&self) -> Option<&'a Snapshot> {
@@ -98,7 +108,7 @@ impl<'a> MemberBackups<'a> {
         for (volume, limit) in [(current, usize::MAX), (self.previous_volume(current), 1)] {
             let Some(volume) = volume else { continue };
             if self.member_id_on(volume).is_some() {
-                return None;
+                continue;
             }
             let unread = self
                 .snapshots_of(volume)

@@ -11,6 +11,7 @@ use super::backups::MemberBackups;
 use super::evidence::Evidence;
 use super::plan::{LostMember, MemberVolume};
 use super::refusal::not_replaceable;
+use crate::model::ec2::commands;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::kops::discovery::{claiming_volumes, claims_member};
@@ -18,11 +19,12 @@ use crate::model::members::sample::other_voters;
 use crate::model::point::symptom::{JOIN_TIMEOUT, may_be_joining};
 use crate::recover::proposal::untagged::untagged_volume_refusal;
 
-/// Returns whether the member is not running on this volume, and never will again.
+/// Returns whether the member is not part of its peers' etcd on this volume, and never will be.
 fn is_dead(volume: &Volume, peers: &[&Volume], evidence: &Evidence<'_>) -> bool {
-    evidence
-        .sample(volume)
-        .is_some_and(|sample| sample.is_dead() || sample.is_removed(&evidence.intact(peers)))
+    evidence.sample(volume).is_some_and(|sample| {
+        let peers = evidence.intact(peers);
+        sample.is_dead() || sample.is_removed(&peers) || sample.other_etcd(&peers).is_some()
+    })
 }
 
 /// Returns whether a volume that has held etcd's data may be retired.
@@ -131,7 +133,13 @@ impl MemberBackups<'_> {
                 {
                     return Ok(Some(MemberVolume::Blank(id)));
                 }
-                Some(_) => is_dead(volume, &self.peers(), evidence),
+                Some(sample) => {
+                    self.check_peers_continue(
+                        sample.other_etcd(&evidence.intact(&self.peers())),
+                        volume,
+                    )?;
+                    is_dead(volume, &self.peers(), evidence)
+                }
                 None if volume.state == VolumeState::Creating => false,
                 None => {
                     let message =
@@ -141,7 +149,10 @@ impl MemberBackups<'_> {
             }
         } else {
             let health = self.observed.assess_members(name);
-            !is_replacement && health.unable_to_start().contains(&self.member_ref.member)
+            let member = &self.member_ref.member;
+            !is_replacement
+                && (health.unable_to_start().contains(member)
+                    || !health.volumes_with_data.contains(&id))
         };
         if is_dead && !may_be_joining(volume, now) {
             return Ok(Some(MemberVolume::Broken(id)));
@@ -156,6 +167,25 @@ impl MemberBackups<'_> {
             return Err(Refusal::new(RefusalKind::NothingLost, message));
         }
         Ok(is_replacement.then_some(MemberVolume::Blank(id)))
+    }
+
+    /// Refuses to give up a volume for an etcd that the member was never part of. The peers may be
+    /// the empty ones.
+    fn check_peers_continue(
+        &self,
+        peers_etcd: Option<EtcdId>,
+        volume: &Volume,
+    ) -> Result<(), Refusal> {
+        if peers_etcd.is_none_or(|id| self.was_part_of(id)) {
+            return Ok(());
+        }
+        let (member_ref, id) = (&self.member_ref, &volume.id);
+        let cluster = &member_ref.etcd_cluster.cluster;
+        Err(not_replaceable(text![
+            "{member_ref} runs another etcd than its peers, and no verified backup shows it in \
+             theirs, so {id} may have the only copy of the data. To see the options, ",
+            commands::recover(cluster)
+        ]))
     }
 
     fn peers(&self) -> Vec<&Volume> {

@@ -13,12 +13,15 @@ use super::checks::{check_no_restore, check_stores, check_zones};
 use super::evidence::{Check, Evidence, Sampler};
 use super::plan::{LostMember, MemberVolume, ReplacementPlan, ReplacementRequest, member_ref};
 use super::refusal::{not_replaceable, protokube_refusal};
+use crate::model::catalog::LiveData;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::Snapshot;
 use crate::recover::action::{AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::MAIN;
+use crate::recover::points::PointCatalog;
 use crate::recover::temp_snapshots;
 
 /// The result of planning, unless the request is refused.
@@ -161,6 +164,9 @@ pub fn propose(
         }
     }
     if lost.is_empty() {
+        for name in candidates(observed, request) {
+            check_data_continues(observed, &name, now)?;
+        }
         if let Some(evidence) = &evidence
             && let Some(plan) = finished_plan(observed, request, evidence, now)
         {
@@ -207,6 +213,25 @@ pub fn propose(
         }
     }
     Ok(ReplacementProposal::Ready(plan, calls))
+}
+
+/// Refuses to report a member as working if its whole etcd is a new one. The operator would then be
+/// told to delete the volume that has the real data.
+fn check_data_continues(
+    observed: &ObservedCluster,
+    name: &EtcdCluster,
+    now: Timestamp,
+) -> Result<(), Refusal> {
+    let points = PointCatalog::new(observed, &observed.snapshots_with_verdicts(), name);
+    if points.data(now).live_data == LiveData::Continues {
+        return Ok(());
+    }
+    let id = &points.etcd_cluster;
+    Err(not_replaceable(text![
+        "the volumes of {id} may hold an empty etcd, and not the data of its backups. Do not delete \
+         any old volume. To see the options, ",
+        commands::recover(&id.cluster)
+    ]))
 }
 
 /// Describes a recent replacement whose member now works in every requested etcd cluster.

@@ -21,6 +21,12 @@ impl ReplacementPlan {
         let mut warnings = self.restart_warnings(observed);
         warnings.extend(observed.status_checks.warning());
         for (name, lost) in &self.lost {
+            // The new member gets its data from whichever peer is the leader.
+            warnings.extend(
+                observed
+                    .assess_members(name)
+                    .divergence_warnings(|peer| *peer != self.member),
+            );
             if let Some(old) = lost.volume.old()
                 && self.new_volume(observed, name).is_none()
             {

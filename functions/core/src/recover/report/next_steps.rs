@@ -8,9 +8,9 @@ use jiff::SignedDuration;
 use crate::model::ec2::commands;
 use crate::model::recovery::record::Milestone;
 use crate::recover::points::PointCatalog;
+use crate::recover::rollback::rollback_command;
 use crate::recover::run::context::RecoveryContext;
 use crate::recover::stores;
-use crate::recover::timeline::rollback_command;
 
 /// Returns the operator's options. The usual command comes last, where it stays visible.
 pub(super) fn steps(run: RecoveryContext<'_>) -> Vec<Step> {

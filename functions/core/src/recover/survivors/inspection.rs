@@ -17,9 +17,9 @@ use crate::recover::action::{
 };
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::PointCatalog;
+use crate::recover::rollback::rollback_command;
 use crate::recover::run::job::{CurrentPhase, PHASE_TIMEOUT, RecoveryJob};
 use crate::recover::temp_snapshots::{self, MAX_RECORD_CLOCK_SKEW};
-use crate::recover::timeline::rollback_command;
 
 const DESCRIPTION: &str = "etcd-volume-backup probe=survivor";
 /// The tag value that these snapshots carry instead of a recovery ID.

@@ -15,7 +15,7 @@ use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::verdict::Verdict;
-use crate::recover::timeline::rollback_command;
+use crate::recover::rollback::rollback_command;
 
 pub(super) const SURVIVOR: &str = "vol-old-main-c";
 

@@ -111,7 +111,12 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
 fn blank_volume_warning(context: &RestoreContext<'_>) -> Option<Warning> {
     // No warning is needed if the etcd cluster still has quorum, because a member that was given a
     // blank volume has then rejoined the others.
-    if context.lost().as_ref().is_some_and(MemberLoss::has_quorum) {
+    if context
+        .situation
+        .lost()
+        .as_ref()
+        .is_some_and(MemberLoss::has_quorum)
+    {
         return None;
     }
     let mut blank = BTreeSet::new();

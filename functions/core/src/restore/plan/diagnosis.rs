@@ -1,55 +1,75 @@
 //! States the diagnosis in a plan, with the newer data that the restore would discard.
 
 use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::restore::Highlights;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
 
-use super::context::RestoreContext;
-use super::other_point::later_candidate;
+use super::skipped;
 use crate::model::ec2::commands;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
 use crate::model::members::untagged::retag_advice;
 use crate::restore::selection::selected::RestoreSelection;
+use crate::restore::situation::Situation;
+
+/// A plan's diagnosis, in whole sentences.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct PlanDiagnosis {
+    pub highlights: Highlights,
+    not_checked: Option<String>,
+}
+
+impl PlanDiagnosis {
+    pub(crate) fn render(&self) -> Option<String> {
+        let Highlights { state, skipped } = &self.highlights;
+        let sentences: Vec<&str> = [state, skipped, &self.not_checked]
+            .into_iter()
+            .filter_map(Option::as_deref)
+            .collect();
+        (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+}
 
 pub(super) fn describe(
-    context: &RestoreContext<'_>,
+    situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
-) -> Option<String> {
-    let own = context.diagnosis.as_ref()?;
+) -> PlanDiagnosis {
+    let mut diagnosis = PlanDiagnosis::default();
+    diagnosis.highlights.skipped = skipped::describe(situation, selection);
     // Without volumes or recovery points, as in another region, there is nothing to diagnose.
-    if own.health.names().is_empty() {
-        return None;
-    }
+    let Some(own) = situation
+        .diagnosis
+        .as_ref()
+        .filter(|own| !own.health.names().is_empty())
+    else {
+        return diagnosis;
+    };
     let mut sentences = vec![own.headline()];
-    if !context.repair_steps().is_empty() {
+    if !situation.repair_steps().is_empty() {
         sentences.push("A repair would keep its data.".to_owned());
     }
-    let lost = context.others.iter().filter(|other| other.is_lost());
+    let lost = situation.others.iter().filter(|other| other.is_lost());
     sentences.extend(lost.map(EtcdClusterDiagnosis::headline));
-    if let Some(later) = later_candidate(context, selection, None) {
-        sentences.push(format!("Recovery point {} is newer.", later.point.slot));
-    }
-    sentences.push(format!(
-        "Not checked: {}.",
-        own.health.missing_evidence().join(", ")
-    ));
-    Some(sentences.join(" "))
+    diagnosis.highlights.state = Some(sentences.join(" "));
+    let missing = own.health.missing_evidence().join(", ");
+    diagnosis.not_checked = Some(format!("Not checked: {missing}."));
+    diagnosis
 }
 
 /// Returns the cluster-wide finding, and warnings about volumes with newer data. A summary quotes
 /// the first step of each `WritesLost` warning.
-pub(super) fn warnings(context: &RestoreContext<'_>) -> Vec<Warning> {
-    let Some(diagnosis) = &context.diagnosis else {
+pub(super) fn warnings(situation: &Situation<'_>) -> Vec<Warning> {
+    let Some(diagnosis) = &situation.diagnosis else {
         return Vec::new();
     };
     let mut warnings = Vec::from_iter(diagnosis.health.warning());
-    for advice in untagged_volumes(context)
+    for advice in untagged_volumes(situation)
         .into_iter()
         .chain(surviving_volumes(diagnosis))
     {
         warnings.push(
-            context
-                .sources
+            diagnosis
+                .health
                 .etcd_cluster
                 .warning(WarningType::WritesLost, Text::from_steps(advice)),
         );
@@ -58,25 +78,30 @@ pub(super) fn warnings(context: &RestoreContext<'_>) -> Vec<Warning> {
 }
 
 /// Returns the finding and the remedy for each volume that has only lost its tags.
-pub(super) fn untagged_volumes(context: &RestoreContext<'_>) -> Vec<[Text; 2]> {
-    let Some(EtcdClusterDiagnosis { health, .. }) = &context.diagnosis else {
+pub(super) fn untagged_volumes(situation: &Situation<'_>) -> Vec<[Text; 2]> {
+    let Some(EtcdClusterDiagnosis { health, .. }) = &situation.diagnosis else {
         return Vec::new();
     };
     let mut found = Vec::new();
-    for last in health.snapshots_of_lost_members(context.points) {
-        let mut untagged = context.observed.untagged_volumes.iter();
+    for last in health.snapshots_of_lost_members(&situation.evidence.own.points) {
+        let mut untagged = situation.observed.untagged_volumes.iter();
         if let Some(volume) = untagged.find(|volume| volume.id == last.volume.id)
-            && let Some(snapshot) = context
+            && let Some(snapshot) = situation
+                .observed
                 .snapshots
                 .iter()
                 .find(|snapshot| snapshot.id == last.id)
-            && !health.is_untagged_on_purpose(&last.member_ref.member, volume, context.points)
+            && !health.is_untagged_on_purpose(
+                &last.member_ref.member,
+                volume,
+                &situation.evidence.own.points,
+            )
         {
             found.extend(retag_advice(
                 volume,
                 &last.member_ref,
                 snapshot,
-                context.volumes,
+                &situation.observed.volumes,
             ));
         }
     }
@@ -98,8 +123,7 @@ fn surviving_volumes(diagnosis: &EtcdClusterDiagnosis<'_>) -> Option<[Text; 2]> 
     let members = humanize::members(&survivors);
     Some([
         text![
-            "this restore discards the surviving data of {members} ({volumes}), which is probably \
-             newer, and which `recover` can keep with etcd 3"
+            "this discards the probably newer data of {members} ({volumes}), which `recover` can keep with etcd 3"
         ],
         text![
             "To recover, ",

@@ -244,7 +244,7 @@ fn member_claimed_refusal(
             ", and ",
             Remedy::plan_again(),
         ]
-    } else if context.is_lost() {
+    } else if context.situation.is_lost() {
         text![
             "Too few members still have their data to form a quorum. To restore all members, ",
             replace

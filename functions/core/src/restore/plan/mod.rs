@@ -2,19 +2,20 @@
 
 mod confirmation;
 mod context;
-mod correction;
+
 mod cutover;
 mod diagnosis;
 mod events;
 mod later_stage;
 mod members;
 mod next_steps;
-pub(super) mod other_point;
+
 mod phase;
 pub(crate) mod planner;
 pub(crate) mod progress;
 pub(crate) mod restore_plan;
 mod resume;
+mod skipped;
 mod stages;
 mod suggestion;
 mod zones;

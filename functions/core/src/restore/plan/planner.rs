@@ -11,13 +11,14 @@ use super::confirmation::{confirmed_plan, enforce_confirmed_plan};
 use super::context::RestoreContext;
 use super::events::{apply_event, next_stage_event, with_confirmed_plan};
 use super::members::{plan_restored_members, plan_retire_only_members};
-use super::other_point::quorum_without_latest;
+use crate::restore::situation::Situation;
+
 use super::phase::RestorePhase;
 use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
 use super::stages::{StagePlan, plan_stages};
-use super::suggestion::suggest;
-use super::{cutover, diagnosis, later_stage, zones};
+use super::suggestion::{suggest, suggest_without_plan};
+use super::{cutover, diagnosis, later_stage, skipped, zones};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
@@ -33,7 +34,7 @@ use crate::model::volume_plan::warnings::{
 use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
-use crate::restore::selection::select::{select, survivor_data_warning, target_etcd_cluster};
+use crate::restore::selection::select::{select, target_etcd_cluster};
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::steps::other_clusters::OtherEtcdClusters;
 use crate::restore::steps::sequence::operator_steps;
@@ -47,18 +48,49 @@ pub fn plan(
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
     check_legacy_apply_started(request, &observed.volumes)?;
-    let selection = select_snapshots(observed, request, settings, now)?;
-    let sources = &selection.sources;
-    let staging = plan_stages(request, &selection)?;
+    let etcd_cluster = target_etcd_cluster(request, observed, settings)?;
+    let evidence = ClusterEvidence::collect(observed, &etcd_cluster, now);
+    let selection = select(request, observed, settings, now);
+    let situation = Situation::new(
+        observed,
+        &evidence,
+        request,
+        selection.as_ref().ok(),
+        settings,
+        now,
+    );
+    match selection {
+        Ok(selection) => plan_selection(&situation, &selection),
+        Err(refusal) => Err(with_advice(refusal, &situation)),
+    }
+}
 
-    let resolved = request.resolve(&sources.etcd_cluster, selection.trusted_slot());
-    let evidence = ClusterEvidence::collect(observed, &sources.etcd_cluster);
+fn plan_selection(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Result<RestorePlan, Refusal> {
+    let Situation {
+        observed,
+        request,
+        settings,
+        now,
+        ..
+    } = *situation;
+    let sources = &selection.sources;
+    let staging = plan_stages(request, selection)?;
 
     // Work on a copy of the request, because `resolve_size` may add a larger size for the new
     // volumes.
     let mut request = request.clone();
     let size_warning = resolve_size(&mut request, sources, &observed.volumes);
-    let context = RestoreContext::new(observed, &evidence, &request, resolved, sources, now);
+    let context = RestoreContext {
+        request: &request,
+        sources,
+        volumes: &observed.volumes,
+        snapshots: &observed.snapshots,
+        situation,
+        now,
+    };
     let template = volume_template(&context, observed, settings, &staging.stages);
 
     let mut refusals = Vec::new();
@@ -74,12 +106,12 @@ pub fn plan(
     refusals.extend(phase_refusals(
         phase,
         &context,
-        &selection,
+        selection,
         &staging,
         &plans.restored,
     ));
 
-    let mut warnings = selection_warnings(&context, observed, &selection);
+    let mut warnings = selection_warnings(situation, selection);
     warnings.extend(size_warning);
     warnings.extend(staging.warning);
     if phase != RestorePhase::LaterStage {
@@ -91,25 +123,28 @@ pub fn plan(
         warnings.extend(discovery_warning(&sources.etcd_cluster, &forecast));
     }
 
-    let others =
-        OtherEtcdClusters::find(observed, &request, &selection, &evidence, &context.others);
+    let others = OtherEtcdClusters::find(situation, Some(selection));
     let steps = operator_steps(
         observed,
         &request,
-        &selection,
+        selection,
         &plans,
         &staging.stages,
-        context.diagnosis.as_ref().map(|diagnosis| &diagnosis.nodes),
+        situation
+            .diagnosis
+            .as_ref()
+            .map(|diagnosis| &diagnosis.nodes),
         &others,
     );
     let mut plan = RestorePlan {
         id: request.id.clone(),
         etcd_cluster: sources.etcd_cluster.clone(),
         slot: selection.slot,
+        data_time: selection.data_time(),
         skew: selection.skew,
         cut_over: request.cut_over,
         allow_attached: request.allows(AllowedRisk::Attached),
-        apply: apply_event(&request, &selection, &staging.stages),
+        apply: apply_event(&request, selection, &staging.stages),
         next_stage: None,
         retire: volumes_to_retire(&request, &plans),
         members: plans.restored,
@@ -118,9 +153,9 @@ pub fn plan(
         stages: staging.stages.0,
         stage: request.apply.as_ref().map_or(1, |apply| apply.stage),
         start_order: selection.start_order.clone(),
-        lost: context.lost(),
-        diagnosis: diagnosis::describe(&context, &selection),
-        repair_steps: context.repair_steps(),
+        lost: situation.lost(),
+        diagnosis: diagnosis::describe(situation, selection),
+        repair_steps: situation.repair_steps(),
         refusals,
         warnings,
         forecast,
@@ -132,59 +167,37 @@ pub fn plan(
     };
 
     // This can change `plan.retire`, so add the confirmed plan to the events only afterward.
-    enforce_confirmed_plan(
-        &mut plan,
-        &request,
-        selection.superseded.as_deref(),
-        observed,
-    );
+    let superseded = selection.superseded.as_deref();
+    enforce_confirmed_plan(&mut plan, &request, superseded, observed);
     let confirmed = confirmed_plan(&plan, observed);
     plan.apply = with_confirmed_plan(plan.apply, &confirmed);
     plan.next_stage = next_stage_event(&plan, &confirmed);
-    plan.carry_options(&context.resolved);
-    plan.suggestion = suggest(&plan, &context, &selection, &others);
+    plan.carry_options(&situation.resolved);
+    plan.suggestion = suggest(&plan, situation, selection, &others);
     Ok(plan)
 }
 
 /// Returns the warnings about the members' current state and the selected snapshots.
-fn selection_warnings(
-    context: &RestoreContext<'_>,
-    observed: &RestoreObservation,
-    selection: &RestoreSelection<'_>,
-) -> Vec<Warning> {
-    let mut warnings = diagnosis::warnings(context);
-    warnings.extend_from_slice(&observed.warnings);
+fn selection_warnings(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Vec<Warning> {
+    let mut warnings = diagnosis::warnings(situation);
+    warnings.extend_from_slice(&situation.observed.warnings);
+    warnings.extend(skipped::warnings(situation, selection));
     warnings.extend_from_slice(&selection.warnings);
-    warnings.extend(survivor_data_warning(
-        context.request,
-        selection,
-        &observed.snapshots,
-        &observed.volumes,
-    ));
     warnings
 }
 
-/// Selects the snapshots. If that fails, the error includes undo instructions, because the recovery
+/// Adds the next step to a failed selection. That includes undo instructions, because the recovery
 /// point may have been pruned after the restore started.
-fn select_snapshots<'a>(
-    observed: &'a RestoreObservation,
-    request: &RestoreRequest,
-    settings: &RestoreSettings,
-    now: Timestamp,
-) -> Result<RestoreSelection<'a>, Refusal> {
-    select(request, observed, settings, now).map_err(|mut refusal| {
-        match target_etcd_cluster(request, observed, settings) {
-            Ok(etcd_cluster) => {
-                refusal.message = request
-                    .resolve(&etcd_cluster, None)
-                    .carry_into(&refusal.message);
-                let own = ClusterEvidence::collect(observed, &etcd_cluster).own;
-                let refusal = refusal.and(quorum_without_latest(request, &own));
-                with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster)
-            }
-            Err(_) => refusal,
-        }
-    })
+fn with_advice(mut refusal: Refusal, situation: &Situation<'_>) -> Refusal {
+    let request = situation.request;
+    refusal.message = situation.resolved.carry_into(&refusal.message);
+    if refusal.kind == RefusalKind::NoSuchRecoveryPoint
+        && request.selector.snapshot_ids().is_empty()
+    {
+        refusal = refusal.and(suggest_without_plan(situation));
+    }
+    let id = &situation.evidence.own.health.etcd_cluster;
+    with_undo_advice(refusal, &situation.observed.volumes, request, id)
 }
 
 /// Adds a larger `size` to the request if `verify` found a volume full and the event gives no size.

@@ -7,7 +7,9 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Acceptance, Event, ResolvedRequest};
 use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
+use jiff::Timestamp;
 
+use super::diagnosis::PlanDiagnosis;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::kops::acceptance::ExpectedVolume;
@@ -28,6 +30,8 @@ pub struct RestorePlan {
     pub etcd_cluster: EtcdClusterId,
     /// The recovery point; `None` for a foreign snapshot.
     pub slot: Option<Slot>,
+    /// When the restored data was captured, if that is known.
+    pub data_time: Option<Timestamp>,
     /// The time between the first and the last of the members' snapshots.
     pub skew: Option<SignedDuration>,
     /// Whether the members are cut over to the new volumes. If not, the volumes are only for
@@ -53,7 +57,7 @@ pub struct RestorePlan {
     /// The members that have lost their data, which shows whether the restore is needed at all.
     pub lost: Option<MemberLoss>,
     /// The etcd cluster's current state, as the plan reports it.
-    pub(crate) diagnosis: Option<String>,
+    pub(crate) diagnosis: PlanDiagnosis,
     /// The steps that would repair the etcd cluster without a restore, if any.
     pub(crate) repair_steps: Vec<Text>,
     /// All refusals that block the restore.

@@ -1,55 +1,58 @@
 //! Decides what the operator should do next, where that is not simply to follow the steps.
 //!
-//! Following suggestions always ends. Each one pins or verifies a point, selects an earlier one,
-//! adds decisions to the event, or moves on to another etcd cluster.
+//! Following suggestions always ends. Each one pins or verifies a point, selects earlier data, adds
+//! decisions to the event, or moves on to another etcd cluster.
 
-use etcd_backup_contract::advice::{Remedy, Request, Text, enabled_flag, field_value};
+use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::warning::earlier_data_advice;
-use etcd_backup_contract::{defaults, field, text};
+use etcd_backup_contract::{field, text};
 
-use super::context::RestoreContext;
-use super::correction::corrected_plan;
 use super::diagnosis::untagged_volumes;
-use super::other_point::{fall_back, later_quorum};
 use super::restore_plan::RestorePlan;
-use crate::model::point::advice::verify_event;
+use crate::model::catalog::{DataNeed, Recommendation};
+use crate::model::kops::discovery::live_member_volumes;
+use crate::restore::offer::{self, Offer};
+use crate::restore::request::validated::AllowedRisk;
 use crate::restore::selection::selected::RestoreSelection;
+use crate::restore::selection::zones::ZoneGuesser;
+use crate::restore::situation::Situation;
 use crate::restore::steps::other_clusters::OtherEtcdClusters;
 
 pub(super) fn suggest(
     plan: &RestorePlan,
-    context: &RestoreContext<'_>,
+    situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
     others: &OtherEtcdClusters,
 ) -> Option<Text> {
-    if context.request.apply.is_some() {
+    if situation.request.apply.is_some() {
         return after_apply(plan, others);
     }
-    if !plan.cut_over {
-        return corrected_plan(plan, context);
-    }
-    if plan
-        .refusals
-        .iter()
-        .any(|refusal| refusal.kind == RefusalKind::RestoreInProgress)
-    {
+    if plan.cut_over && is_refused(plan, RefusalKind::RestoreInProgress) {
         return Some(text![
             "To see how to finish or undo that restore, ",
             Remedy::send(plan.etcd_cluster.event(Mode::List))
         ]);
     }
-    lost_etcd_cluster_instead(plan, context, others)
-        .or_else(|| retag_instead(context))
-        .or_else(|| repair_instead(plan, context, others))
-        .or_else(|| earlier_data(plan))
-        .or_else(|| later_quorum(context, selection))
-        .or_else(|| {
-            verify_first(plan, selection).map(|advice| context.resolved.carry_into(&advice))
-        })
-        .or_else(|| fall_back(plan, context, selection))
-        .or_else(|| corrected_plan(plan, context))
+    if let Some(advice) = instead_of_restore(situation, others) {
+        return Some(advice);
+    }
+    let offer = match better_data(plan, situation, selection) {
+        Some(best) => offer_better_data(&best, situation, selection),
+        None => resolve_refusals(plan, situation, selection)?,
+    };
+    Some(offer.into_advice(&plan.etcd_cluster))
+}
+
+/// Returns the same advice for a request that selects no snapshots.
+pub(super) fn suggest_without_plan(situation: &Situation<'_>) -> Option<Text> {
+    situation.diagnosis.as_ref()?;
+    instead_of_restore(situation, &OtherEtcdClusters::find(situation, None))
+        .or_else(|| situation.advisor().advise())
+}
+
+fn is_refused(plan: &RestorePlan, kind: RefusalKind) -> bool {
+    plan.refusals.iter().any(|refusal| refusal.kind == kind)
 }
 
 fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
@@ -72,127 +75,158 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
     others.next_stage()
 }
 
-/// Leads to the etcd cluster that has lost quorum, if `main` has not and was only the default.
-fn lost_etcd_cluster_instead(
-    plan: &RestorePlan,
-    context: &RestoreContext<'_>,
-    others: &OtherEtcdClusters,
-) -> Option<Text> {
-    if !context.request.is_main_implied
-        || context.diagnosis.as_ref()?.is_lost()
-        || earlier_data_advice(&plan.warnings).is_some()
+/// Advises against a restore that would discard the data on the members' volumes needlessly, unless
+/// the operator asked for that.
+fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> Option<Text> {
+    let diagnosis = situation.diagnosis.as_ref()?;
+    let request = situation.request;
+    let is_rollback = request.replace && !request.is_main_implied;
+    if !is_rollback
+        && !situation.evidence.own.needs_restore()
+        && let Some(restore_other) = others.next_plan()
     {
+        let name = &diagnosis.health.etcd_cluster.name;
+        return Some(text![
+            "{name} needs no restore. Only a deliberate rollback needs ",
+            field!(restore.etcd_cluster),
+            " and ",
+            field!(restore.replace),
+            ". ",
+            restore_other
+        ]);
+    }
+    if request.replace {
         return None;
     }
-    Some(text![
-        "main needs no restore. Only a deliberate rollback needs ",
-        field_value(field!(restore.etcd_cluster), defaults::ETCD_CLUSTER),
-        ". ",
-        others.next_plan()?
-    ])
-}
-
-/// Advises against a restore if a volume has only lost its tags.
-fn retag_instead(context: &RestoreContext<'_>) -> Option<Text> {
-    if context.request.replace || untagged_volumes(context).is_empty() {
-        return None;
-    }
-    Some(text![
-        "Put the tags back instead of restoring, with the command in the warning. Only a \
-         deliberate rollback needs ",
-        enabled_flag(field!(restore.replace))
-    ])
-}
-
-/// Advises against a rollback if a repair would keep the latest data.
-fn repair_instead(
-    plan: &RestorePlan,
-    context: &RestoreContext<'_>,
-    others: &OtherEtcdClusters,
-) -> Option<Text> {
-    let diagnosis = context.diagnosis.as_ref()?;
-    if context.request.replace {
-        return None;
-    }
-    let mut advice = text![
-        plan.repair_steps.first()?,
-        ". Only a deliberate rollback needs ",
+    let rollback = text![
+        "Only a deliberate rollback needs ",
         enabled_flag(field!(restore.replace))
     ];
-    if diagnosis.wait.is_some() {
-        if let Some(restore_first) = others.next_plan() {
-            return Some(text![advice, ". ", restore_first]);
-        }
-        let list = Event {
-            etcd_cluster: None,
-            ..plan.etcd_cluster.event(Mode::List)
-        };
-        advice.push(text![". To see what comes first, ", Remedy::send(list)]);
-    } else if let Some(offer) = diagnosis.nodes.replacement_offer() {
-        advice.push(text![". ", offer]);
-    }
-    Some(advice)
-}
-
-/// Leads to the data from before a replacement.
-fn earlier_data(plan: &RestorePlan) -> Option<Text> {
-    let advice = earlier_data_advice(&plan.warnings)?;
-    let moves_members = plan.apply.zone.is_some() || plan.apply.zones.is_some();
-    if moves_members && plan.expected_members.len() > 1 {
+    if !untagged_volumes(situation).is_empty() {
         return Some(text![
-            "etcd's data was replaced before this point, so it may be empty. To restore the earlier \
-             data in your zones, name a snapshot of the point in the warning"
+            "Put the tags back instead of restoring, with the command in the warning. ",
+            rollback
         ]);
     }
-    Some(advice)
-}
-
-/// Suggests verifying a newer point, or the selected one if nothing else rules it out.
-fn verify_first(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> Option<Text> {
-    if let Some(newer) = selection.newer_unverified {
-        return Some(text![
-            "The newer point {newer} has not been verified. To lose fewer writes, verify it and \
-             then plan again. To verify it, ",
-            Remedy::send(verify_event(&plan.etcd_cluster, newer))
-        ]);
+    let advice = text![situation.repair_steps().first()?, ". ", rollback];
+    if diagnosis.wait.is_none() {
+        return Some(advice.and(diagnosis.nodes.replacement_offer()));
     }
-    let mut verify = None;
-    for refusal in &plan.refusals {
-        if !matches!(
-            refusal.kind,
-            RefusalKind::VolumeAttached | RefusalKind::MemberClaimed
-        ) {
-            let mut requests = refusal.message.requests();
-            verify = Some(requests.find(|request| matches!(request, Request::Verify(_)))?);
-        }
-    }
-    let Some(verify) = verify else {
-        return verify_only_member(plan, selection);
+    let list = Event {
+        etcd_cluster: None,
+        ..diagnosis.health.etcd_cluster.event(Mode::List)
     };
     Some(text![
-        "Verify the point and then plan again. To verify it, ",
-        Remedy::send(verify.clone())
+        advice,
+        ". To see what comes first, ",
+        Remedy::send(list)
     ])
 }
 
-/// Suggests verifying a single-member cluster's snapshot. It needs no start order, so no refusal
-/// would keep the operator from restoring it although it is corrupt.
-fn verify_only_member(plan: &RestorePlan, selection: &RestoreSelection<'_>) -> Option<Text> {
-    let source = selection.sources.members.first()?;
-    // This is how the operator declines, if `verify` cannot read the snapshot.
-    if plan.apply.allow_unordered == Some(true) {
-        return None;
+/// Returns the recommendation, unless the plan already follows it or the operator has overruled it.
+fn better_data<'a>(
+    plan: &RestorePlan,
+    situation: &'a Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<Recommendation<'a>> {
+    situation.diagnosis.as_ref()?;
+    let (request, sources) = (situation.request, &selection.sources);
+    let selected = selection.entry(situation.catalog())?;
+    let is_ruled_out = plan
+        .refusals
+        .iter()
+        .any(|refusal| refusal.kind.rules_out_point());
+    if situation.wanted.named.is_some() && !is_ruled_out {
+        let is_overruled = request.allows(AllowedRisk::Corrupt)
+            || request.allows(AllowedRisk::Partial)
+            || (request.allows(AllowedRisk::Rollback) && !sources.covers_all_members());
+        let is_own_set = selection.trusted_slot().is_none() && sources.covers_all_members();
+        if is_overruled || is_own_set || selected.need == DataNeed::Waiting {
+            return None;
+        }
     }
-    // Ask for `replace` first, so that it is offered even if `verify` cannot read the snapshot.
-    if !plan.can_apply_once_detached() {
-        return None;
+    let best = situation.catalog().recommend(&situation.wanted)?;
+    let needs_override =
+        best.entry.need == DataNeed::Override && !request.allows(AllowedRisk::Unordered);
+    let is_planned = std::ptr::eq(best.entry, selected)
+        && best.members.iter().eq(sources.restored_members())
+        && (sources.covers_all_members() || situation.wanted.members.is_some())
+        && !(needs_override && is_refused(plan, RefusalKind::PositionUnknown));
+    (!is_planned || best.verify.is_some()).then_some(best)
+}
+
+fn offer_better_data(
+    best: &Recommendation<'_>,
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Offer {
+    let mut offer = situation.advisor().offer(best);
+    let selected = selection.entry(situation.catalog());
+    let is_selected = selected.is_some_and(|selected| std::ptr::eq(selected, best.entry));
+    let drawback = selected
+        .filter(|selected| selected.time >= best.entry.time)
+        .and_then(|selected| selected.drawback(situation.wanted.as_of()));
+    let reason = match drawback {
+        Some(drawback) if !is_selected => {
+            text!["Skip this data: ", drawback, ". ", offer::describe(best)]
+        }
+        Some(drawback) if best.verify.is_some() => {
+            text!["Do not rely on this data yet: ", drawback]
+        }
+        Some(_) if best.members.len() < best.entry.member_count => text![
+            "Not every member's snapshot is usable. ",
+            offer::describe(best)
+        ],
+        None if is_selected => "Restore the members together".into(),
+        _ => offer::describe(best),
+    };
+    offer.explanations.insert(0, reason);
+    // Verification may yet show that a repair is enough, and `replace` would overrule that.
+    let id = &selection.sources.etcd_cluster;
+    if best.verify.is_none()
+        && live_member_volumes(&situation.observed.volumes, id)
+            .next()
+            .is_some()
+    {
+        offer.replace(situation.evidence.own.needs_restore());
     }
-    if selection.sources.expected.len() > 1 || source.verification().is_some() {
-        return None;
+    offer
+}
+
+/// Makes all of a plan's routine decisions in one event. Returns `None` if there are none, or if
+/// that event would still be refused once the nodes are stopped.
+fn resolve_refusals(
+    plan: &RestorePlan,
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<Offer> {
+    let mut offer = Offer::new(situation.resolved.plan());
+    let mut kinds: Vec<RefusalKind> = Vec::new();
+    for refusal in &plan.refusals {
+        if refusal.message.requires_setting() {
+            return None;
+        }
+        if kinds.contains(&refusal.kind) {
+            continue;
+        }
+        kinds.push(refusal.kind);
+        match refusal.kind {
+            RefusalKind::VolumeAttached => {}
+            RefusalKind::Foreign => offer.allow_foreign(),
+            RefusalKind::MemberClaimed if !situation.request.replace => {
+                offer.replace(situation.evidence.own.needs_restore()); }
+            RefusalKind::NotOurs => {
+                let sources = selection.sources.members.iter();
+                let zones = sources.map(|source| (source.member(), Some(&source.zone)));
+                let caution = ZoneGuesser::new(situation.observed).complete(
+                    &mut offer.event,
+                    &plan.etcd_cluster,
+                    zones,
+                )?;
+                offer.explanations.push(caution);
+            }
+            _ => return None,
+        }
     }
-    let slot = source.snapshot.to_managed()?.slot;
-    Some(text![
-        "The snapshot has not been verified, so etcd may not start from it. To verify it first, ",
-        Remedy::send(verify_event(&plan.etcd_cluster, slot))
-    ])
+    (!offer.explanations.is_empty()).then_some(offer)
 }

@@ -5,7 +5,7 @@ use etcd_backup_contract::{field, text};
 
 use super::context::RestoreContext;
 use crate::restore::request::validated::SourceSelector;
-use crate::restore::selection::zones::is_in_region;
+use crate::restore::selection::zones::ZoneGuesser;
 
 /// Refuses to restore a copy into its original's zone, if that is in another region.
 pub(super) fn other_region_refusal(context: &RestoreContext<'_>) -> Option<Refusal> {
@@ -15,7 +15,8 @@ pub(super) fn other_region_refusal(context: &RestoreContext<'_>) -> Option<Refus
         SourceSelector::Set(_) => field!(restore.zones),
     };
     let mut zones = context.sources.members.iter().map(|source| &source.zone);
-    let zone = zones.find(|zone| !is_in_region(context.observed, zone))?;
+    let zone =
+        zones.find(|zone| !ZoneGuesser::new(context.situation.observed).is_in_region(zone))?;
     let message = text![
         "{zone} is not in this region. Specify the zone of the member's node in ",
         field

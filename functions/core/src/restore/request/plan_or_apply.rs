@@ -75,7 +75,9 @@ pub(super) fn apply_request(
         ));
     };
     let id = parse_restore_id(id, now)?;
-    if planned.snapshot.is_none() {
+    let names_snapshots = planned.snapshot.is_some()
+        || (planned.snapshots.is_some() && planned.recovery_point.is_none());
+    if !names_snapshots {
         // Only a plan may leave the etcd cluster to a default.
         parse_etcd_cluster_id(
             planned.cluster.as_deref(),

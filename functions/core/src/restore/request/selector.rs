@@ -195,7 +195,6 @@ fn parse_single_snapshot(
         fields.members,
         fields.others,
         fields.allow_partial,
-        fields.allow_unordered,
         fields.allow_unattached,
         fields.zones,
         apply_only.stages,

@@ -1,6 +1,7 @@
 //! Converts a validated request back into an event, so that suggested events keep every option.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
 
@@ -9,8 +10,6 @@ use super::validated::{
 };
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::slot::Slot;
-use crate::model::point::candidate::RestoreCandidate;
-use crate::model::volume_plan::source::RestoreSources;
 
 impl RestoreRequest {
     /// Returns the request from which the suggested events are derived.
@@ -23,15 +22,12 @@ impl RestoreRequest {
         )
     }
 
-    /// Returns the zones that the operator chose for these sources.
-    pub(crate) fn chosen_zones(&self, sources: &RestoreSources<'_>) -> BTreeMap<Member, Zone> {
+    /// Returns the zones that the operator chose, given the members that the request restores.
+    pub(crate) fn chosen_zones(&self, members: BTreeSet<Member>) -> BTreeMap<Member, Zone> {
         match &self.selector {
             SourceSelector::Set(set) => set.zones.clone(),
-            _ => sources
-                .restored_members()
-                .cloned()
-                .zip(self.zone.clone())
-                .collect(),
+            _ if members.len() == 1 => members.into_iter().zip(self.zone.clone()).collect(),
+            _ => BTreeMap::new(),
         }
     }
 
@@ -60,33 +56,6 @@ impl RestoreRequest {
             initialization_rate: overrides.initialization_rate,
             ..selection_event(&self.selector)
         }
-    }
-}
-
-/// Selects the candidate's members by their snapshots, because only such an event can have `zones`.
-pub(crate) fn move_members(
-    event: Event,
-    candidate: &RestoreCandidate<'_>,
-    zones: &BTreeMap<Member, Zone>,
-) -> Event {
-    let mut snapshots = BTreeMap::new();
-    let mut moved = BTreeMap::new();
-    for (member, snapshot) in candidate.point.selected_snapshots() {
-        if candidate.members.contains(member) {
-            snapshots.insert(member, &snapshot.id);
-            moved.extend(zones.get_key_value(member));
-        }
-    }
-    Event {
-        snapshots: Some(to_string_map(&snapshots)),
-        zones: (!moved.is_empty()).then(|| to_string_map(&moved)),
-        others: (!candidate.is_whole()).then(|| "empty".to_owned()),
-        recovery_point: None,
-        at: None,
-        next_at: event.at.or(event.next_at),
-        members: None,
-        zone: None,
-        ..event
     }
 }
 

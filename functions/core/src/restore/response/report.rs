@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Steps};
 use etcd_backup_contract::point::SetReport;
+use etcd_backup_contract::restore::Highlights;
 use etcd_backup_contract::restore::{
     Event, MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport,
 };
@@ -34,7 +35,8 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
         add_details(step, plan, volumes);
     }
     result.next_steps = plan.next_steps();
-    result.diagnosis.clone_from(&plan.diagnosis);
+    result.diagnosis = plan.diagnosis.render();
+    result.highlights.clone_from(&plan.diagnosis.highlights);
     result.refusals.clone_from(&plan.refusals);
     result.suggestion.clone_from(&plan.suggestion);
     if plan.refusals.is_empty() {
@@ -132,6 +134,7 @@ fn base_report(
 ) -> RestoreResult {
     RestoreResult {
         recovery_point: plan.slot.map(Slot::time),
+        data_time: plan.data_time,
         skew_ms: plan.skew.map(to_millis),
         set: plan.start_order.as_ref().map(SetReport::from),
         members: member_reports(plan, progress),
@@ -274,6 +277,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: None,
+        data_time: None,
         skew_ms: None,
         set: None,
         stages: None,
@@ -284,6 +288,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         acceptance: None,
         refusals: Vec::new(),
         diagnosis: None,
+        highlights: Highlights::default(),
         suggestion: None,
         next_steps: Steps::default(),
         warnings: Vec::new(),

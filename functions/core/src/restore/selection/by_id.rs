@@ -10,15 +10,15 @@ use jiff::SignedDuration;
 
 use super::foreign::check_provenance;
 use super::identify::{NamedSnapshot, find_snapshot, named_snapshots, parse_identity};
+use super::latest::earlier_damage_warning;
 use super::missing::missing_fields_refusal;
-use super::point::{find_revision_rollback, point_warnings};
+use super::point::find_revision_rollback;
 use super::selected::RestoreSelection;
 use super::source_volume::SourceVolume;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::tags::Tags;
 use crate::model::inventory::classified::ClassifiedSnapshots;
-use crate::model::inventory::ignored::same_backup;
+use crate::model::inventory::ignored_backup::IgnoredBackup;
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::raft::startup::{PositionUnknown, StartupAssessment};
 use crate::model::raft::{RaftPosition, quorum};
@@ -74,11 +74,12 @@ pub(super) fn select_by_id<'a>(
     };
     let points = RecoveryPoints::new(&etcd_cluster, &observed.snapshots);
     let mut selection = select_within_points(members, &points, observed);
-    if let SourceSelector::Snapshot(id, _) = &request.selector {
-        let slot = find_snapshot(id, &observed.snapshots)?
-            .tags
-            .get(tags::RECOVERY_POINT);
-        selection.slot = slot.and_then(|slot| Slot::parse(slot));
+    if let SourceSelector::Snapshot(..) = &request.selector {
+        selection.slot = selection
+            .sources
+            .members
+            .first()
+            .and_then(RestoreSource::tagged_slot);
         selection.skew = Some(SignedDuration::ZERO);
     }
 
@@ -129,7 +130,7 @@ fn select_within_points<'a>(
         if let Some(point) = points.containing(id) {
             expected.extend(point.expected_members().into_iter().cloned());
             trusted.extend(point.all_snapshots().find(|snapshot| snapshot.id == *id));
-            warnings.extend(point_warnings(point, points));
+            warnings.extend(earlier_damage_warning(point, points));
         } else if source.membership.members.len() == 1 {
             expected.extend(unlisted_peers(source, points, observed));
         }
@@ -175,9 +176,17 @@ fn unlisted_peers(
         return point.expected_members().into_iter().cloned().collect();
     }
     let classified: ClassifiedSnapshots = observed.snapshots.iter().collect();
-    let backed_up_together = same_backup(&classified, &source.snapshot.id)
-        .into_values()
-        .filter_map(|id| find_snapshot(id, &observed.snapshots).ok())
+    let backups = IgnoredBackup::find(&classified, &points.etcd_cluster);
+    let backed_up_together = backups
+        .iter()
+        .map(|backup| &backup.0)
+        .filter(|backup| {
+            backup
+                .iter()
+                .any(|entry| *entry.snapshot == source.snapshot.id)
+        })
+        .flatten()
+        .filter_map(|entry| find_snapshot(entry.snapshot, &observed.snapshots).ok())
         .map(|snapshot| &snapshot.tags);
     let existed_together = live_member_volumes(&observed.volumes, &points.etcd_cluster)
         .filter(|(volume, _)| {

@@ -7,7 +7,8 @@ use etcd_backup_contract::{field, text};
 
 use super::foreign::missing_consent;
 use super::identify::NamedSnapshot;
-use super::zones::{guess_zone, guessed_zone_caution};
+use super::zones::ZoneGuesser;
+use crate::model::ec2::ids::MemberRef;
 use crate::model::ec2::tags;
 use crate::model::settings::RestoreSettings;
 use crate::restore::observed::RestoreObservation;
@@ -55,18 +56,8 @@ pub(super) fn missing_fields_refusal(
             ];
         }
     }
-    if let Some(event) = with_guessed_zones(named, request, observed) {
-        let field = if event.zone.is_some() {
-            field!(restore.zone)
-        } else {
-            field!(restore.zones)
-        };
-        message.push(text![
-            ". ",
-            guessed_zone_caution(field),
-            ". If it is right, ",
-            Remedy::send(event)
-        ]);
+    if let Some(advice) = guess_zones(named, request, observed) {
+        message.push(text![". ", advice]);
     }
     Refusal::new(RefusalKind::NotOurs, message)
 }
@@ -107,26 +98,24 @@ fn missing_fields(named: &[NamedSnapshot<'_>], selector: &SourceSelector) -> Vec
     missing
 }
 
-/// Completes the request, if only zones are missing and all of them can be guessed.
-fn with_guessed_zones(
+/// Offers the completed request, if only zones are missing and all of them can be guessed.
+fn guess_zones(
     named: &[NamedSnapshot<'_>],
     request: &RestoreRequest,
     observed: &RestoreObservation,
-) -> Option<Event> {
+) -> Option<Text> {
     let mut event = request.plan_event();
     // A trusted snapshot has no gaps.
     event.allow_foreign = Some(true);
-    for incomplete in named.iter().filter(|named| !named.is_complete()) {
-        let member_ref = incomplete.member_ref()?;
-        let zone = guess_zone(observed, &member_ref, None)?.to_string();
-        if event.snapshot.is_some() {
-            event.zone = Some(zone);
-        } else {
-            event
-                .zones
-                .get_or_insert_default()
-                .insert(member_ref.member.to_string(), zone);
-        }
-    }
-    Some(event)
+    let members: Vec<MemberRef> = named
+        .iter()
+        .map(NamedSnapshot::member_ref)
+        .collect::<Option<_>>()?;
+    let zones = members
+        .iter()
+        .zip(named)
+        .map(|(member_ref, named)| (&member_ref.member, named.zone.as_ref()));
+    let caution =
+        ZoneGuesser::new(observed).complete(&mut event, &members.first()?.etcd_cluster, zones)?;
+    Some(text![caution, ". If it is right, ", Remedy::send(event)])
 }

@@ -3,7 +3,7 @@
 mod by_id;
 mod foreign;
 pub(super) mod identify;
-pub(super) mod latest;
+pub(crate) mod latest;
 mod missing;
 mod point;
 pub(crate) mod select;

@@ -4,21 +4,16 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{field_error, field_value, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use super::latest::{
-    LatestPointCriteria, earlier_damage_warning, newer_ignored_warning, newer_unverified,
-    resolve_latest,
-};
+use super::latest::{LatestPointCriteria, earlier_damage_warning, resolve_latest};
 use super::selected::{RestoreSelection, RevisionRollback};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::unmigrated;
 use crate::model::point::recovery_point::{RecoveryPoint, position, skew};
-use crate::model::point::replaced_data;
 use crate::model::point::time_limit::future_time_warning;
 use crate::model::raft::quorum;
 use crate::model::raft::startup::StartupAssessment;
@@ -48,12 +43,21 @@ pub(super) fn select_point<'a>(
                 known_order: request.cut_over,
                 at,
             };
-            let latest = resolve_latest(&points, requirements, request.replace)?;
-            warnings.extend(latest.skipped);
-            latest.point
+            resolve_latest(&points, requirements).or_else(|refusal| {
+                // Without a better point, an operator who declines verification gets the newest.
+                let unordered = LatestPointCriteria {
+                    known_order: false,
+                    ..requirements
+                };
+                if request.allows(AllowedRisk::Unordered) {
+                    resolve_latest(&points, unordered)
+                } else {
+                    Err(refusal)
+                }
+            })?
         }
     };
-    warnings.extend(point_warnings(point, &points));
+    warnings.extend(earlier_damage_warning(point, &points));
 
     // If the request includes a removed member, use the point with all its original snapshots.
     let unfiltered = RecoveryPoint::new(point.slot, point.all_snapshots().cloned().collect());
@@ -63,26 +67,8 @@ pub(super) fn select_point<'a>(
         point
     };
     let mut selection = select_members(request, &points, point, requested)?;
-    if let RestorePointSelector::Latest { at, .. } = selector {
-        warnings.extend(newer_ignored_warning(etcd_cluster, &by_trust, point, at));
-        selection.newer_unverified = newer_unverified(&points, point.slot, at);
-    } else if request.apply.is_none() && points.newest_first[0].slot == point.slot {
-        // A suggested event names the latest point by its time.
-        warnings.extend(newer_ignored_warning(etcd_cluster, &by_trust, point, None));
-    }
     selection.warnings = warnings;
     Ok(selection)
-}
-
-/// Returns the warnings that apply to any snapshot of this point.
-pub(super) fn point_warnings(point: &RecoveryPoint, points: &RecoveryPoints<'_>) -> Vec<Warning> {
-    let mut warnings = Vec::from_iter(earlier_damage_warning(point, points));
-    warnings.extend(replaced_data::warning(
-        &points.etcd_cluster,
-        &points.newest_first,
-        point,
-    ));
-    warnings
 }
 
 fn requests_removed_member(

@@ -2,7 +2,6 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, field_value};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
@@ -11,15 +10,12 @@ use super::point::select_point;
 use super::selected::RestoreSelection;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::tags;
-use crate::model::ec2::volume::Volume;
 use crate::model::point::advice::verify_event;
-use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::raft::verdict::{Verdict, VerdictTag};
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 use crate::model::snapshot::{Snapshot, verdict_warnings};
 use crate::model::volume_plan::encryption::NeededDefaults;
-use crate::model::volume_plan::point::RecoveryPoints;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
 
@@ -101,25 +97,6 @@ pub fn needed_defaults(
         ),
         _ => NeededDefaults::default(),
     }
-}
-
-/// Warns if a plan passed over a survivor's snapshot whose data may exist nowhere else.
-pub(crate) fn survivor_data_warning(
-    request: &RestoreRequest,
-    selection: &RestoreSelection<'_>,
-    snapshots: &[Snapshot],
-    volumes: &[Volume],
-) -> Option<Warning> {
-    if request.apply.is_some() {
-        return None;
-    }
-    let points = RecoveryPoints::new(&selection.sources.etcd_cluster, snapshots);
-    lost_survivor_warning(
-        &points.newest_first,
-        selection.slot?,
-        request.selector.time_limit(),
-        volumes,
-    )
 }
 
 /// Returns the snapshot's verification result, for use in messages.

@@ -3,9 +3,12 @@
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
+use jiff::Timestamp;
 
+use crate::model::catalog::{DataCatalog, DataEntry};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::startup::StartupAssessment;
+use crate::model::volume_plan::source::RestoreSource;
 use crate::model::volume_plan::source::RestoreSources;
 
 /// The snapshots selected for a restore, with related refusals and warnings.
@@ -22,9 +25,6 @@ pub(crate) struct RestoreSelection<'a> {
     /// How far the revision will drop, compared with a newer verified point of the same etcd. This
     /// is a lower bound.
     pub rollback: Option<RevisionRollback>,
-    /// A newer point that could be restored once it is verified. Set only if `latest` was
-    /// requested.
-    pub newer_unverified: Option<Slot>,
     /// Set if planning again would select a different snapshot than the confirmed plan did. Holds
     /// the reason.
     pub superseded: Option<String>,
@@ -45,6 +45,26 @@ impl<'a> RestoreSelection<'a> {
         slots.all(|slot| slot == Some(first)).then_some(first)
     }
 
+    /// Returns when the oldest of the data was captured. `None` for a copy without backup tags.
+    pub(crate) fn data_time(&self) -> Option<Timestamp> {
+        let sources = || self.sources.members.iter();
+        if sources().any(|source| source.snapshot.is_copy() && source.tagged_slot().is_none()) {
+            return None;
+        }
+        sources()
+            .map(RestoreSource::captured)
+            .min()
+            .or(self.slot.map(Slot::time))
+    }
+
+    /// Returns the entry that has the first of the snapshots.
+    pub(crate) fn entry<'c>(&self, catalog: &'c DataCatalog) -> Option<&'c DataEntry> {
+        match self.sources.members.first() {
+            Some(source) => catalog.containing(&source.snapshot.id),
+            None => catalog.point(self.slot?),
+        }
+    }
+
     /// Creates a selection with only its sources set.
     pub(super) fn new(sources: RestoreSources<'a>) -> Self {
         Self {
@@ -53,7 +73,7 @@ impl<'a> RestoreSelection<'a> {
             skew: None,
             start_order: None,
             rollback: None,
-            newer_unverified: None,
+
             superseded: None,
             refusals: Vec::new(),
             warnings: Vec::new(),

@@ -2,47 +2,92 @@
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::fields::FieldName;
-use etcd_backup_contract::text;
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::{field, text};
 
-use crate::model::ec2::ids::{MemberRef, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, Zone};
+use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::restore::observed::RestoreObservation;
 
-pub(crate) fn is_in_region(observed: &RestoreObservation, zone: &Zone) -> bool {
-    let region = observed.region.as_ref();
-    region.is_none_or(|region| zone.as_str().starts_with(region))
+/// Use its guesses only in a suggested event, together with [`guessed_zone_caution`].
+#[derive(Clone, Copy)]
+pub(crate) struct ZoneGuesser<'a> {
+    pub volumes: &'a [Volume],
+    pub region: Option<&'a str>,
 }
 
-/// Returns the zone in which the member's node most likely runs. `original` is its zone in another
-/// region. Use the result only in a suggested event, together with [`guessed_zone_caution`].
-pub(crate) fn guess_zone(
-    observed: &RestoreObservation,
-    member_ref: &MemberRef,
-    original: Option<&Zone>,
-) -> Option<Zone> {
-    if let Some(volume) = claiming_volumes(&observed.volumes, member_ref).next() {
-        return Some(volume.zone.clone());
+impl<'a> ZoneGuesser<'a> {
+    pub(crate) fn new(observed: &'a RestoreObservation) -> Self {
+        Self {
+            volumes: &observed.volumes,
+            region: observed.region.as_deref(),
+        }
     }
-    let region = observed.region.as_ref()?;
-    let letter = if let Some(zone) = original {
-        zone.as_str().chars().last()?
-    } else {
-        // By default, kops names a member after its zone or its zone's letter.
-        let name = member_ref.member.as_str();
-        name.strip_prefix(region)
-            .unwrap_or(name)
-            .parse()
-            .ok()
-            .filter(char::is_ascii_lowercase)?
-    };
-    Zone::parse(&format!("{region}{letter}")).ok()
+
+    pub(crate) fn is_in_region(self, zone: &Zone) -> bool {
+        self.region
+            .is_none_or(|region| zone.as_str().starts_with(region))
+    }
+
+    /// Returns the zone in which the member's node most likely runs. `original` is its zone in
+    /// another region.
+    pub(crate) fn guess(
+        self,
+        id: &EtcdClusterId,
+        member: &Member,
+        original: Option<&Zone>,
+    ) -> Option<Zone> {
+        let member_ref = MemberRef {
+            etcd_cluster: id.clone(),
+            member: member.clone(),
+        };
+        if let Some(volume) = claiming_volumes(self.volumes, &member_ref).next() {
+            return Some(volume.zone.clone());
+        }
+        let region = self.region?;
+        let letter = if let Some(zone) = original {
+            zone.as_str().chars().last()?
+        } else {
+            // By default, kops names a member after its zone or its zone's letter.
+            let name = member.as_str();
+            name.strip_prefix(region)
+                .unwrap_or(name)
+                .parse()
+                .ok()
+                .filter(char::is_ascii_lowercase)?
+        };
+        Zone::parse(&format!("{region}{letter}")).ok()
+    }
+
+    /// Adds a guess to an event that names snapshots, for each member without a zone in this
+    /// region. Returns the caution, or `None` if a zone cannot be guessed.
+    pub(crate) fn complete<'m>(
+        self,
+        event: &mut Event,
+        id: &EtcdClusterId,
+        zones: impl Iterator<Item = (&'m Member, Option<&'m Zone>)>,
+    ) -> Option<Text> {
+        let mut field = field!(restore.zones);
+        for (member, zone) in zones {
+            if zone.is_some_and(|zone| self.is_in_region(zone)) {
+                continue;
+            }
+            let guess = self.guess(id, member, zone)?.to_string();
+            if event.snapshot.is_some() {
+                field = field!(restore.zone);
+                event.zone = Some(guess);
+            } else {
+                event
+                    .zones
+                    .get_or_insert_default()
+                    .insert(member.to_string(), guess);
+            }
+        }
+        Some(guessed_zone_caution(field))
+    }
 }
 
 pub(crate) fn guessed_zone_caution(field: FieldName) -> Text {
-    text![
-        "The value of ",
-        field,
-        " is a guess. Check it against the cluster spec, because a node can only attach volumes in \
-         its own zone"
-    ]
+    text![field, " is a guess: check it against the cluster spec"]
 }

@@ -15,11 +15,9 @@ use super::resize::ResizedMembers;
 use super::stranded::StrandedVolumes;
 use super::terraform::TerraformStateUpdate;
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId, Zone};
-use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::SharedNodes;
 use crate::model::members::replacement::{ManualReplacement, MemberResources};
-use crate::model::point::advice::verify_event;
 use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
@@ -136,15 +134,7 @@ impl CutoverStepBuilder<'_> {
 
     fn steps_before_apply(&self) -> Vec<PlannedStep> {
         let mut steps = Vec::new();
-        // The next two steps each tell the operator to plan again, so they come before anything is
-        // paused or stopped.
-        if let Some(newer) = self.selection.newer_unverified {
-            steps.push(PlannedStep::Rendered(verify_newer_point_step(
-                self.request,
-                self.etcd_cluster(),
-                newer,
-            )));
-        }
+        // This step tells the operator to plan again, so it comes before anything is paused.
         if let Some(changed) = &self.changed_members {
             steps.extend(into_planned_steps(changed.step_before()));
         }
@@ -323,18 +313,6 @@ fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
         links::INSPECT_VOLUME,
         "). Delete it manually when you are done",
     ])
-}
-
-fn verify_newer_point_step(
-    request: &RestoreRequest,
-    etcd_cluster: &EtcdClusterId,
-    newer: Slot,
-) -> Step {
-    Step::new(request.resolve(etcd_cluster, None).carry_into(&text![
-        "There is a newer recovery point, {newer}, which has not been verified yet. To lose fewer \
-         writes, verify that point, and then create a new plan. To verify it, ",
-        Remedy::send(verify_event(etcd_cluster, newer)),
-    ]))
 }
 
 /// Returns the step that applies the second stage once the first is healthy, if there are two.

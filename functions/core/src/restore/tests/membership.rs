@@ -196,7 +196,8 @@ fn membership_change_adds_cluster_spec_steps() {
     );
     assert!(
         grown.contains("must list these members of `main`: a (")
-            && grown.contains("If you keep b, c"),
+            && grown.contains("If you keep b, c")
+            && grown.contains(r#""accept_members": true"#),
         "{grown}"
     );
     assert!(

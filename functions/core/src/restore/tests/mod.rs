@@ -5,6 +5,7 @@ mod acceptance;
 mod account;
 mod apply_event;
 mod changed_encryption;
+mod choices;
 mod confirmed_plan;
 mod edge_cases;
 mod fixtures;

@@ -116,7 +116,7 @@ fn error_names_invalid_field() {
                 "at": [SLOT],
                 // These fields apply only to multi-member restores.
                 "recovery_point": ["latest"], "members": [["a"]], "others": ["empty"],
-                "stages": [[["a", "b"], ["c"]]], "verified": [true], "allow_unordered": [true],
+                "stages": [[["a", "b"], ["c"]]], "verified": [true],
                 "allow_unattached": [true], "allow_partial": [true],
             }),
         ),

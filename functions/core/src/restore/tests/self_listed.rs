@@ -95,3 +95,15 @@ fn hand_made_snapshot_keeps_its_live_peers() {
 
     assert_eq!(Vec::from_iter(plan.retire), [old_volume("b").id]);
 }
+
+#[test]
+fn only_member_that_has_moved_is_not_grouped_with_its_old_volume() {
+    let mut both = backup(SLOT);
+    both.truncate(2);
+    for snapshot in &mut both {
+        let verdict = snapshot.tags.get_mut(tags::VERIFIED).expect("a verdict");
+        *verdict = verdict.replace("voters=3", "voters=1");
+    }
+    let plan = plan_restore(&request_for_b(), volumes(&["b"]), both);
+    assert_eq!(plan.lost, None);
+}

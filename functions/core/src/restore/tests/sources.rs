@@ -1,7 +1,10 @@
 //! Tests for snapshot selection, and for the snapshot tags that it relies on.
 
+use etcd_backup_contract::advice::{Request, Text};
+
 use super::SnapshotState::{Completed, Error, Pending};
 use super::*;
+use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 
 const NEWEST_SLOT: &str = "2026-11-23T03:00:00Z";
 const OK_WITHOUT_POSITION: &str = "ok at=then";
@@ -59,11 +62,7 @@ fn latest_accepts_skewed_staged_and_degraded_points() {
 
 #[test]
 fn latest_skips_unusable_points_with_reason() {
-    let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": "2026-11-23T03:00:00Z"}"#;
-    let unverified = format!(
-        "c has not been verified (snap-c-{NEWEST_SLOT})). To verify {NEWEST_SLOT}, send this to \
-         the `verify` function: {event}"
-    );
+    let unverified = "it has not been verified";
     for (unusable, reason) in [
         (
             point(NEWEST_SLOT, &[Completed; 2]).verified(),
@@ -83,20 +82,20 @@ fn latest_skips_unusable_points_with_reason() {
         ),
         (
             complete_point(NEWEST_SLOT).with_verdict("c", ""),
-            unverified.as_str(),
+            unverified,
         ),
         (
             complete_point(NEWEST_SLOT).with_verdict("c", OK_WITHOUT_POSITION),
-            unverified.as_str(),
+            unverified,
         ),
         (
             complete_point(NEWEST_SLOT)
                 .with_verdict("c", "ok at=then term=2 last=2.100 reason=commit=100"),
-            unverified.as_str(),
+            unverified,
         ),
         (
             complete_point(NEWEST_SLOT).with_verdict("c", "unsupported reason=xfs"),
-            "c was found unsupported",
+            "it has only members a, b",
         ),
         (
             complete_point(NEWEST_SLOT).with_other_cluster_id("c"),
@@ -104,22 +103,16 @@ fn latest_skips_unusable_points_with_reason() {
         ),
     ] {
         let plan = plan_latest_with(&unusable);
-        let first = &plan.render_steps_before()[0];
         if reason == unverified {
-            let prefix = format!("There is a newer recovery point, {NEWEST_SLOT}");
+            let suggested = plan.suggestion.iter().flat_map(Text::requests).next();
             assert!(
-                first.starts_with(&prefix) && first.ends_with(event),
-                "{first}"
+                matches!(suggested, Some(Request::Verify(event)) if event.recovery_point.as_deref() == Some(NEWEST_SLOT))
             );
-        } else {
-            assert!(first.starts_with("Pause "), "{first}");
         }
         let (slot, warnings) = slot_and_warnings(plan);
         assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1), "{reason}");
         assert!(
-            warnings[0].contains(&format!(
-                "newer points were skipped: {NEWEST_SLOT} ({reason}"
-            )),
+            warnings[0].contains(&format!("{NEWEST_SLOT} ({reason}")),
             "{warnings:?}"
         );
     }
@@ -132,7 +125,7 @@ fn latest_skips_unusable_points_with_reason() {
     .concat();
     let explicit = plan_restore(&RestoreRequest::for_slot(SLOT), Vec::new(), all);
     assert!(
-        explicit.render_steps_before()[0].starts_with("Pause "),
+        explicit.suggestion.is_none(),
         "a newer point should be suggested only for `latest`"
     );
 }
@@ -145,10 +138,7 @@ fn skipped_point_list_is_truncated() {
     let (slot, warnings) =
         slot_and_warnings(plan_restore(&RestoreRequest::for_latest(), Vec::new(), all));
     assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1));
-    assert!(
-        warnings[0].contains(", and 3 more. To verify 2026-11-23T08:00:00Z"),
-        "{warnings:?}"
-    );
+    assert!(warnings[0].contains(", and 3 more"), "{warnings:?}");
 }
 
 #[test]
@@ -185,7 +175,7 @@ fn latest_warns_about_newer_ignored_snapshots() {
     };
     let newer = warnings_with(tagged(NEWEST_SLOT));
     assert!(
-        newer.contains("newer snapshots exist. ") && newer.contains("aws ec2 delete-tags"),
+        newer.contains(NEWEST_SLOT) && newer.contains("aws ec2 delete-tags"),
         "{newer}"
     );
     assert_eq!(warnings_with(tagged(OLDER_SLOT)), "");
@@ -194,7 +184,7 @@ fn latest_warns_about_newer_ignored_snapshots() {
         .into_iter()
         .map(Snapshot::into_copy)
         .collect();
-    assert_eq!(warnings_with(copies), "", "copies should cause no warning");
+    assert!(warnings_with(copies).contains(NEWEST_SLOT));
 }
 
 #[test]
@@ -370,4 +360,41 @@ fn survivor_snapshot_without_volume_is_reported_by_id() {
     let (_, warnings) = slot_and_warnings(plan_latest_with(&saved));
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert!(warnings[0].contains(saved.snapshots[0].id.as_str()));
+}
+
+#[test]
+fn plan_for_untagged_snapshots_without_names_is_applied() {
+    let untagged = |(mut snapshot, name): (Snapshot, &str)| {
+        snapshot.id = SnapshotId::parse(&format!("snap-manual-{name}")).expect("an id");
+        (snapshot.tags, snapshot.description) = (Tags::new(), String::new());
+        snapshot
+    };
+    let manual: Vec<Snapshot> = snapshots().into_iter().zip(MEMBERS).map(untagged).collect();
+    let event = Event {
+        snapshots: Some(
+            MEMBERS
+                .map(|name| (name.to_owned(), format!("snap-manual-{name}")))
+                .into(),
+        ),
+        allow_foreign: Some(true),
+        allow_unordered: Some(true),
+        replace: Some(true),
+        ..Event::default()
+    };
+    let Ok(RestoreOperation::Plan(request)) =
+        RestoreOperation::from_event(event, &ClusterSet::All, id())
+    else {
+        panic!("expected a plan request");
+    };
+    let observed = observation(old_volumes(), manual);
+    let settings = RestoreSettings {
+        foreign: ForeignSnapshots::Account,
+        ..settings()
+    };
+    let planned = plan(&observed, &request, &settings, now()).expect("a plan");
+    let applied = plan(&observed, &parse_apply_event(&planned), &settings, now()).expect("a plan");
+    assert_eq!(
+        (refusal_kinds(&applied), applied.members),
+        (Vec::new(), planned.members)
+    );
 }

@@ -155,7 +155,7 @@ fn only_restorable_members_are_compared() {
 fn foreign_member_is_reported_and_never_best() {
     let blank = Findings {
         cluster_id: Some(EtcdId(0x1f)),
-        ..Findings::intact("c", 300)
+        ..Findings::intact("c", 3)
     };
     let result = compare_members([Findings::intact("a", 10), Findings::intact("b", 20), blank]);
     assert_eq!((result.spread, best_member(&result)), (None, Some("b")));

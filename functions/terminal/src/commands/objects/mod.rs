@@ -37,7 +37,7 @@ use crate::failure::interrupted_read_error;
 use crate::filter::load_encryption_keys;
 use crate::input_file::{InputJson, parse_event};
 use crate::output::{CliOutput, ObjectStream};
-use crate::resolve::{PointPurpose, point_fields};
+use crate::resolve::point_fields;
 use crate::screen::{describe_revision, time_string};
 use crate::session::{CliSession, PruneOverride};
 use crate::settings::SettingOverrides;
@@ -159,9 +159,8 @@ async fn resolve_points(
         let name = event.etcd_cluster.as_deref().unwrap_or("main");
         event.to = Some(
             session
-                .find_point_at(cluster, name, flag::TO_AT, to_at, PointPurpose::Read)
-                .await?
-                .recovery_point,
+                .find_point_at(cluster, name, flag::TO_AT, to_at)
+                .await?,
         );
     }
     Ok(())

@@ -19,7 +19,10 @@ pub(crate) async fn apply_or_undo(
 ) -> Result<CliOutput, OperationError> {
     let send = async |event| session.run_operation::<RestoreService>(event).await;
     let outcome = if session.options.invoke {
-        send_with_fallback(event, None, send, |note| session.spinner.note(note)).await
+        send_with_fallback(event, Event::default(), send, |note| {
+            session.spinner.note(note);
+        })
+        .await
     } else {
         send(event).await
     };

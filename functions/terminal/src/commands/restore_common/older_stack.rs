@@ -4,20 +4,24 @@ use etcd_backup_contract::restore::Event;
 use etcd_backup_operations::{OperationError, OperationErrorKind};
 
 /// Sends an event, and repeats it in an older form if it is rejected as invalid, which changes
-/// nothing. 0.9 has no `next_at`, and earlier versions have no default for `etcd_cluster`.
+/// nothing. 0.9 has no `next_at`, and earlier versions have no `at` and no default for
+/// `etcd_cluster`. The older form takes what it then lacks from `defaults`.
 pub(crate) async fn send_with_fallback<T>(
     event: Event,
-    default_etcd_cluster: Option<String>,
+    defaults: Event,
     send: impl AsyncFn(Event) -> Result<T, OperationError>,
     warn: impl Fn(&str),
 ) -> Result<T, OperationError> {
     let older = Event {
+        at: event
+            .at
+            .clone()
+            .filter(|_| defaults.recovery_point.is_none()),
         next_at: None,
-        etcd_cluster: event.etcd_cluster.clone().or(default_etcd_cluster),
-        ..event.clone()
+        ..event.clone().or(defaults)
     };
     let has_older_form = older != event;
-    let limit = event.next_at.clone();
+    let limit = event.next_at.clone().or(event.at.clone());
     match send(event).await {
         Err(error)
             if has_older_form && error.cause.name() == OperationErrorKind::Invalid.name() =>
@@ -51,7 +55,11 @@ mod tests {
             Err::<(), _>(error("failed"))
         };
         let event = serde_json::from_value(event.clone()).unwrap();
-        send_with_fallback(event, Some("main".to_owned()), fail, |_| ())
+        let defaults = Event {
+            etcd_cluster: Some("main".to_owned()),
+            ..Event::default()
+        };
+        send_with_fallback(event, defaults, fail, |_| ())
             .await
             .unwrap_err();
         events.take()

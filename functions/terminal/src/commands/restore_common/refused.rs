@@ -6,7 +6,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::restore::{NextAction, RestoreResult};
-use etcd_backup_contract::warning::{Warning, dedup_warnings, earlier_data_advice};
+use etcd_backup_contract::warning::{Warning, dedup_warnings};
 
 use super::sections::{
     WITH_DETAILS, render_headline, render_members, render_refusals, render_steps,
@@ -66,10 +66,16 @@ impl<'a> RefusedPlan<'a> {
         }
         // A suggestion explains the refusals that it resolves, whose own commands resolve only one
         // each. The refusal for an unfinished restore has the commands that end it. Advice to
-        // restore earlier data or another point resolves nothing for an operator who wants this one.
-        if result.suggestion.is_some() && earlier_data_advice(&result.warnings).is_none() {
-            reasons
-                .retain(|kind| *kind == RefusalKind::RestoreInProgress || kind.rules_out_point());
+        // restore other data resolves nothing for an operator who wants this one.
+        if result.suggestion.is_some() && !result.suggests_other_data() {
+            use RefusalKind::{RestoreInProgress, SnapshotArchived, SnapshotNotCompleted};
+            reasons.retain(|kind| {
+                kind.rules_out_point()
+                    || matches!(
+                        kind,
+                        RestoreInProgress | SnapshotArchived | SnapshotNotCompleted
+                    )
+            });
         }
         let current = session
             .related

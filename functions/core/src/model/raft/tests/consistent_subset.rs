@@ -49,13 +49,22 @@ fn member_diverging_from_all_others_is_excluded() {
             [member_at(30, 20), member_at(10, 18), member_at(29, 3)],
             "a b best a",
         ),
+        // b runs another etcd, which is either the empty one or the only one with the data.
+        (
+            [
+                db_position(1, 10, 5),
+                db_position(2, 9, 2),
+                db_position(1, 20, 8),
+            ],
+            "a c best c",
+        ),
         (
             [
                 db_position(1, 10, 5),
                 db_position(2, 90, 80),
                 db_position(1, 20, 8),
             ],
-            "a c best c",
+            "best b",
         ),
     ] {
         let [a, b, c] = members;

@@ -35,6 +35,7 @@ pub(super) use self::etcds::{
 use self::invariants::{LifecycleResult, StartablePoint};
 use super::simulation::RecoverySimulation;
 use crate::model::ec2::slot::{Slot, SlotInterval};
+use crate::model::fixtures::env_number;
 
 const DEFAULT_SEED_COUNT: u64 = 12;
 const ONLY_MAIN: &[&str] = &["main"];
@@ -146,14 +147,6 @@ impl ClusterLifecycle {
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.random_below(choices.len())]
     }
-}
-
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the environment only selects the seeds"
-)]
-fn env_number(variable: &str) -> Option<u64> {
-    Some(std::env::var(variable).ok()?.parse().expect(variable))
 }
 
 fn simulate_each_seed(simulate: impl Fn(&mut ClusterLifecycle) -> LifecycleResult) {

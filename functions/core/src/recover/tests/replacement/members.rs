@@ -173,11 +173,18 @@ fn blank_or_joining_volume_is_never_retired() {
 }
 
 #[test]
-fn member_that_another_etcd_does_not_list_is_not_lost() {
+fn member_in_another_etcd_is_lost_only_if_its_peers_have_its_earlier_one() {
     let mut sim = healthy_cluster(THREE);
-    remove_voter(&mut sim, OLD_VOLUME);
+    hang(&mut sim, OLD_VOLUME);
+    let mut emptied_peers = sim.clone();
     disk(&mut sim, OLD_VOLUME).cluster_id = Some(EtcdId(99));
-    assert_refused(sim, RefusalKind::NothingLost);
+    assert_replaced(&mut sim);
+
+    for peer in ["vol-old-main-a", "vol-old-main-c"] {
+        disk(&mut emptied_peers, peer).cluster_id = Some(EtcdId(99));
+    }
+    remove_voter(&mut emptied_peers, OLD_VOLUME);
+    assert_refused(emptied_peers, RefusalKind::MemberNotReplaceable);
 }
 
 #[test]

@@ -6,7 +6,9 @@ use super::super::functions::settings;
 use super::super::invariants::LifecycleResult;
 use super::*;
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::fixtures::etcd_cluster;
 use crate::recover::tests::simulation::CLUSTER;
+use crate::restore::report_plan;
 use crate::status::assess;
 
 impl ClusterLifecycle {
@@ -155,4 +157,41 @@ fn blank_main_with_old_events_needs_restore() {
     lifecycle.settle();
     lifecycle.advance_hours(4);
     assert_eq!(lifecycle.required_action("main"), Need::Compare);
+}
+
+#[test]
+fn status_plan_and_recover_agree_on_what_was_deleted() {
+    // `main` is never removed, and `events` only if `main` was backed up for a week without it.
+    for (lost, is_backed_up, is_deleted) in [
+        ("main", true, false),
+        ("events", false, false),
+        ("events", true, true),
+    ] {
+        let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
+        lifecycle.delete_volumes(lost);
+        lifecycle.sim.advance_seconds(8 * 24 * 3600);
+        if is_backed_up {
+            lifecycle.advance_hours(1);
+        }
+        assert_eq!(
+            lifecycle.required_action(lost) == Need::Deleted,
+            is_deleted,
+            "{lost}"
+        );
+
+        let other = if lost == "main" { "events" } else { "main" };
+        let plan = lifecycle
+            .plan(etcd_cluster(CLUSTER, other).event(Mode::Plan))
+            .unwrap();
+        let leads_to_lost = report_plan(&plan, &[]).suggests_other_data();
+        let recovers = matches!(
+            lifecycle.sim.dry_run(&RecoveryRequest::default()),
+            ProposalOutcome::Ready(_)
+        );
+        assert_eq!(
+            (leads_to_lost, recovers),
+            (!is_deleted, !is_deleted),
+            "{lost}"
+        );
+    }
 }

@@ -65,7 +65,13 @@ impl ClusterLifecycle {
         };
         let etcd_clusters = status::list_statuses(&listing, scope, self.period, now);
         ListResult {
-            suggestion: restore::suggest_restore(&listing, &etcd_clusters),
+            suggestion: restore::suggest_restore(
+                &listing,
+                &etcd_clusters,
+                None,
+                &operator::settings().restore,
+                now,
+            ),
             etcd_clusters,
             ..list_points(listing, options, now)
         }

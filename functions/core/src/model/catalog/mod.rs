@@ -1,0 +1,155 @@
+//! Lists all of an etcd cluster's saved data, and recommends what to restore.
+//!
+//! `plan`, its errors, the list of recovery points and `recover` all get their advice here. Volumes
+//! that still hold data are newer than any entry, so [`crate::model::members`] is asked first.
+
+mod entry;
+mod points;
+mod recommend;
+#[cfg(test)]
+mod tests;
+pub(crate) mod timeline;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+pub(crate) use self::entry::{DataEntry, DataNeed};
+pub(crate) use self::recommend::{DataRequest, Recommendation};
+use self::timeline::DataTimeline;
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::ignored_backup::IgnoredBackup;
+use crate::model::members::data::is_blank;
+use crate::model::members::{MemberList, TagCorrections};
+use crate::model::point::continuity::Continuity;
+use crate::model::point::deletion::split_by_cluster;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::quorum;
+
+/// An etcd cluster's recovery points, copies and other tools' snapshots.
+pub(crate) struct DataCatalog {
+    /// Newest first, by when the data was captured.
+    entries: Vec<DataEntry>,
+    /// The last point of a deleted cluster that had the same name.
+    pub earlier_cluster: Option<Slot>,
+    pub live_data: LiveData,
+}
+
+/// How the members' current volumes relate to the saved data.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LiveData {
+    /// Nothing shows that they lack it.
+    Continues,
+    /// They are missing or were created blank, and no verdict shows that they have received it.
+    Unproven,
+    /// They hold another etcd.
+    Replaced,
+}
+
+impl DataCatalog {
+    /// `points` are the etcd cluster's, newest first. The other arguments may cover others too.
+    pub(crate) fn new(
+        id: &EtcdClusterId,
+        points: &[RecoveryPoint],
+        snapshots: &ClassifiedSnapshots,
+        volumes: &[Volume],
+        now: Timestamp,
+    ) -> Self {
+        let members = MemberList::from_volumes(id, volumes, &TagCorrections::from_points(points));
+        let (own, deleted) = points.split_at(members.own_points(points).len());
+
+        let timeline = DataTimeline::new(id, own, volumes, &snapshots.recoveries);
+        let mut entries = points::entries(own, volumes, now, |point| timeline.discarded_at(point));
+        let live_volumes = members.volumes.iter().map(|(_, volume)| volume.created);
+        let recreated = live_volumes
+            .chain(own.last().map(RecoveryPoint::started))
+            .min();
+        for cluster_points in split_by_cluster(deleted) {
+            entries.extend(points::entries(cluster_points, volumes, now, |_| recreated));
+        }
+
+        let backups = points.iter().flat_map(RecoveryPoint::all_snapshots);
+        let zones: BTreeMap<&VolumeId, &Zone> = backups
+            .map(|snapshot| (&snapshot.volume.id, &snapshot.volume.zone))
+            .chain(volumes.iter().map(|volume| (&volume.id, &volume.zone)))
+            .collect();
+        for backup in IgnoredBackup::find(snapshots, id) {
+            entries.push(DataEntry::from_ignored(&backup, &zones));
+        }
+        entries.sort_by_key(|entry| Reverse(entry.time));
+
+        let mut catalog = Self {
+            entries,
+            earlier_cluster: deleted.first().map(|point| point.slot),
+            live_data: LiveData::Continues,
+        };
+        catalog.live_data = catalog.assess_live_data(&members, own);
+        catalog
+    }
+
+    fn assess_live_data(&self, members: &MemberList<'_>, points: &[RecoveryPoint]) -> LiveData {
+        let Some(Recommendation { entry, .. }) =
+            self.recommend(&DataRequest::without_verification())
+        else {
+            return LiveData::Continues;
+        };
+        let newest = points.iter().find(|point| {
+            point.selected_snapshots().len() >= quorum(point.expected_members().len())
+        });
+        if let Some(newest) = newest
+            && !members.is_restored_since(newest)
+            && self
+                .point(newest.slot)
+                .is_some_and(|entry| entry.continuity == Continuity::Replaced)
+        {
+            return LiveData::Replaced;
+        }
+        let mut volumes = members.volumes.iter();
+        if volumes.all(|(_, volume)| is_blank(volume, entry.last_start)) {
+            return LiveData::Unproven;
+        }
+        LiveData::Continues
+    }
+
+    /// Returns the time of the newest data, whatever its state.
+    pub(crate) fn newest(&self) -> Option<Timestamp> {
+        Some(self.entries.first()?.time)
+    }
+
+    pub(crate) fn point(&self, slot: Slot) -> Option<&DataEntry> {
+        self.entries.iter().find(|entry| entry.point == Some(slot))
+    }
+
+    pub(crate) fn containing(&self, snapshot: &SnapshotId) -> Option<&DataEntry> {
+        self.entries
+            .iter()
+            .find(|entry| entry.snapshots.contains(snapshot))
+    }
+
+    /// Returns the entries that are newer than `time`, newest first.
+    pub(crate) fn newer_than(&self, time: Timestamp) -> impl Iterator<Item = &DataEntry> + Clone {
+        self.entries
+            .iter()
+            .take_while(move |entry| entry.time > time)
+    }
+
+    /// Returns the newest data that a restore to `time` skips, and that is not known to be corrupt.
+    /// Data within the limit comes first.
+    pub(crate) fn newest_skipped(
+        &self,
+        time: Timestamp,
+        limit: Option<Timestamp>,
+    ) -> Option<&DataEntry> {
+        let mut skipped = self
+            .newer_than(time)
+            .filter(|entry| entry.need != DataNeed::Corrupt);
+        skipped
+            .clone()
+            .find(|entry| entry.is_within(limit))
+            .or_else(|| skipped.next())
+    }
+}

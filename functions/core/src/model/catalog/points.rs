@@ -1,0 +1,173 @@
+//! Decides which members of each recovery point are worth restoring.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::point::Verdict;
+use jiff::{SignedDuration, Timestamp};
+
+use super::entry::{DataEntry, DataNeed, MemberSource};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::continuity;
+use crate::model::point::divergence::Divergences;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, position};
+use crate::model::point::startable::known_flaw;
+use crate::model::point::survivor::is_survivor_point;
+use crate::model::raft::quorum;
+use crate::model::raft::startup::StartupAssessment;
+use crate::model::snapshot::ManagedSnapshot;
+
+/// How long a pending snapshot is awaited before the other members' count without it.
+const MAX_PENDING_WAIT: SignedDuration = SignedDuration::from_mins(30);
+
+type Snapshots<'a> = BTreeMap<&'a Member, &'a ManagedSnapshot>;
+
+/// Returns the entries for one cluster's points, newest first.
+pub(super) fn entries(
+    points: &[RecoveryPoint],
+    volumes: &[Volume],
+    now: Timestamp,
+    discarded_at: impl Fn(&RecoveryPoint) -> Option<Timestamp>,
+) -> Vec<DataEntry> {
+    let divergences = Divergences::find(points, volumes);
+    let damage = VolumeDamage::new(points);
+    let mut entries = Vec::new();
+    for (point, lineage) in points.iter().zip(continuity::trace(points)) {
+        if is_survivor_point(point) {
+            continue;
+        }
+        let mut usable = point.selected_snapshots();
+        let last_start = usable.values().map(|snapshot| snapshot.started).max();
+        usable.retain(|member, snapshot| {
+            !snapshot.archived
+                && !damage.affects(snapshot)
+                && !lineage.strays.contains(member)
+                && divergences.of_snapshot(&snapshot.id).is_none()
+        });
+        let need = assess(point, &mut usable, now);
+        let source = |snapshot: &ManagedSnapshot| MemberSource {
+            snapshot: snapshot.id.clone(),
+            zone: Some(snapshot.volume.zone.clone()),
+        };
+        entries.push(DataEntry {
+            time: point.slot.time(),
+            last_start: last_start.unwrap_or(point.slot.time()),
+            point: Some(point.slot),
+            snapshots: point
+                .all_snapshots()
+                .map(|snapshot| snapshot.id.clone())
+                .collect(),
+            member_count: point.expected_members().len(),
+            need,
+            flaw: known_flaw(point),
+            is_degraded: usable
+                .values()
+                .any(|snapshot| snapshot.verdict() == Some(Verdict::Degraded)),
+            follows_damage: usable
+                .values()
+                .filter(|snapshot| !damage.precedes(snapshot))
+                .count()
+                < quorum(point.expected_members().len()),
+            continuity: lineage.continuity,
+            discarded_at: discarded_at(point),
+            members: usable
+                .into_iter()
+                .map(|(member, snapshot)| (member.clone(), source(snapshot)))
+                .collect(),
+        });
+    }
+    entries
+}
+
+/// Returns what the point needs, and narrows `usable` to the members that can start together.
+fn assess(point: &RecoveryPoint, usable: &mut Snapshots<'_>, now: Timestamp) -> DataNeed {
+    let expected = point.expected_members().len();
+    let has_quorum = usable.len() >= quorum(expected) && point.defect().is_none();
+    if point.state() == PointState::Pending
+        && (!has_quorum || now.duration_since(point.started()) < MAX_PENDING_WAIT)
+    {
+        return DataNeed::Waiting;
+    }
+    if !has_quorum {
+        let is_corrupt = point.is_corrupt() && !point.has_outdated_verdict();
+        return if is_corrupt {
+            DataNeed::Corrupt
+        } else {
+            DataNeed::Quorum
+        };
+    }
+    // A verdict from an earlier release may lack the position that orders several members.
+    let lacks_position = |snapshot: &ManagedSnapshot| {
+        expected > 1 && snapshot.position().is_none() && !is_unsupported(snapshot)
+    };
+    if usable
+        .values()
+        .any(|snapshot| snapshot.needs_verdict() || lacks_position(snapshot))
+    {
+        return DataNeed::Verification;
+    }
+
+    let mut startable = usable.clone();
+    startable.retain(|_, snapshot| {
+        !is_unsupported(snapshot)
+            && snapshot
+                .position()
+                .is_none_or(|position| position.can_start)
+    });
+    let positions = startable
+        .iter()
+        .map(|(member, snapshot)| (*member, position(Some(snapshot))));
+    match StartupAssessment::assess(expected, positions) {
+        StartupAssessment::Ordered(_) => {}
+        StartupAssessment::Inconsistent(contradiction) => {
+            startable.retain(|member, _| contradiction.consistent.quorum.contains(member));
+            if startable.is_empty() {
+                return DataNeed::Quorum;
+            }
+        }
+        StartupAssessment::Unknown { .. } if usable.values().copied().any(is_unsupported) => {
+            return DataNeed::Override;
+        }
+        StartupAssessment::Unknown { .. } | StartupAssessment::NoMajority(_) => {
+            return DataNeed::Repair;
+        }
+    }
+    *usable = startable;
+    DataNeed::Nothing
+}
+
+fn is_unsupported(snapshot: &ManagedSnapshot) -> bool {
+    snapshot.verdict() == Some(Verdict::Unsupported)
+}
+
+/// Whether each verified snapshot of each volume was corrupt.
+struct VolumeDamage<'a>(BTreeMap<&'a VolumeId, BTreeMap<Slot, bool>>);
+
+impl<'a> VolumeDamage<'a> {
+    fn new(points: &'a [RecoveryPoint]) -> Self {
+        let mut volumes: BTreeMap<&VolumeId, BTreeMap<Slot, bool>> = BTreeMap::new();
+        for snapshot in points.iter().flat_map(|point| &point.snapshots) {
+            if !snapshot.needs_verdict() {
+                let verdicts = volumes.entry(&snapshot.volume.id).or_default();
+                verdicts.insert(snapshot.slot, snapshot.is_corrupt());
+            }
+        }
+        Self(volumes)
+    }
+
+    /// Returns whether the snapshot is unverified, and its volume's last verdict was `corrupt`.
+    fn precedes(&self, snapshot: &ManagedSnapshot) -> bool {
+        let verdicts = self.0.get(&snapshot.volume.id);
+        let last = verdicts.and_then(|verdicts| verdicts.range(..snapshot.slot).next_back());
+        snapshot.needs_verdict() && matches!(last, Some((_, true)))
+    }
+
+    /// Returns whether the snapshot is corrupt, or lies between two that are. Otherwise the
+    /// operator would be asked to verify every point since a volume broke.
+    fn affects(&self, snapshot: &ManagedSnapshot) -> bool {
+        let verdicts = self.0.get(&snapshot.volume.id);
+        let next = verdicts.and_then(|verdicts| verdicts.range(snapshot.slot..).next());
+        snapshot.is_corrupt() || (self.precedes(snapshot) && matches!(next, Some((_, true))))
+    }
+}

@@ -1,0 +1,273 @@
+//! The rules that the exhaustive test in `restore::tests::choices` does not reach.
+
+use std::sync::Arc;
+
+use super::*;
+use crate::model::ec2::ids::Member;
+use crate::model::ec2::tags;
+use crate::model::fixtures::{MEMBERS, main_etcd_cluster, ok_verdict_tag, point};
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Pending};
+
+fn time(text: &str) -> Timestamp {
+    format!("2026-{text}:00Z").parse().expect("a time")
+}
+
+fn unverified(slot: &str) -> RecoveryPoint {
+    point(&time(slot).to_string(), &[Completed; 3])
+}
+
+fn verified(slot: &str, cluster_id: &str, revision: u64) -> RecoveryPoint {
+    unverified(slot).with_etcd_state(cluster_id, revision)
+}
+
+/// Moves these members' snapshots to the volumes `vol-<generation>-<member>`.
+fn on_volumes(mut point: RecoveryPoint, generation: &str, members: &[&str]) -> RecoveryPoint {
+    for member in members {
+        point = point.with_volume(member, &format!("vol-{generation}-{member}"));
+    }
+    for snapshot in &mut point.snapshots {
+        let volume = Arc::make_mut(&mut snapshot.volume);
+        volume.created_blank = volume.id.as_str().starts_with("vol-blank");
+    }
+    point
+}
+
+fn volumes(generation: &str, created: &str, source: Option<&RecoveryPoint>) -> Vec<Volume> {
+    let volume = |(index, member): (usize, &str)| Volume {
+        created: time(created),
+        snapshot: source.map(|point| point.snapshots[index].id.clone()),
+        ..Volume::for_member(member)
+            .with_id(&format!("vol-{generation}-{member}"))
+            .with_tag(tags::ROLE_MASTER, "1")
+    };
+    MEMBERS.into_iter().enumerate().map(volume).collect()
+}
+
+fn catalog(oldest_first: &[RecoveryPoint], volumes: &[Volume], now: &str) -> DataCatalog {
+    let points: Vec<_> = oldest_first.iter().rev().cloned().collect();
+    DataCatalog::new(
+        &main_etcd_cluster(),
+        &points,
+        &ClassifiedSnapshots::default(),
+        volumes,
+        time(now),
+    )
+}
+
+/// Returns the recommendation, such as `11-23T10:00 ac`, followed by any point to verify.
+fn best(catalog: &DataCatalog, limit: Option<&str>) -> String {
+    let request = DataRequest {
+        limit: limit.map(time),
+        ..DataRequest::default()
+    };
+    let Some(best) = catalog.recommend(&request) else {
+        return "none".to_owned();
+    };
+    let members: String = best.members.iter().map(Member::as_str).collect();
+    let verify = best
+        .verify
+        .map(|slot| slot.time().strftime(" verify %R").to_string());
+    format!(
+        "{} {members}{}",
+        best.entry.time.strftime("%m-%dT%R"),
+        verify.unwrap_or_default()
+    )
+}
+
+#[test]
+fn quorum_counts_once_the_last_snapshot_has_been_pending_for_30_minutes() {
+    let mut pending = verified("11-23T11:00", "c1", 200);
+    (pending.snapshots[1].state, pending.snapshots[1].verified) = (Pending, None);
+    let points = [verified("11-23T10:00", "c1", 100), pending];
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T11:29"), None),
+        "11-23T10:00 abc"
+    );
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T11:30"), None),
+        "11-23T11:00 ac"
+    );
+}
+
+#[test]
+fn archived_point_is_named_but_not_recommended() {
+    let mut archived = verified("11-23T11:00", "c1", 200);
+    for snapshot in &mut archived.snapshots {
+        snapshot.archived = true;
+    }
+    let catalog = catalog(
+        &[verified("11-23T10:00", "c1", 100), archived],
+        &[],
+        "11-23T12:00",
+    );
+    assert_eq!(best(&catalog, None), "11-23T10:00 abc");
+    assert!(catalog.newest_skipped(time("11-23T10:00"), None).is_some());
+}
+
+#[test]
+fn data_that_a_restore_discarded_is_recommended_only_for_a_time_before_it() {
+    let points = [
+        verified("11-23T10:00", "c1", 100),
+        verified("11-23T11:00", "c1", 200),
+    ];
+    let restored = volumes("new", "11-23T11:30", Some(&points[0]));
+    let catalog = catalog(&points, &restored, "11-23T11:50");
+    assert_eq!(best(&catalog, None), "11-23T10:00 abc");
+    assert_eq!(best(&catalog, Some("11-23T11:40")), "11-23T10:00 abc");
+    assert_eq!(best(&catalog, Some("11-23T11:20")), "11-23T11:00 abc");
+    assert!(catalog.newest_skipped(time("11-23T10:00"), None).is_some());
+}
+
+#[test]
+fn data_that_an_undo_discarded_is_recommended_only_for_a_requested_time() {
+    let points = [
+        on_volumes(verified("11-23T10:00", "c1", 200), "blank", &MEMBERS),
+        on_volumes(verified("11-23T11:00", "c1", 100), "new", &MEMBERS),
+    ];
+    let catalog = catalog(
+        &points,
+        &volumes("blank", "01-01T00:00", None),
+        "11-23T11:50",
+    );
+    assert_eq!(best(&catalog, None), "11-23T10:00 abc");
+    assert_eq!(best(&catalog, Some("11-23T11:00")), "11-23T11:00 abc");
+}
+
+#[test]
+fn recreated_cluster_starts_its_own_history() {
+    let old = verified("11-01T10:00", "c1", 9000);
+    let new = on_volumes(verified("11-23T11:00", "c2", 5), "blank", &MEMBERS);
+    let catalog = catalog(
+        &[old.clone(), new],
+        &volumes("blank", "11-23T10:30", None),
+        "11-23T11:50",
+    );
+    assert_eq!(best(&catalog, None), "11-23T11:00 abc");
+    assert_eq!(best(&catalog, Some("11-10T00:00")), "11-01T10:00 abc");
+    assert_eq!(catalog.earlier_cluster, Some(old.slot));
+}
+
+#[test]
+fn replaced_data_continues_once_it_is_accepted_or_30_days_old() {
+    let (old, new) = (
+        verified("10-01T10:00", "c1", 9000),
+        verified("10-01T11:00", "c2", 5),
+    );
+    let recommend = |points: &[RecoveryPoint]| best(&catalog(points, &[], "11-23T12:00"), None);
+    for (last, expected) in [
+        ("10-31T10:00", "10-01T10:00 abc"),
+        ("10-31T11:00", "10-31T11:00 abc"),
+    ] {
+        assert_eq!(
+            recommend(&[old.clone(), new.clone(), verified(last, "c2", 10_000)]),
+            expected
+        );
+    }
+    let mut accepted = new;
+    accepted.snapshots[0].data_accepted = true;
+    assert_eq!(recommend(&[old, accepted]), "10-01T11:00 abc");
+}
+
+#[test]
+fn empty_etcd_with_the_old_ids_never_catches_up() {
+    let points = [
+        verified("11-23T10:00", "c1", 100),
+        verified("11-23T11:00", "c1", 5),
+        verified("11-23T12:00", "c1", 500),
+    ];
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T12:30"), None),
+        "11-23T10:00 abc"
+    );
+}
+
+#[test]
+fn blank_volumes_continue_once_verdicts_link_them() {
+    let recommend = |earlier: RecoveryPoint, later: RecoveryPoint| {
+        let points = [earlier, on_volumes(later, "blank", &MEMBERS)];
+        best(&catalog(&points, &[], "11-23T12:00"), None)
+    };
+    let (earlier, later) = (
+        verified("11-23T10:00", "c1", 100),
+        verified("11-23T11:00", "c1", 200),
+    );
+    assert_eq!(
+        recommend(unverified("11-23T10:00"), unverified("11-23T11:00")),
+        "11-23T11:00 abc verify 11:00"
+    );
+    assert_eq!(
+        recommend(unverified("11-23T10:00"), later.clone()),
+        "11-23T11:00 abc verify 10:00"
+    );
+    assert_eq!(recommend(earlier, later), "11-23T11:00 abc");
+}
+
+#[test]
+fn peer_on_its_old_volume_links_the_blank_ones() {
+    let later = on_volumes(verified("11-23T11:00", "c1", 200), "blank", &["b", "c"]);
+    let catalog = catalog(&[unverified("11-23T10:00"), later], &[], "11-23T12:00");
+    assert_eq!(best(&catalog, None), "11-23T11:00 abc");
+}
+
+#[test]
+fn member_with_its_own_etcd_is_left_out_however_much_it_has_written() {
+    let stray = ok_verdict_tag("b", 900, 900).replace("cluster=c1", "cluster=c2");
+    let points = [
+        verified("11-23T10:00", "c1", 100),
+        verified("11-23T11:00", "c1", 200).with_verdict("b", &stray),
+    ];
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T12:00"), None),
+        "11-23T11:00 ac"
+    );
+}
+
+#[test]
+fn points_between_two_corrupt_ones_need_no_verification() {
+    let corrupt = |slot| {
+        let verdict = "corrupt at=2026-11-23T02:01:07Z reason=no WAL";
+        unverified(slot)
+            .with_verdict("a", verdict)
+            .with_verdict("b", verdict)
+    };
+    let points = [
+        verified("11-23T08:00", "c1", 100),
+        unverified("11-23T09:00"),
+        corrupt("11-23T10:00"),
+        unverified("11-23T11:00"),
+        corrupt("11-23T12:00"),
+    ];
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T12:30"), None),
+        "11-23T09:00 abc verify 09:00"
+    );
+}
+
+/// Another tool's snapshots of one backup start within seconds of each other.
+#[test]
+fn other_tools_snapshots_are_not_mixed_across_backups() {
+    let snapshot = |member: &str, started: &str| Snapshot {
+        id: SnapshotId::parse(&format!("snap-{member}-{started}")).expect("an id"),
+        description: String::new(),
+        tags: Volume::for_member(member).tags,
+        ..unverified("11-23T10:00")
+            .to_ec2_snapshots()
+            .remove(0)
+            .started_at(&format!("2026-11-23T{started}Z"))
+    };
+    let snapshots = [
+        snapshot("a", "10:00:01"),
+        snapshot("b", "10:00:02"),
+        snapshot("c", "10:00:03"),
+        snapshot("a", "11:00:01"),
+    ];
+    let catalog = DataCatalog::new(
+        &main_etcd_cluster(),
+        &[],
+        &snapshots.iter().collect(),
+        &[],
+        time("11-23T12:00"),
+    );
+    assert_eq!(best(&catalog, None), "11-23T10:00 abc");
+}

@@ -1,0 +1,216 @@
+//! Turns a recommendation into the one event that the operator sends next.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, foreign_snapshot_caution};
+use etcd_backup_contract::{field, humanize, text, verify};
+use jiff::Timestamp;
+
+use super::request::to_event::to_string_map;
+use super::selection::zones::{ZoneGuesser, guessed_zone_caution};
+use crate::model::catalog::{DataCatalog, DataNeed, DataRequest, Recommendation};
+use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
+use crate::model::ec2::slot::Slot;
+use crate::model::inventory::ignored_backup::IgnoreReason;
+use crate::model::point::advice::verify_event;
+use crate::model::settings::ForeignSnapshots;
+
+/// A plan event, with a sentence for each decision in it.
+#[derive(Debug)]
+pub(super) struct Offer {
+    pub event: Event,
+    pub explanations: Vec<Text>,
+    /// The point to verify before the event is sent.
+    pub verify: Option<Slot>,
+}
+
+/// Makes offers for one etcd cluster that keep the operator's choices.
+pub(super) struct Advisor<'a> {
+    pub etcd_cluster: &'a EtcdClusterId,
+    pub catalog: &'a DataCatalog,
+    pub wanted: &'a DataRequest,
+    pub request: &'a ResolvedRequest,
+    /// The zones to which the operator moves members.
+    pub zones: &'a BTreeMap<Member, Zone>,
+    pub zone_guesser: ZoneGuesser<'a>,
+    pub foreign: ForeignSnapshots,
+    pub now: Timestamp,
+}
+
+impl Advisor<'_> {
+    /// Returns the advice to restore the recommended data, which also names any that it skips.
+    pub(super) fn advise(&self) -> Option<Text> {
+        let best = self.catalog.recommend(self.wanted)?;
+        let mut offer = self.offer(&best);
+        offer.explanations.insert(0, describe(&best));
+        if let Some(skipped) = self
+            .catalog
+            .newest_skipped(best.entry.time, self.wanted.limit)
+        {
+            offer
+                .explanations
+                .push(skipped.describe_as_newer(self.wanted.as_of()));
+        }
+        Some(offer.into_advice(self.etcd_cluster))
+    }
+
+    pub(super) fn offer(&self, best: &Recommendation<'_>) -> Offer {
+        let entry = best.entry;
+        let mut offer = Offer::new(self.request.plan_point(&Slot::at(entry.time).to_string()));
+        offer.verify = best.verify;
+        // Verification decides which members are usable.
+        let is_open = best.verify.is_some() && self.wanted.members.is_none();
+        let is_quorum = best.members.len() < entry.member_count;
+        offer.event.members =
+            (is_quorum && !is_open).then(|| best.members.iter().map(Member::to_string).collect());
+        offer.event.others = offer.event.members.is_some().then(|| "empty".to_owned());
+        offer.event.zone = None;
+        self.place_members(&mut offer, best);
+
+        match entry.need {
+            DataNeed::Override if !self.wanted.declines_verification => {
+                offer.event.allow_unordered = Some(true);
+                offer.explanations.push(text![
+                    "`verify` cannot read it, and with ",
+                    field!(restore.allow_unordered),
+                    " etcd may hang or not start"
+                ]);
+            }
+            DataNeed::Repair => offer
+                .explanations
+                .push("etcd will need a repair to start".into()),
+            DataNeed::Consent(IgnoreReason::Foreign) if self.foreign == ForeignSnapshots::Off => {
+                offer
+                    .explanations
+                    .push(text!["You must ", ForeignSnapshots::Account.setting()]);
+            }
+            _ => {}
+        }
+        if entry.point.is_none() {
+            offer.allow_foreign();
+        }
+        // If verification rules the point out, a newer last resort must still be within reach.
+        let has_last_resort = self.catalog.newer_than(entry.time).any(|newer| {
+            matches!(
+                newer.need,
+                DataNeed::Override | DataNeed::Repair | DataNeed::Consent(_)
+            )
+        });
+        if best.verify.is_some() && has_last_resort && self.wanted.as_of().is_none() {
+            offer.event.next_at = Some(Slot::at(self.now).to_string());
+        }
+        offer
+    }
+
+    /// Sets the zones that differ from the snapshots' own. Only an event that lists its snapshots
+    /// can move several members, or select data that is no recovery point.
+    fn place_members(&self, offer: &mut Offer, best: &Recommendation<'_>) {
+        let mut snapshots = BTreeMap::new();
+        let mut moved = BTreeMap::new();
+        let mut has_guess = false;
+        for member in &best.members {
+            let source = &best.entry.members[member];
+            snapshots.insert(member, &source.snapshot);
+            let original = source.zone.as_ref();
+            if let Some(zone) = self.zones.get(member) {
+                moved.extend((original != Some(zone)).then(|| (member, zone.clone())));
+            } else if !original.is_some_and(|zone| self.zone_guesser.is_in_region(zone))
+                && let Some(zone) = self.zone_guesser.guess(self.etcd_cluster, member, original)
+            {
+                moved.insert(member, zone);
+                has_guess = true;
+            }
+        }
+        if has_guess {
+            offer
+                .explanations
+                .push(guessed_zone_caution(field!(restore.zones)));
+        }
+        if best.entry.point.is_some() && (moved.is_empty() || best.entry.member_count == 1) {
+            offer.event.zone = moved.values().next().map(Zone::to_string);
+            return;
+        }
+        offer.event = Event {
+            others: (snapshots.len() < best.entry.member_count).then(|| "empty".to_owned()),
+            snapshots: Some(to_string_map(&snapshots)),
+            zones: (!moved.is_empty()).then(|| to_string_map(&moved)),
+            recovery_point: None,
+            members: None,
+            allow_partial: None,
+            ..offer.event.clone()
+        };
+    }
+}
+
+/// Names the recommended data.
+pub(super) fn describe(best: &Recommendation<'_>) -> Text {
+    let time = Slot::at(best.entry.time);
+    let data = if best.entry.point.is_some() {
+        text!["The best recovery point is {time}"]
+    } else {
+        text!["The best data is in untrusted snapshots from {time}"]
+    };
+    if best.members.len() == best.entry.member_count {
+        return data;
+    }
+    let members = humanize::members(&best.members);
+    text![
+        data,
+        ", with only {members}. You replace the others afterwards"
+    ]
+}
+
+impl Offer {
+    pub(super) fn new(event: Event) -> Self {
+        Self {
+            event,
+            explanations: Vec::new(),
+            verify: None,
+        }
+    }
+
+    pub(super) fn allow_foreign(&mut self) {
+        if self.event.allow_foreign.replace(true).is_none() {
+            self.explanations.push(foreign_snapshot_caution());
+        }
+    }
+
+    /// Adds `replace`, with a further caution unless the etcd cluster `needs_restore`.
+    pub(super) fn replace(&mut self, needs_restore: bool) {
+        if self.event.replace.replace(true).is_some() {
+            return;
+        }
+        let effect = text![
+            field!(restore.replace),
+            " retires the current volumes, and discards their newer data"
+        ];
+        let caution = (!needs_restore).then_some("Use it only to roll back");
+        self.explanations.push(effect.and(caution));
+    }
+
+    pub(super) fn into_advice(self, id: &EtcdClusterId) -> Text {
+        let explanation = Text::join(self.explanations, ". ");
+        let Some(slot) = self.verify else {
+            return text![
+                explanation,
+                ". To plan that restore, ",
+                Remedy::send(self.event)
+            ];
+        };
+        // This is the plan that `verify` suggests by itself.
+        let default = Event {
+            recovery_point: Some(slot.to_string()),
+            ..id.event(Mode::Plan)
+        };
+        let verify = verify::Event {
+            plan: (self.event != default).then(|| Box::new(self.event)),
+            ..verify_event(id, slot)
+        };
+        text![
+            explanation,
+            ". To verify {slot} first, ",
+            Remedy::send(verify)
+        ]
+    }
+}

@@ -1,0 +1,161 @@
+//! What a request means and how the cluster is doing, whether or not it selects any snapshots.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::restore::ResolvedRequest;
+use etcd_backup_contract::status::Need;
+use jiff::Timestamp;
+
+use super::evidence::ClusterEvidence;
+use super::observed::RestoreObservation;
+use super::offer::Advisor;
+use super::request::validated::{
+    AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
+};
+use super::selection::selected::RestoreSelection;
+use super::selection::zones::ZoneGuesser;
+use crate::model::catalog::{DataCatalog, DataRequest};
+use crate::model::ec2::ids::{Member, Zone};
+use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
+use crate::model::members::lost::MemberLoss;
+use crate::model::settings::RestoreSettings;
+use crate::model::volume_plan::source::RestoreSource;
+
+/// The inputs of all advice.
+pub(crate) struct Situation<'a> {
+    pub observed: &'a RestoreObservation,
+    pub evidence: &'a ClusterEvidence<'a>,
+    pub request: &'a RestoreRequest,
+    /// The data that the request asks for, however it is spelled.
+    pub wanted: DataRequest,
+    /// The operator's request, from which suggested events are derived.
+    pub resolved: ResolvedRequest,
+    /// `None` where health does not matter: for an inspection, or once any restore of this etcd
+    /// cluster has started.
+    pub diagnosis: Option<EtcdClusterDiagnosis<'a>>,
+    /// The diagnoses of `evidence.others`.
+    pub others: Vec<EtcdClusterDiagnosis<'a>>,
+    /// The zones to which the request moves members.
+    zones: BTreeMap<Member, Zone>,
+    pub settings: &'a RestoreSettings,
+    pub now: Timestamp,
+}
+
+impl<'a> Situation<'a> {
+    pub(crate) fn new(
+        observed: &'a RestoreObservation,
+        evidence: &'a ClusterEvidence<'a>,
+        request: &'a RestoreRequest,
+        selection: Option<&RestoreSelection<'_>>,
+        settings: &'a RestoreSettings,
+        now: Timestamp,
+    ) -> Self {
+        let (diagnosis, others) = evidence.diagnose();
+        let has_started = request.apply.is_some() || evidence.own.lifecycle == Lifecycle::Restoring;
+        let id = &evidence.own.health.etcd_cluster;
+        let members = match selection {
+            Some(selection) => selection.sources.restored_members().cloned().collect(),
+            None => evidence.own.health.names(),
+        };
+        Self {
+            observed,
+            evidence,
+            request,
+            wanted: normalize(request, selection),
+            resolved: request.resolve(id, selection.and_then(RestoreSelection::trusted_slot)),
+            diagnosis: (request.cut_over && !has_started).then_some(diagnosis),
+            others,
+            zones: request.chosen_zones(members),
+            settings,
+            now,
+        }
+    }
+
+    pub(crate) fn catalog(&self) -> &DataCatalog {
+        &self.evidence.own.catalog
+    }
+
+    pub(super) fn advisor(&self) -> Advisor<'_> {
+        Advisor {
+            etcd_cluster: &self.evidence.own.health.etcd_cluster,
+            catalog: self.catalog(),
+            wanted: &self.wanted,
+            request: &self.resolved,
+            zones: &self.zones,
+            zone_guesser: ZoneGuesser::new(self.observed),
+            foreign: self.settings.foreign,
+            now: self.now,
+        }
+    }
+
+    /// Returns whether the request names data, although newer data was recommended when it was
+    /// planned.
+    pub(crate) fn prefers_older_data(&self) -> bool {
+        let newest = DataRequest {
+            limit: Some(self.request.id.planned_at()),
+            declines_verification: self.wanted.declines_verification,
+            ..DataRequest::default()
+        };
+        let best = || self.catalog().recommend(&newest);
+        self.wanted
+            .named
+            .is_some_and(|named| best().is_some_and(|best| best.entry.time > named))
+    }
+
+    /// Returns the steps that would repair the etcd cluster without a restore, if any.
+    pub(crate) fn repair_steps(&self) -> Vec<Text> {
+        let Some(diagnosis) = &self.diagnosis else {
+            return Vec::new();
+        };
+        let is_stopped_for_rollback =
+            self.request.replace && diagnosis.need == Some(Need::Attach) && self.lost().is_none();
+        if diagnosis.treatment != Some(Treatment::Repair) || is_stopped_for_rollback {
+            return Vec::new();
+        }
+        diagnosis.standalone_steps()
+    }
+
+    pub(crate) fn is_lost(&self) -> bool {
+        self.diagnosis
+            .as_ref()
+            .is_some_and(EtcdClusterDiagnosis::is_lost)
+    }
+
+    pub(crate) fn lost(&self) -> Option<MemberLoss> {
+        self.diagnosis.as_ref()?.health.member_loss()
+    }
+}
+
+fn normalize(request: &RestoreRequest, selection: Option<&RestoreSelection<'_>>) -> DataRequest {
+    let mut wanted = DataRequest {
+        limit: request.next_at,
+        declines_verification: request.allows(AllowedRisk::Unordered),
+        ..DataRequest::default()
+    };
+    match &request.selector {
+        SourceSelector::Point { point, members, .. } => {
+            wanted.members.clone_from(members);
+            match *point {
+                RestorePointSelector::Slot(slot) => wanted.named = Some(slot.time()),
+                RestorePointSelector::Latest { verified, at } => {
+                    wanted.limit = at;
+                    wanted.requires_ok = verified;
+                }
+            }
+        }
+        SourceSelector::Snapshot(..) | SourceSelector::Set(_) => {
+            let sources = || {
+                selection
+                    .iter()
+                    .flat_map(|selection| &selection.sources.members)
+            };
+            wanted.named = sources().map(RestoreSource::captured).min();
+            wanted.snapshot = sources().next().map(|source| source.snapshot.id.clone());
+            wanted.members = request
+                .empty_others
+                .then(|| sources().map(|source| source.member().clone()).collect());
+        }
+    }
+    wanted
+}

@@ -1,0 +1,249 @@
+//! An operator who asks in one way, and then sends whatever event each summary or error names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_contract::advice::Request;
+use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::restore::{Event, Mode, Outcome, ResolvedRequest, RestoreResult};
+use etcd_backup_contract::summary::READ_WARNINGS;
+
+use super::account::{Account, CLUSTER, snapshot_hour, snapshot_id, time};
+use super::case::{Backup, HOURS, Incident, NAMED_HOUR, Question, Way};
+use super::functions::Reply;
+use super::reference::{self, Choice};
+use crate::model::ec2::scope::Scope;
+use crate::model::fixtures::main_etcd_cluster;
+use crate::model::point::by_time;
+
+/// More events than two etcd clusters need, even if every point must be verified.
+const MAX_EVENTS: usize = 20;
+
+const MAX_SUMMARY_WORDS: usize = 80;
+
+pub(super) struct Operator<'a> {
+    incident: &'a Incident,
+    question: Question,
+    account: Account,
+    pub transcript: Vec<String>,
+    /// What was wrong with summaries that could still be followed.
+    pub complaints: BTreeSet<&'static str>,
+    /// The data that each etcd cluster was restored from.
+    pub restored: BTreeMap<String, Choice>,
+}
+
+impl<'a> Operator<'a> {
+    pub(super) fn new(incident: &'a Incident, question: Question) -> Self {
+        Self {
+            incident,
+            question,
+            account: Account::new(incident),
+            transcript: Vec::new(),
+            complaints: BTreeSet::new(),
+            restored: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn follow_summaries(&mut self) -> Result<(), String> {
+        let mut next = Some(Request::from(self.first_event()));
+        for _ in 0..MAX_EVENTS {
+            let Some(request) = next else { return Ok(()) };
+            self.transcript
+                .push(format!("{} {request}", request.function()));
+            next = match self.account.invoke(&request) {
+                Ok(reply) => {
+                    self.transcript
+                        .push(format!("    {}", reply.summary.sentences));
+                    self.read(&reply, &request)?
+                }
+                Err(error) if self.transcript.len() > 1 => {
+                    return Err(format!("a suggested event fails: {error}"));
+                }
+                Err(error) => {
+                    self.transcript.push(format!("    {error}"));
+                    let is_list = |request: &&Request| matches!(request, Request::Restore(event) if event.mode == Some(Mode::List));
+                    error
+                        .message
+                        .requests()
+                        .find(|request| !is_list(request))
+                        .cloned()
+                }
+            };
+        }
+        Err("the summaries form a loop".to_owned())
+    }
+
+    fn first_event(&mut self) -> Event {
+        let main = Event {
+            replace: self.question.replace.then_some(true),
+            ..main_etcd_cluster().event(Mode::Plan)
+        };
+        let limit = time(NAMED_HOUR, 30);
+        let limited = Event {
+            at: Some(limit.to_string()),
+            ..main.clone()
+        };
+        let by_id = Event {
+            replace: main.replace,
+            ..Event::default()
+        };
+        match self.question.way {
+            Way::Empty => Event::default(),
+            Way::Cluster => Event {
+                cluster: Some(CLUSTER.to_owned()),
+                ..by_id
+            },
+            Way::EtcdCluster => main,
+            Way::Unordered => Event {
+                allow_unordered: Some(true),
+                ..main
+            },
+            Way::TimeLimit => limited,
+            Way::TimeFlag => {
+                let scope = Scope::from(&main_etcd_cluster());
+                let points = self.account.list(&scope, usize::MAX).recovery_points;
+                by_time::limit_plan(main, &points, limit)
+            }
+            Way::PlanAgainButton => match self.account.invoke(&limited.clone().into()) {
+                Ok(reply) => {
+                    ResolvedRequest::from_plan(limited, &reply.result.expect("a plan")).plan()
+                }
+                Err(_) => limited,
+            },
+            Way::PointButton => Event {
+                recovery_point: Some(time(NAMED_HOUR, 0).to_string()),
+                ..main
+            },
+            Way::Snapshot => Event {
+                snapshot: Some(snapshot_id("main", NAMED_HOUR, "a")),
+                ..by_id
+            },
+            Way::Snapshots => Event {
+                snapshots: Some(self.named_snapshots()),
+                ..by_id
+            },
+            Way::SnapshotOfEvents => Event {
+                snapshot: Some(snapshot_id("events", HOURS[2], "a")),
+                ..by_id
+            },
+        }
+    }
+
+    fn named_snapshots(&self) -> BTreeMap<String, String> {
+        let lacks_b = self.incident.named_backup() == Backup::Quorum;
+        let members = self.incident.members().iter();
+        members
+            .filter(|member| !lacks_b || **member != "b")
+            .map(|member| {
+                (
+                    (*member).to_owned(),
+                    snapshot_id("main", NAMED_HOUR, member),
+                )
+            })
+            .collect()
+    }
+
+    /// Checks a reply, and returns the event to send next.
+    fn read(&mut self, reply: &Reply, sent: &Request) -> Result<Option<Request>, String> {
+        let summary = &reply.summary;
+        let result = reply.result.as_ref();
+        let offered = [
+            ("plan", summary.plan.clone().map(Request::from)),
+            ("verify", summary.verify.clone().map(Request::from)),
+            (
+                "apply",
+                result
+                    .and_then(|result| result.apply.clone())
+                    .map(Request::from),
+            ),
+        ];
+        let mut named = offered.into_iter().filter(|(key, _)| {
+            summary
+                .sentences
+                .contains(&format!("the event under `{key}` to"))
+        });
+        let next = named.next().and_then(|(_, request)| request);
+        if named.next().is_some() {
+            return Err("a summary names several events".to_owned());
+        }
+        let Some(result) = result else {
+            return Ok(next);
+        };
+        if result.outcome == Outcome::Applied {
+            let previous = self
+                .restored
+                .insert(result.etcd_cluster.clone(), choice(result));
+            assert_eq!(previous, None, "an etcd cluster should be restored once");
+            return Ok(next);
+        }
+        self.check_plan(result, &summary.sentences);
+        if summary
+            .sentences
+            .contains("to stop the control-plane nodes")
+        {
+            self.account.stop_nodes();
+        }
+        Ok(next.or_else(|| accept_unknown_order(result, sent)))
+    }
+
+    fn check_plan(&mut self, plan: &RestoreResult, summary: &str) {
+        let ending = if plan.warnings.is_empty() {
+            ""
+        } else {
+            READ_WARNINGS
+        };
+        if format!("{summary} {ending}").split_whitespace().count() > MAX_SUMMARY_WORDS {
+            self.complaints.insert("a summary is too long");
+        }
+        if summary.contains("Read `suggestion` first") {
+            self.complaints
+                .insert("a summary has no room for its advice");
+        }
+        let hour = choice(plan).hour;
+        if !summary.contains(&format!(" {hour}:00 UTC (")) {
+            self.complaints
+                .insert("a plan does not state its data's time and age");
+        }
+        let is_corrupt = |hour| self.account.is_known_corrupt(hour);
+        if plan.etcd_cluster == "main"
+            && summary.contains("the event under `apply` to")
+            && let Some(skipped) =
+                reference::skipped(self.incident, self.question.way, hour, is_corrupt)
+            && !summary.contains(&time(skipped, 0).to_string())
+        {
+            self.complaints
+                .insert("a plan does not name the data that it skips");
+        }
+    }
+}
+
+/// Makes the one decision that the summaries leave open: to start all members at once from another
+/// tool's snapshots, which cannot be verified.
+fn accept_unknown_order(plan: &RestoreResult, sent: &Request) -> Option<Request> {
+    let Request::Restore(event) = sent else {
+        return None;
+    };
+    let mut kinds = plan.refusals.iter().map(|refusal| refusal.kind);
+    let is_open = plan.suggestion.is_none()
+        && plan.recovery_point.is_none()
+        && kinds.any(|kind| kind == RefusalKind::PositionUnknown);
+    let accepted = Event {
+        allow_unordered: Some(true),
+        ..event.clone()
+    };
+    is_open.then(|| accepted.into())
+}
+
+fn choice(result: &RestoreResult) -> Choice {
+    let mut hours = Vec::new();
+    let mut members = Vec::new();
+    for member in &result.members {
+        if let Some(snapshot) = &member.snapshot {
+            hours.push(snapshot_hour(snapshot));
+            members.push(member.member.clone());
+        }
+    }
+    Choice {
+        hour: hours[0],
+        members,
+    }
+}

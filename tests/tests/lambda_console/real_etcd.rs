@@ -1,0 +1,122 @@
+//! Follows the summaries through the functions, and starts real etcd on the restored volumes.
+//! `make test-etcd` runs these tests.
+
+use scenarios::control_plane::ControlPlane;
+use scenarios::{LocalAccount, LocalAws, clock, wait};
+use serde_json::{Value, json};
+
+use super::LambdaConsole;
+use super::operator::{Invocation, MAX_INVOCATIONS, summary};
+use crate::etcds::CLUSTER;
+use crate::recover::etcds::{launch_real_cluster, wait_for_new_slot};
+use crate::recover::{ALL_MEMBERS, live_volumes};
+
+async fn stop_nodes(account: &LocalAccount, plane: &ControlPlane<'_>) {
+    let stopped = json!({"min": 0, "desired": 0, "hook_seconds": 0, "shutdown_seconds": 0});
+    plane.change_groups("master-", stopped).await;
+    wait::until("all volumes are detached", async || {
+        let volumes = account.volumes().await;
+        volumes.iter().all(|volume| volume.instance.is_none())
+    })
+    .await;
+}
+
+/// Starts the nodes, and waits until they have attached the members' volumes.
+async fn start_nodes(account: &LocalAccount, plane: &ControlPlane<'_>) {
+    plane
+        .change_groups("master-", json!({"min": 1, "desired": 1}))
+        .await;
+    for volume in live_volumes(plane).await.into_iter().flatten() {
+        wait::until("the volume is attached", async || {
+            account.volume(&volume).await.unwrap().instance.is_some()
+        })
+        .await;
+    }
+}
+
+/// Sends the event and each one that a summary names, up to the apply. Then starts the nodes.
+async fn restore(
+    console: &LambdaConsole,
+    account: &LocalAccount,
+    plane: &ControlPlane<'_>,
+    typed: Value,
+) {
+    let mut response = console.plan.invoke(typed).await.unwrap();
+    for _ in 0..MAX_INVOCATIONS {
+        if response["outcome"] == "applied" {
+            return start_nodes(account, plane).await;
+        }
+        if summary(&response).contains("to stop the control-plane nodes") {
+            stop_nodes(account, plane).await;
+        }
+        let next = Invocation::named_in(&response).unwrap_or_else(|| panic!("{response}"));
+        let function = match next.function.as_str() {
+            "verify" => &console.verify,
+            "restore" => &console.restore,
+            _ => &console.plan,
+        };
+        response = function.invoke(next.event).await.unwrap();
+    }
+    panic!("the chain of suggested events should end: {response}");
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn rollback_gets_the_quorum_of_a_later_point() {
+    let account = LocalAws::real_time_account();
+    let plane = launch_real_cluster("ETCD", &account, 3, &["main"], &[]).await;
+    let console = LambdaConsole::start(&account).await;
+    console.backup.invoke(json!({})).await.unwrap();
+    console
+        .verify
+        .invoke(json!({"cluster": CLUSTER}))
+        .await
+        .unwrap();
+
+    plane.write("main", "after", 5).await;
+    plane.destroy_volumes("main", &["b"]).await;
+    // This waits for a leader, and for both members to have every write.
+    plane.etcd_state("main", &[]).await;
+    wait_for_new_slot(&account).await;
+    console
+        .backup
+        .invoke(json!({}))
+        .await
+        .expect_err("member b should be reported");
+    let limit = clock::now();
+    plane.write("main", "since", 7).await;
+
+    let typed = json!({"cluster": CLUSTER, "replace": true, "at": limit});
+    restore(&console, &account, &plane, typed).await;
+    let state = plane
+        .etcd_state("main", &["before", "after", "since"])
+        .await;
+    assert_eq!(state["keys"], json!({"a": [30, 5, 0], "c": [30, 5, 0]}));
+    assert_eq!(state["hashes"]["a"], state["hashes"]["c"]);
+    account.close().await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn unverified_backup_of_a_blank_volume_does_not_hide_the_data() {
+    let account = LocalAws::real_time_account();
+    let plane = launch_real_cluster("ETCD", &account, 1, &["main"], &[]).await;
+    let console = LambdaConsole::start(&account).await;
+    console.backup.invoke(json!({})).await.unwrap();
+
+    plane.destroy_volumes("main", &ALL_MEMBERS[..1]).await;
+    stop_nodes(&account, &plane).await;
+    wait_for_new_slot(&account).await;
+    plane.allow_new_etcd().await;
+    plane.kops_update().await;
+    start_nodes(&account, &plane).await;
+    plane.write("main", "since", 3).await;
+    let empty = plane.etcd_state("main", &["before", "since"]).await;
+    assert_eq!(empty["keys"], json!({"a": [0, 3]}));
+    console.backup.invoke(json!({})).await.unwrap();
+
+    restore(&console, &account, &plane, json!({})).await;
+    let state = plane.etcd_state("main", &["before", "since"]).await;
+    assert_eq!(state["keys"], json!({"a": [30, 0]}));
+    account.close().await;
+}
