@@ -230,6 +230,6 @@ pub fn foreign_snapshot_caution() -> Text {
     text![
         "Use ",
         field!(restore.allow_foreign),
-        " only if you trust whoever created the snapshots"
+        " only if you trust the snapshots' creator"
     ]
 }

@@ -12,6 +12,7 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::{ClusterRemains, is_recent};
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::{HealthSignals, MembershipHealth};
+use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::finished::finished_restores;
@@ -44,8 +45,9 @@ impl<'a> ClusterEvidence<'a> {
         let snapshots: ClassifiedSnapshots = observed.snapshots.iter().collect();
         let recoveries = unfinished_recoveries(&snapshots.recoveries, volumes);
         let restores = restores_in_progress(volumes);
-        let assess = |id: &EtcdClusterId| {
-            let points = RecoveryPoints::new(id, &observed.snapshots).newest_first;
+        let mut all_points = group_points(snapshots.trusted.clone());
+        let mut assess = |id: &EtcdClusterId| {
+            let points = all_points.remove(id).unwrap_or_default();
             let has_restore = restores.iter().any(|restore| restore.etcd_cluster == *id);
             EtcdClusterEvidence {
                 health: MembershipHealth::assess(id, HealthSignals::from_volumes(volumes), &points),

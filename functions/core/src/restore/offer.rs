@@ -72,9 +72,9 @@ impl Advisor<'_> {
             DataNeed::Override if !self.wanted.declines_verification => {
                 offer.event.allow_unordered = Some(true);
                 offer.explanations.push(text![
-                    "`verify` cannot read it, and with ",
+                    "It needs ",
                     field!(restore.allow_unordered),
-                    " etcd may hang or not start"
+                    ", and etcd may not start"
                 ]);
             }
             DataNeed::Repair => offer
@@ -91,14 +91,16 @@ impl Advisor<'_> {
             offer.allow_foreign();
         }
         // If verification rules the point out, a newer last resort must still be within reach.
+        let limit = self.wanted.as_of();
         let has_last_resort = self.catalog.newer_than(entry.time).any(|newer| {
-            matches!(
-                newer.need,
-                DataNeed::Override | DataNeed::Repair | DataNeed::Consent(_)
-            )
+            newer.is_within(limit)
+                && matches!(
+                    newer.need,
+                    DataNeed::Override | DataNeed::Repair | DataNeed::Consent(_)
+                )
         });
-        if best.verify.is_some() && has_last_resort && self.wanted.as_of().is_none() {
-            offer.event.next_at = Some(Slot::at(self.now).to_string());
+        if best.verify.is_some() && has_last_resort {
+            offer.event.next_at = Some(limit.unwrap_or(Slot::at(self.now).time()).to_string());
         }
         offer
     }
@@ -149,7 +151,7 @@ pub(super) fn describe(best: &Recommendation<'_>) -> Text {
     let data = if best.entry.point.is_some() {
         text!["The best recovery point is {time}"]
     } else {
-        text!["The best data is in untrusted snapshots from {time}"]
+        text!["The best data is from {time}"]
     };
     if best.members.len() == best.entry.member_count {
         return data;
@@ -181,22 +183,22 @@ impl Offer {
         if self.event.replace.replace(true).is_some() {
             return;
         }
-        let effect = text![
-            field!(restore.replace),
-            " retires the current volumes, and discards their newer data"
-        ];
-        let caution = (!needs_restore).then_some("Use it only to roll back");
-        self.explanations.push(effect.and(caution));
+        let replace = field!(restore.replace);
+        self.explanations.push(if needs_restore {
+            text![replace, " discards the current volumes' newer data"]
+        } else {
+            text![
+                "Only a rollback needs ",
+                replace,
+                ", which discards newer data"
+            ]
+        });
     }
 
     pub(super) fn into_advice(self, id: &EtcdClusterId) -> Text {
         let explanation = Text::join(self.explanations, ". ");
         let Some(slot) = self.verify else {
-            return text![
-                explanation,
-                ". To plan that restore, ",
-                Remedy::send(self.event)
-            ];
+            return text![explanation, ". To plan that, ", Remedy::send(self.event)];
         };
         // This is the plan that `verify` suggests by itself.
         let default = Event {

@@ -1,13 +1,13 @@
 //! Decides which members of each recovery point are worth restoring.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::point::Verdict;
 use jiff::{SignedDuration, Timestamp};
 
 use super::entry::{DataEntry, DataNeed, MemberSource};
-use crate::model::ec2::ids::{Member, VolumeId};
-use crate::model::ec2::slot::Slot;
+use crate::model::ec2::ids::{Member, SnapshotId};
+
 use crate::model::ec2::volume::Volume;
 use crate::model::point::continuity;
 use crate::model::point::divergence::Divergences;
@@ -31,7 +31,7 @@ pub(super) fn entries(
     discarded_at: impl Fn(&RecoveryPoint) -> Option<Timestamp>,
 ) -> Vec<DataEntry> {
     let divergences = Divergences::find(points, volumes);
-    let damage = VolumeDamage::new(points);
+    let after_damage = snapshots_after_damage(points);
     let mut entries = Vec::new();
     for (point, lineage) in points.iter().zip(continuity::trace(points)) {
         if is_survivor_point(point) {
@@ -41,7 +41,7 @@ pub(super) fn entries(
         let last_start = usable.values().map(|snapshot| snapshot.started).max();
         usable.retain(|member, snapshot| {
             !snapshot.archived
-                && !damage.affects(snapshot)
+                && !snapshot.is_corrupt()
                 && !lineage.strays.contains(member)
                 && divergences.of_snapshot(&snapshot.id).is_none()
         });
@@ -66,7 +66,7 @@ pub(super) fn entries(
                 .any(|snapshot| snapshot.verdict() == Some(Verdict::Degraded)),
             follows_damage: usable
                 .values()
-                .filter(|snapshot| !damage.precedes(snapshot))
+                .filter(|snapshot| !after_damage.contains(&snapshot.id))
                 .count()
                 < quorum(point.expected_members().len()),
             continuity: lineage.continuity,
@@ -141,33 +141,19 @@ fn is_unsupported(snapshot: &ManagedSnapshot) -> bool {
     snapshot.verdict() == Some(Verdict::Unsupported)
 }
 
-/// Whether each verified snapshot of each volume was corrupt.
-struct VolumeDamage<'a>(BTreeMap<&'a VolumeId, BTreeMap<Slot, bool>>);
-
-impl<'a> VolumeDamage<'a> {
-    fn new(points: &'a [RecoveryPoint]) -> Self {
-        let mut volumes: BTreeMap<&VolumeId, BTreeMap<Slot, bool>> = BTreeMap::new();
-        for snapshot in points.iter().flat_map(|point| &point.snapshots) {
-            if !snapshot.needs_verdict() {
-                let verdicts = volumes.entry(&snapshot.volume.id).or_default();
-                verdicts.insert(snapshot.slot, snapshot.is_corrupt());
-            }
+/// Returns the unverified snapshots whose volume's last verdict was `corrupt`.
+fn snapshots_after_damage(points: &[RecoveryPoint]) -> BTreeSet<&SnapshotId> {
+    let mut damaged_volumes = BTreeSet::new();
+    let mut snapshots = BTreeSet::new();
+    for snapshot in points.iter().rev().flat_map(|point| &point.snapshots) {
+        let volume = &snapshot.volume.id;
+        if snapshot.is_corrupt() {
+            damaged_volumes.insert(volume);
+        } else if !snapshot.needs_verdict() {
+            damaged_volumes.remove(volume);
+        } else if damaged_volumes.contains(volume) {
+            snapshots.insert(&snapshot.id);
         }
-        Self(volumes)
     }
-
-    /// Returns whether the snapshot is unverified, and its volume's last verdict was `corrupt`.
-    fn precedes(&self, snapshot: &ManagedSnapshot) -> bool {
-        let verdicts = self.0.get(&snapshot.volume.id);
-        let last = verdicts.and_then(|verdicts| verdicts.range(..snapshot.slot).next_back());
-        snapshot.needs_verdict() && matches!(last, Some((_, true)))
-    }
-
-    /// Returns whether the snapshot is corrupt, or lies between two that are. Otherwise the
-    /// operator would be asked to verify every point since a volume broke.
-    fn affects(&self, snapshot: &ManagedSnapshot) -> bool {
-        let verdicts = self.0.get(&snapshot.volume.id);
-        let next = verdicts.and_then(|verdicts| verdicts.range(snapshot.slot..).next());
-        snapshot.is_corrupt() || (self.precedes(snapshot) && matches!(next, Some((_, true))))
-    }
+    snapshots
 }

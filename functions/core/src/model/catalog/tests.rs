@@ -223,27 +223,6 @@ fn member_with_its_own_etcd_is_left_out_however_much_it_has_written() {
     );
 }
 
-#[test]
-fn points_between_two_corrupt_ones_need_no_verification() {
-    let corrupt = |slot| {
-        let verdict = "corrupt at=2026-11-23T02:01:07Z reason=no WAL";
-        unverified(slot)
-            .with_verdict("a", verdict)
-            .with_verdict("b", verdict)
-    };
-    let points = [
-        verified("11-23T08:00", "c1", 100),
-        unverified("11-23T09:00"),
-        corrupt("11-23T10:00"),
-        unverified("11-23T11:00"),
-        corrupt("11-23T12:00"),
-    ];
-    assert_eq!(
-        best(&catalog(&points, &[], "11-23T12:30"), None),
-        "11-23T09:00 abc verify 09:00"
-    );
-}
-
 /// Another tool's snapshots of one backup start within seconds of each other.
 #[test]
 fn other_tools_snapshots_are_not_mixed_across_backups() {

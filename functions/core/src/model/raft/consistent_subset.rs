@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::contradictions::{can_share_history, can_start_alone};
 use super::position::RaftPosition;
+use super::position::quorum;
 use super::ranking::MemberRank;
 use super::start_order::{StartOrderResult, plan_start_order};
 use crate::model::ec2::ids::Member;
@@ -76,7 +77,7 @@ fn startable_subset(
     let group: BTreeMap<Member, RaftPosition> = agreeing
         .map(|(member, position)| (member.clone(), position.clone()))
         .collect();
-    let can_start = group.len() < expected
+    let can_start = (quorum(expected)..expected).contains(&group.len())
         && matches!(
             plan_start_order(expected, &group),
             StartOrderResult::Ordered(_)

@@ -10,6 +10,7 @@ use etcd_backup_contract::text;
 use super::source::{RestoreSource, RestoreSources};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
 use crate::model::members::TagCorrections;
 use crate::model::members::data::latest_point_with_data;
 use crate::model::point::grouping::group_points;
@@ -30,6 +31,14 @@ impl<'a> RecoveryPoints<'a> {
     pub(crate) fn new(etcd_cluster: &EtcdClusterId, listed: &'a [Snapshot]) -> Self {
         let managed = listed
             .iter()
+            // This only saves checking the other etcd clusters' digests.
+            .filter(|snapshot| {
+                tags::has_value(
+                    &snapshot.tags,
+                    tags::SNAPSHOT_ETCD_CLUSTER,
+                    etcd_cluster.name.as_str(),
+                )
+            })
             .filter_map(Snapshot::to_managed)
             .filter(|snapshot| snapshot.member_ref.etcd_cluster == *etcd_cluster)
             .collect();

@@ -112,6 +112,9 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     if diagnosis.wait.is_none() {
         return Some(advice.and(diagnosis.nodes.replacement_offer()));
     }
+    if let Some(restore_other) = others.next_plan() {
+        return Some(advice.and(Some(restore_other)));
+    }
     let list = Event {
         etcd_cluster: None,
         ..diagnosis.health.etcd_cluster.event(Mode::List)
@@ -214,7 +217,8 @@ fn resolve_refusals(
             RefusalKind::VolumeAttached => {}
             RefusalKind::Foreign => offer.allow_foreign(),
             RefusalKind::MemberClaimed if !situation.request.replace => {
-                offer.replace(situation.evidence.own.needs_restore()); }
+                offer.replace(situation.evidence.own.needs_restore());
+            }
             RefusalKind::NotOurs => {
                 let sources = selection.sources.members.iter();
                 let zones = sources.map(|source| (source.member(), Some(&source.zone)));

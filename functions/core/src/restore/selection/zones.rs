@@ -89,5 +89,5 @@ impl<'a> ZoneGuesser<'a> {
 }
 
 pub(crate) fn guessed_zone_caution(field: FieldName) -> Text {
-    text![field, " is a guess: check it against the cluster spec"]
+    text![field, " is a guess: check the cluster spec"]
 }

@@ -1,6 +1,7 @@
 //! Builds an incident's volumes and snapshots.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use etcd_backup_contract::findings::{EtcdId, Findings};
@@ -41,12 +42,13 @@ pub(super) fn snapshot_hour(id: &str) -> u8 {
     hour.parse().expect("a number")
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 pub(super) struct Account {
     pub volumes: Vec<Volume>,
-    pub snapshots: Vec<Snapshot>,
+    /// Shared until a verdict is written, which keeps copies of an account cheap.
+    pub snapshots: Rc<Vec<Snapshot>>,
     /// What `verify` would find in each snapshot.
-    pub disks: BTreeMap<SnapshotId, Findings>,
+    pub disks: Rc<BTreeMap<SnapshotId, Findings>>,
 }
 
 /// One etcd cluster's volumes at some time, and the etcd that runs on them.
@@ -61,7 +63,7 @@ impl Account {
     pub(super) fn new(incident: &Incident) -> Self {
         let mut account = Self::default();
         let mut main = Generation::new("main", incident.members());
-        let mut events = Generation::new("events", incident.members());
+        let mut events = Generation::new("events", &["a"]);
         for (hour, backup) in incident.history() {
             main.advance_to(hour, backup);
             account.back_up(&main, hour, backup);
@@ -93,8 +95,8 @@ impl Account {
                 },
                 _ => snapshot.with_tag(tags::VERIFIED, &verdict_tag(&disk, now()).to_string()),
             };
-            self.disks.insert(snapshot.id.clone(), disk);
-            self.snapshots.push(snapshot);
+            Rc::make_mut(&mut self.disks).insert(snapshot.id.clone(), disk);
+            Rc::make_mut(&mut self.snapshots).push(snapshot);
         }
     }
 

@@ -1,6 +1,7 @@
 //! The incidents, and the ways in which an operator can ask for a restore.
 
-/// The hours of the three backups of `main`. `events` has a verified point at each of them too.
+/// The hours of the three backups of `main`. `events` has one member, and a verified point at
+/// each of these hours.
 pub(super) const HOURS: [u8; 3] = [10, 11, 12];
 
 /// The hour of the backup that a request names, or that its time limit of 11:30 allows.

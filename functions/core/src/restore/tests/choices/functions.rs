@@ -1,5 +1,7 @@
 //! Runs the planners as the functions do, and checks every event that they return.
 
+use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::time::Duration;
 
 use etcd_backup_contract::advice::{Request, Steps, Text};
@@ -25,10 +27,46 @@ use crate::verify::{self, InspectionOutcome, VerifyPlan, VerifyPolicy, VerifyReq
 use crate::{status, summary};
 
 /// What the Lambda console shows.
+#[derive(Clone)]
 pub(super) struct Reply {
     pub summary: Summary,
     /// The result of a plan or an apply.
     pub result: Option<RestoreResult>,
+}
+
+/// The invocations so far. The questions about an incident soon lead to the same ones, and the
+/// planners are pure, so each runs only once.
+#[derive(Default)]
+pub(super) struct Invocations(Vec<Invocation>);
+
+struct Invocation {
+    request: Request,
+    before: Account,
+    outcome: Result<Reply, Refusal>,
+    after: Account,
+}
+
+impl Invocations {
+    pub(super) fn invoke(
+        &mut self,
+        account: &mut Account,
+        request: &Request,
+    ) -> Result<Reply, Refusal> {
+        let is_same = |known: &&Invocation| known.request == *request && known.before == *account;
+        if let Some(known) = self.0.iter().find(is_same) {
+            account.clone_from(&known.after);
+            return known.outcome.clone();
+        }
+        let before = account.clone();
+        let outcome = account.invoke(request);
+        self.0.push(Invocation {
+            request: request.clone(),
+            before,
+            outcome: outcome.clone(),
+            after: account.clone(),
+        });
+        outcome
+    }
 }
 
 fn settings() -> RestoreSettings {
@@ -93,7 +131,7 @@ fn validate_result(result: &RestoreResult) {
 }
 
 impl Account {
-    pub(super) fn invoke(&mut self, request: &Request) -> Result<Reply, Refusal> {
+    fn invoke(&mut self, request: &Request) -> Result<Reply, Refusal> {
         validate(request);
         let reply = match request {
             Request::Restore(event) => self.invoke_restore(event),
@@ -167,11 +205,11 @@ impl Account {
     fn plan(&self, request: &RestoreRequest) -> Result<RestorePlan, Refusal> {
         let mut observed = RestoreObservation {
             volumes: self.tagged_volumes(),
-            snapshots: self.snapshots.clone(),
+            snapshots: self.snapshots.to_vec(),
             region: Some(REGION.to_owned()),
             ..RestoreObservation::default()
         };
-        let by_id = |ids: std::collections::BTreeSet<_>| {
+        let by_id = |ids: BTreeSet<_>| {
             let found = self
                 .volumes
                 .iter()
@@ -214,7 +252,7 @@ impl Account {
 
     fn invoke_verify(&mut self, event: &etcd_backup_contract::verify::Event) -> Reply {
         let observed = verify::ObservedSnapshots {
-            snapshots: self.snapshots.clone(),
+            snapshots: self.snapshots.to_vec(),
             unreadable: Vec::new(),
         };
         let settings = verify::VerifySettings {
@@ -232,7 +270,7 @@ impl Account {
             let verdict = inspection
                 .tag_after_reading(findings, now())
                 .expect("a verdict");
-            for snapshot in &mut self.snapshots {
+            for snapshot in Rc::make_mut(&mut self.snapshots) {
                 if snapshot.id == inspection.snapshot {
                     snapshot
                         .tags

@@ -1,6 +1,6 @@
 //! Checks that every way to ask for a restore leads to the data that a reference model chooses.
 //!
-//! By default, this tries a fixed sample of the cases. `CHOICE_STEP=1` tries them all, and
+//! By default, this tries a fixed sample of the incidents. `CHOICE_STEP=1` tries them all, and
 //! `CHOICE_SEED` sets the first one. A failure prints the seed that repeats it.
 
 mod account;
@@ -13,13 +13,15 @@ use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
+use self::account::Account;
 use self::case::{HOURS, Incident, NAMED_HOUR, Question, Way};
+use self::functions::Invocations;
 use self::operator::Operator;
 use self::reference::Expected;
 use crate::model::fixtures::env_number;
 
 /// A prime, so that the sample varies every circumstance.
-const DEFAULT_STEP: usize = 701;
+const DEFAULT_STEP: usize = 397;
 
 /// How many transcripts are printed for each kind of failure.
 const EXAMPLES: usize = 3;
@@ -31,20 +33,17 @@ type Failures = BTreeMap<String, Vec<String>>;
 fn every_way_to_ask_leads_to_the_reference_data() {
     let seed = env_number("CHOICE_SEED").unwrap_or(0);
     let step = env_number("CHOICE_STEP").unwrap_or(DEFAULT_STEP);
-    let incidents = Incident::all();
-    let all = incidents.iter().flat_map(|incident| {
-        incident
-            .questions()
-            .into_iter()
-            .map(move |question| (incident, question))
-    });
-    let cases: Vec<_> = all.enumerate().skip(seed).step_by(step).collect();
-    assert!(!cases.is_empty(), "the seed should be the number of a case");
+    let all = Incident::all().into_iter().enumerate();
+    let incidents: Vec<_> = all.skip(seed).step_by(step).collect();
+    assert!(
+        !incidents.is_empty(),
+        "the seed should be the number of an incident"
+    );
 
     let threads = thread::available_parallelism().map_or(1, usize::from);
     let mut failures = Failures::new();
     thread::scope(|scope| {
-        let chunks = cases.chunks(cases.len().div_ceil(threads));
+        let chunks = incidents.chunks(incidents.len().div_ceil(threads));
         let workers: Vec<_> = chunks.map(|chunk| scope.spawn(|| try_all(chunk))).collect();
         for worker in workers {
             for (kind, transcripts) in worker.join().expect("no panic") {
@@ -54,11 +53,7 @@ fn every_way_to_ask_leads_to_the_reference_data() {
     });
     let mut report = Vec::new();
     for (kind, transcripts) in &failures {
-        report.push(format!(
-            "\n{kind}, in {} of {} cases, such as:",
-            transcripts.len(),
-            cases.len()
-        ));
+        report.push(format!("\n{kind}, in {} cases such as:", transcripts.len()));
         let examples = transcripts
             .iter()
             .step_by(transcripts.len().div_ceil(EXAMPLES));
@@ -67,27 +62,30 @@ fn every_way_to_ask_leads_to_the_reference_data() {
     assert!(report.is_empty(), "{}", report.join("\n"));
 }
 
-fn try_all(cases: &[(usize, (&Incident, Question))]) -> Failures {
+fn try_all(incidents: &[(usize, Incident)]) -> Failures {
     let mut failures = Failures::new();
-    for &(seed, (incident, question)) in cases {
-        let mut operator = Operator::new(incident, question);
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
-            operator.follow_summaries()?;
-            check_main(incident, question, &operator)?;
-            check_events(incident, question, &operator)
-        }));
-        let failure = outcome.unwrap_or_else(|_| Err("a panic".to_owned())).err();
-        for failure in operator
-            .complaints
-            .iter()
-            .copied()
-            .chain(failure.as_deref())
-        {
-            let (kind, details) = failure.split_once(": ").unwrap_or((failure, ""));
-            failures.entry(kind.to_owned()).or_default().push(format!(
-                "CHOICE_SEED={seed} {incident:?} {question:?} {details}\n{}",
-                operator.transcript.join("\n")
-            ));
+    for (seed, incident) in incidents {
+        let (account, mut invocations) = (Account::new(incident), Invocations::default());
+        for question in incident.questions() {
+            let mut operator = Operator::new(incident, question, account.clone(), &mut invocations);
+            let outcome = catch_unwind(AssertUnwindSafe(|| {
+                operator.follow_summaries()?;
+                check_main(incident, question, &operator)?;
+                check_events(incident, question, &operator)
+            }));
+            let failure = outcome.unwrap_or_else(|_| Err("a panic".to_owned())).err();
+            for failure in operator
+                .complaints
+                .iter()
+                .copied()
+                .chain(failure.as_deref())
+            {
+                let (kind, details) = failure.split_once(": ").unwrap_or((failure, ""));
+                failures.entry(kind.to_owned()).or_default().push(format!(
+                    "CHOICE_SEED={seed} {incident:?} {question:?} {details}\n{}",
+                    operator.transcript.join("\n")
+                ));
+            }
         }
     }
     failures

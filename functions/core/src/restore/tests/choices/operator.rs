@@ -9,7 +9,7 @@ use etcd_backup_contract::summary::READ_WARNINGS;
 
 use super::account::{Account, CLUSTER, snapshot_hour, snapshot_id, time};
 use super::case::{Backup, HOURS, Incident, NAMED_HOUR, Question, Way};
-use super::functions::Reply;
+use super::functions::{Invocations, Reply};
 use super::reference::{self, Choice};
 use crate::model::ec2::scope::Scope;
 use crate::model::fixtures::main_etcd_cluster;
@@ -24,6 +24,7 @@ pub(super) struct Operator<'a> {
     incident: &'a Incident,
     question: Question,
     account: Account,
+    invocations: &'a mut Invocations,
     pub transcript: Vec<String>,
     /// What was wrong with summaries that could still be followed.
     pub complaints: BTreeSet<&'static str>,
@@ -32,11 +33,17 @@ pub(super) struct Operator<'a> {
 }
 
 impl<'a> Operator<'a> {
-    pub(super) fn new(incident: &'a Incident, question: Question) -> Self {
+    pub(super) fn new(
+        incident: &'a Incident,
+        question: Question,
+        account: Account,
+        invocations: &'a mut Invocations,
+    ) -> Self {
         Self {
             incident,
             question,
-            account: Account::new(incident),
+            account,
+            invocations,
             transcript: Vec::new(),
             complaints: BTreeSet::new(),
             restored: BTreeMap::new(),
@@ -49,7 +56,7 @@ impl<'a> Operator<'a> {
             let Some(request) = next else { return Ok(()) };
             self.transcript
                 .push(format!("{} {request}", request.function()));
-            next = match self.account.invoke(&request) {
+            next = match self.invocations.invoke(&mut self.account, &request) {
                 Ok(reply) => {
                     self.transcript
                         .push(format!("    {}", reply.summary.sentences));
@@ -103,7 +110,10 @@ impl<'a> Operator<'a> {
                 let points = self.account.list(&scope, usize::MAX).recovery_points;
                 by_time::limit_plan(main, &points, limit)
             }
-            Way::PlanAgainButton => match self.account.invoke(&limited.clone().into()) {
+            Way::PlanAgainButton => match self
+                .invocations
+                .invoke(&mut self.account, &limited.clone().into())
+            {
                 Ok(reply) => {
                     ResolvedRequest::from_plan(limited, &reply.result.expect("a plan")).plan()
                 }
@@ -204,12 +214,11 @@ impl<'a> Operator<'a> {
                 .insert("a plan does not state its data's time and age");
         }
         let is_corrupt = |hour| self.account.is_known_corrupt(hour);
-        if plan.etcd_cluster == "main"
-            && summary.contains("the event under `apply` to")
-            && let Some(skipped) =
-                reference::skipped(self.incident, self.question.way, hour, is_corrupt)
-            && !summary.contains(&time(skipped, 0).to_string())
-        {
+        let skipped = reference::skipped(self.incident, self.question.way, hour, is_corrupt);
+        let is_named = |hour: &u8| summary.contains(&time(*hour, 0).to_string());
+        let is_final =
+            plan.etcd_cluster == "main" && summary.contains("the event under `apply` to");
+        if is_final && !skipped.is_empty() && !skipped.iter().any(is_named) {
             self.complaints
                 .insert("a plan does not name the data that it skips");
         }

@@ -35,16 +35,20 @@ pub(super) fn expected(incident: &Incident, question: Question) -> Expected {
     let has_quorum = matches!(incident.volumes, Volumes::Healthy | Volumes::OneLost)
         && !is_emptied
         && !is_damaged;
-    let names_main = !matches!(question.way, Way::Empty | Way::Cluster);
+    let is_rollback = question.replace && question.way != Way::Cluster;
     let wants_events = question.way == Way::SnapshotOfEvents;
 
-    if has_quorum && (incident.is_events_lost || wants_events) && !(question.replace && names_main)
-    {
+    if has_quorum && (incident.is_events_lost || wants_events) && !is_rollback {
+        // Until it is verified, a backup of blank volumes counts as an empty etcd.
+        if ends_emptied(incident, Way::Unordered) {
+            return Expected::UntouchedOrRestored(choice);
+        }
         return Expected::Untouched;
     }
     // Without a recovery point, nothing shows which volumes `main` had, or that it still exists.
     let is_known = incident.backups.iter().any(|backup| backup.is_trusted());
     let has_repair = match incident.volumes {
+        Volumes::Healthy => !is_damaged && is_b_damaged(incident),
         Volumes::OneLost => !is_damaged,
         Volumes::Untagged => is_known,
         _ => false,
@@ -55,7 +59,12 @@ pub(super) fn expected(incident: &Incident, question: Question) -> Expected {
         }
         return Expected::Untouched;
     }
-    if is_damaged && question.way == Way::Empty {
+    // A list leaves damage to `recover`, and verifying a later point may clear it.
+    let mut since_damage = same_volumes(incident, u8::MAX)
+        .into_iter()
+        .take_while(|backup| *backup != Backup::Corrupt);
+    let may_be_cleared = since_damage.any(|backup| backup == Backup::Unverified) && !is_rollback;
+    if is_damaged && (question.way == Way::Empty || may_be_cleared) {
         return Expected::UntouchedOrRestored(choice);
     }
     Expected::Restored(choice)
@@ -111,7 +120,7 @@ fn emptied_hours(incident: &Incident, way: Way) -> Vec<u8> {
     let mut was_empty = false;
     for (hour, backup) in incident.history().filter(|(_, backup)| backup.is_trusted()) {
         if was_empty && !backup.is_empty_etcd() {
-            (has_verified, has_data) = (false, false);
+            has_verified = false;
             unverified.clear();
         }
         let is_same_etcd = was_empty && backup == Backup::Wiped;
@@ -127,7 +136,7 @@ fn emptied_hours(incident: &Incident, way: Way) -> Vec<u8> {
         was_empty = backup.is_empty_etcd();
         if is_emptied {
             // Without verification, the wipe may have come before these points too.
-            if declines && backup == Backup::Wiped {
+            if declines && backup == Backup::Wiped && !is_same_etcd {
                 emptied.append(&mut unverified);
             }
             emptied.push(hour);
@@ -177,6 +186,17 @@ fn follows_corrupt(incident: &Incident, hour: u8) -> bool {
     same_volumes(incident, hour).into_iter().find(is_verified) == Some(Backup::Corrupt)
 }
 
+/// Returns whether member b has had no verdict since a `corrupt` one.
+fn is_b_damaged(incident: &Incident) -> bool {
+    let mut without_b = *incident;
+    for backup in &mut without_b.backups {
+        if *backup == Backup::Quorum {
+            *backup = Backup::Unverified;
+        }
+    }
+    ends_damaged(&without_b)
+}
+
 fn ends_damaged(incident: &Incident) -> bool {
     follows_corrupt(incident, u8::MAX)
 }
@@ -186,21 +206,25 @@ fn ends_emptied(incident: &Incident, way: Way) -> bool {
     last.is_some_and(|(hour, _)| emptied_hours(incident, way).contains(&hour))
 }
 
-/// Returns the hour of the data that a plan for `chosen` must name as skipped.
+/// Returns the hours of the data that a plan for `chosen` may name as skipped. It must name one.
 pub(super) fn skipped(
     incident: &Incident,
     way: Way,
     chosen: u8,
     is_known_corrupt: impl Fn(u8) -> bool,
-) -> Option<u8> {
+) -> Vec<u8> {
     let newer: Vec<u8> = incident
         .history()
         .filter(|(hour, backup)| *hour > chosen && *backup != Backup::Absent)
         .map(|(hour, _)| hour)
         .filter(|hour| !is_known_corrupt(*hour))
         .collect();
-    if way.has_time_limit() && newer.contains(&NAMED_HOUR) {
-        return Some(NAMED_HOUR);
+    let mut acceptable = Vec::from_iter(newer.last().copied());
+    if newer.contains(&NAMED_HOUR) {
+        if way.has_time_limit() {
+            return vec![NAMED_HOUR];
+        }
+        acceptable.extend(way.names_backup().then_some(NAMED_HOUR));
     }
-    newer.last().copied()
+    acceptable
 }
