@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::advice::Text;
 
 /// The caution shown first when unverified volumes are assumed to be blank.
-pub const UNVERIFIED_VOLUMES_CAUTION: &str = "Some volumes are new and have not been verified. If the cluster \
+const UNVERIFIED_VOLUMES_CAUTION: &str = "Some volumes are new and have not been verified. If the cluster \
                                   has worked on them and had its objects, take a backup instead \
                                   of recovering.";
 

@@ -264,7 +264,7 @@ async fn discarded_data_is_not_restored_by_default() {
         assert!(
             output
                 .text()
-                .contains("data that the last recovery discarded"),
+                .contains("data that the last restore discarded"),
             "{output:?}"
         );
         assert!(output.next_command().contains(&good), "{output:?}");

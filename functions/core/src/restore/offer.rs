@@ -48,9 +48,8 @@ impl Advisor<'_> {
             .catalog
             .newest_skipped(best.entry.time, self.wanted.limit)
         {
-            offer
-                .explanations
-                .push(skipped.describe_as_newer(self.wanted.as_of()));
+            let skipped = skipped.describe_as_newer(self.wanted.as_of());
+            offer.explanations.insert(0, skipped);
         }
         Some(offer.into_advice(self.etcd_cluster))
     }
@@ -59,12 +58,16 @@ impl Advisor<'_> {
         let entry = best.entry;
         let mut offer = Offer::new(self.request.plan_point(&Slot::at(entry.time).to_string()));
         offer.verify = best.verify;
-        // Verification decides which members are usable.
-        let is_open = best.verify.is_some() && self.wanted.members.is_none();
+        // Verification decides which members are usable, unless the event must list them.
+        let is_open =
+            best.verify.is_some() && self.wanted.members.is_none() && self.zones.is_empty();
         let is_quorum = best.members.len() < entry.member_count;
         offer.event.members =
             (is_quorum && !is_open).then(|| best.members.iter().map(Member::to_string).collect());
-        offer.event.others = offer.event.members.is_some().then(|| "empty".to_owned());
+        // An operator who lists the members also decides what happens to the others.
+        let retires_others = self.wanted.members.is_none() || offer.event.others.is_some();
+        offer.event.others =
+            (offer.event.members.is_some() && retires_others).then(|| "empty".to_owned());
         offer.event.zone = None;
         self.place_members(&mut offer, best);
 
@@ -134,7 +137,6 @@ impl Advisor<'_> {
             return;
         }
         offer.event = Event {
-            others: (snapshots.len() < best.entry.member_count).then(|| "empty".to_owned()),
             snapshots: Some(to_string_map(&snapshots)),
             zones: (!moved.is_empty()).then(|| to_string_map(&moved)),
             recovery_point: None,

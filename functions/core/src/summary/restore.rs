@@ -8,7 +8,7 @@ use etcd_backup_contract::restore::{
 use etcd_backup_contract::summary::READ_WARNINGS;
 use etcd_backup_contract::summary::{Summary, single_suggested_recovery};
 use etcd_backup_contract::text;
-use etcd_backup_contract::warning::{UNVERIFIED_VOLUMES_CAUTION, WarningType};
+use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use super::events::with_suggestion;
@@ -24,7 +24,10 @@ const URGENT_CAUTIONS: [(WarningType, &str); 3] = [
         WarningType::ApplyWouldFail,
         "EC2 would deny this restore, so do not stop any node yet.",
     ),
-    (WarningType::VolumesUnread, UNVERIFIED_VOLUMES_CAUTION),
+    (
+        WarningType::VolumesUnread,
+        "New volumes have not been verified. If the cluster works, back up instead.",
+    ),
     (
         WarningType::TimeInFuture,
         "`at` is in the future: check the time zone, which is UTC by default.",

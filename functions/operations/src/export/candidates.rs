@@ -93,7 +93,11 @@ impl ExportService {
             return refusal;
         };
         let until = deadline.stop_waiting;
-        Box::pin(self.ec2.suggest_alternatives(refusal, etcd_cluster, until)).await
+        Box::pin(
+            self.ec2
+                .suggest_alternatives(refusal, etcd_cluster, None, until),
+        )
+        .await
     }
 
     /// Handles the event that `verify` sends for a verified recovery point.

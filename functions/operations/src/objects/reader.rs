@@ -145,7 +145,7 @@ impl ObjectReader<'_> {
             (Err(refusal), RequestedSnapshot::Point { etcd_cluster, .. }) => {
                 let deadline = aws.run.deadline.stop_waiting;
                 let refusal =
-                    Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, deadline)).await;
+                    Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, None, deadline)).await;
                 Err(refusal.into())
             }
         }

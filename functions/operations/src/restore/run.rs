@@ -188,7 +188,8 @@ impl RestoreRunner<'_> {
             && !offers_ignored
         {
             let until = self.run.deadline.stop_waiting;
-            refusal = Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, until)).await;
+            let limit = request.selector.time_limit();
+            refusal = Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, limit, until)).await;
         }
         Err(refusal.into())
     }

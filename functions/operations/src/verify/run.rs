@@ -78,7 +78,7 @@ impl VerifyRunner<'_> {
         Box::pin(
             self.verify
                 .ec2
-                .suggest_alternatives(refusal, etcd_cluster, until),
+                .suggest_alternatives(refusal, etcd_cluster, None, until),
         )
         .await
         .into()

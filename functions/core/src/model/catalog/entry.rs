@@ -56,6 +56,7 @@ pub(crate) struct DataEntry {
     /// Why the point cannot be restored as a whole, in more detail than `need`.
     pub flaw: Option<Text>,
     pub(super) is_degraded: bool,
+    pub(super) is_shrunk: bool,
     /// Whether the point is unverified, and too many of its volumes were corrupt before.
     pub(super) follows_damage: bool,
     pub continuity: Continuity,
@@ -103,6 +104,7 @@ impl DataEntry {
             need,
             flaw: None,
             is_degraded: false,
+            is_shrunk: false,
             follows_damage: false,
             continuity: Continuity::Continues,
             discarded_at: None,
@@ -124,7 +126,7 @@ impl DataEntry {
     /// Explains in a few words why the entry is not simply restored as a whole.
     pub(crate) fn drawback(&self, limit: Option<Timestamp>) -> Option<Text> {
         if self.is_discarded(limit) {
-            return Some("its data was discarded since".into());
+            return Some("its data was later discarded".into());
         }
         let reason = match (self.need, self.continuity) {
             (DataNeed::Corrupt, _) => "it was found corrupt",
@@ -135,6 +137,7 @@ impl DataEntry {
             (DataNeed::Override, _) => "`verify` cannot read it",
             (DataNeed::Repair, _) => "etcd would not start from it",
             (DataNeed::Consent(_) | DataNeed::Retagging, _) => "it is not trusted",
+            (DataNeed::Quorum, _) if self.is_shrunk => "it has fewer members than earlier points",
             (DataNeed::Quorum, _) => "it has no usable quorum",
             (DataNeed::Nothing, _) if self.members.len() == self.member_count => return None,
             (DataNeed::Nothing, _) => {
@@ -156,7 +159,7 @@ impl DataEntry {
             "A backup from"
         };
         let subject = text!["{kind} {time} is newer"];
-        match self.drawback(limit) {
+        match self.drawback(limit.filter(|_| self.is_within(limit))) {
             Some(drawback) => text![subject, ", but ", drawback],
             None => subject,
         }

@@ -28,6 +28,7 @@ use crate::model::members::{MemberList, TagCorrections};
 use crate::model::point::continuity::Continuity;
 use crate::model::point::deletion::split_by_cluster;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
 use crate::model::raft::quorum;
 
 /// An etcd cluster's recovery points, copies and other tools' snapshots.
@@ -77,9 +78,20 @@ impl DataCatalog {
             .map(|snapshot| (&snapshot.volume.id, &snapshot.volume.zone))
             .chain(volumes.iter().map(|volume| (&volume.id, &volume.zone)))
             .collect();
-        for backup in IgnoredBackup::find(snapshots, id) {
-            entries.push(DataEntry::from_ignored(&backup, &zones));
+        let ignored = IgnoredBackup::find(snapshots, id);
+        let mut untrusted = Vec::new();
+        for (index, backup) in ignored.iter().enumerate() {
+            let mut entry = DataEntry::from_ignored(backup, &zones);
+            let is_original = |point: &&DataEntry| point.point == backup.0[0].slot;
+            if let Some(original) = entries.iter().find(is_original) {
+                (entry.continuity, entry.discarded_at) =
+                    (original.continuity, original.discarded_at);
+            } else if follows_blank_volumes(backup, &ignored[index + 1..], volumes, now) {
+                entry.continuity = Continuity::Replaced;
+            }
+            untrusted.push(entry);
         }
+        entries.extend(untrusted);
         entries.sort_by_key(|entry| Reverse(entry.time));
 
         let mut catalog = Self {
@@ -113,6 +125,14 @@ impl DataCatalog {
             return LiveData::Unproven;
         }
         LiveData::Continues
+    }
+
+    /// If a restore or an undo discarded this point's data, returns the time of the earlier point
+    /// that is recommended instead.
+    pub(crate) fn kept_instead_of(&self, slot: Slot) -> Option<Timestamp> {
+        self.point(slot)?.discarded_at?;
+        let best = self.recommend(&DataRequest::default())?.entry.point?;
+        (best < slot).then(|| best.time())
     }
 
     /// Returns the time of the newest data, whatever its state.
@@ -152,4 +172,36 @@ impl DataCatalog {
             .find(|entry| entry.is_within(limit))
             .or_else(|| skipped.next())
     }
+}
+
+/// Returns whether a quorum of the backup's volumes were recently created blank, since the last of
+/// the `earlier` backups before that. Nothing can verify another tool's snapshots to link the two.
+fn follows_blank_volumes(
+    backup: &IgnoredBackup<'_>,
+    earlier: &[IgnoredBackup<'_>],
+    volumes: &[Volume],
+    now: Timestamp,
+) -> bool {
+    let is_recent = |volume: &&Volume| now.duration_since(volume.created) < REPLACEMENT_RETENTION;
+    let is_in_backup = |volume: &&Volume| {
+        backup
+            .0
+            .iter()
+            .any(|entry| entry.source.volume == volume.id)
+    };
+    let recent: Vec<&Volume> = volumes
+        .iter()
+        .filter(is_recent)
+        .filter(is_in_backup)
+        .collect();
+    let Some(last_created) = recent.iter().map(|volume| volume.created).max() else {
+        return false;
+    };
+    let index = earlier.partition_point(|earlier| earlier.captured() >= last_created);
+    earlier.get(index).is_some_and(|before| {
+        let blank = recent
+            .iter()
+            .filter(|volume| is_blank(volume, before.captured()));
+        blank.count() >= quorum(backup.member_count())
+    })
 }

@@ -7,7 +7,6 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::entry::{DataEntry, DataNeed, MemberSource};
 use crate::model::ec2::ids::{Member, SnapshotId};
-
 use crate::model::ec2::volume::Volume;
 use crate::model::point::continuity;
 use crate::model::point::divergence::Divergences;
@@ -64,6 +63,7 @@ pub(super) fn entries(
             is_degraded: usable
                 .values()
                 .any(|snapshot| snapshot.verdict() == Some(Verdict::Degraded)),
+            is_shrunk: point.shrunk,
             follows_damage: usable
                 .values()
                 .filter(|snapshot| !after_damage.contains(&snapshot.id))

@@ -89,6 +89,13 @@ impl DataCatalog {
 }
 
 fn rank(entry: &DataEntry, request: &DataRequest) -> Option<Rank> {
+    let is_named = request
+        .snapshot
+        .as_ref()
+        .is_some_and(|id| entry.snapshots.contains(id));
+    if is_named && entry.point.is_none() {
+        return Some(Rank::Named);
+    }
     let declines = request.declines_verification;
     let continues = match entry.continuity {
         Continuity::Continues => true,
@@ -101,12 +108,7 @@ fn rank(entry: &DataEntry, request: &DataRequest) -> Option<Rank> {
     {
         return None;
     }
-    let is_named = request
-        .snapshot
-        .as_ref()
-        .is_some_and(|id| entry.snapshots.contains(id));
     let rank = match entry.need {
-        DataNeed::Consent(_) if is_named => return Some(Rank::Named),
         DataNeed::Verification if declines && entry.follows_damage => Rank::MayNotStart,
         DataNeed::Nothing | DataNeed::Verification => Rank::Trusted,
         DataNeed::Override if declines => Rank::Trusted,

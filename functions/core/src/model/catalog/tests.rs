@@ -223,18 +223,101 @@ fn member_with_its_own_etcd_is_left_out_however_much_it_has_written() {
     );
 }
 
+#[test]
+fn blank_volumes_that_have_not_joined_replace_nothing() {
+    let verdict = "corrupt at=2026-11-23T02:01:07Z reason=no file system";
+    let blank = verified("11-23T11:00", "c1", 200)
+        .with_verdict("b", verdict)
+        .with_verdict("c", verdict);
+    let points = [
+        verified("11-23T10:00", "c1", 100),
+        on_volumes(blank, "blank", &["b", "c"]),
+    ];
+    let catalog = catalog(&points, &[Volume::for_member("a")], "11-23T12:00");
+    assert_eq!(catalog.live_data, LiveData::Continues);
+}
+
+#[test]
+fn delayed_backup_does_not_make_a_later_slot_look_replaced() {
+    let mut delayed = verified("11-23T10:00", "c1", 510);
+    for snapshot in &mut delayed.snapshots {
+        snapshot.started = time("11-23T10:02");
+    }
+    let points = [
+        delayed,
+        verified("11-23T10:01", "c1", 505),
+        verified("11-23T11:00", "c1", 900),
+    ];
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T12:00"), None),
+        "11-23T11:00 abc"
+    );
+}
+
+#[test]
+fn members_that_were_replaced_one_at_a_time_need_no_link() {
+    let points = [
+        unverified("11-23T09:00"),
+        on_volumes(unverified("11-23T10:00"), "blank", &["a"]),
+        on_volumes(unverified("11-23T11:00"), "blank", &["a", "b"]),
+    ];
+    let catalog = catalog(&points, &[], "11-23T12:00");
+    assert_eq!(
+        catalog.point(points[2].slot).expect("an entry").continuity,
+        Continuity::Continues
+    );
+}
+
+#[test]
+fn restored_volume_stays_diverged_after_it_is_lost() {
+    let diverged = ok_verdict_tag("b", 100, 100).replace("revision=100", "revision=98");
+    let hidden = verified("11-23T11:00", "c1", 200).with_position("b", 208, 208);
+    let points = [
+        verified("11-23T10:00", "c1", 100).with_verdict("b", &diverged),
+        on_volumes(hidden, "new", &MEMBERS),
+    ];
+    assert_eq!(
+        best(&catalog(&points, &[], "11-23T12:00"), None),
+        "11-23T11:00 ac"
+    );
+}
+
+#[test]
+fn other_tools_backup_of_blank_volumes_is_skipped() {
+    let blank = volumes("blank", "11-23T10:30", None);
+    let mut snapshots = Vec::new();
+    for (volume, member) in blank.iter().zip(MEMBERS) {
+        snapshots.push(other_tools_snapshot(
+            &Volume::for_member(member),
+            "10:00:00",
+        ));
+        snapshots.push(other_tools_snapshot(volume, "11:00:00"));
+    }
+    let catalog = DataCatalog::new(
+        &main_etcd_cluster(),
+        &[],
+        &snapshots.iter().collect(),
+        &blank,
+        time("11-23T12:00"),
+    );
+    assert_eq!(best(&catalog, None), "11-23T10:00 abc");
+}
+
+fn other_tools_snapshot(volume: &Volume, started: &str) -> Snapshot {
+    let template = unverified("11-23T10:00").to_ec2_snapshots().remove(0);
+    Snapshot {
+        id: SnapshotId::parse(&format!("snap-{}-{started}", volume.id)).expect("an id"),
+        volume: volume.id.clone(),
+        description: String::new(),
+        tags: volume.tags.clone(),
+        ..template.started_at(&format!("2026-11-23T{started}Z"))
+    }
+}
+
 /// Another tool's snapshots of one backup start within seconds of each other.
 #[test]
 fn other_tools_snapshots_are_not_mixed_across_backups() {
-    let snapshot = |member: &str, started: &str| Snapshot {
-        id: SnapshotId::parse(&format!("snap-{member}-{started}")).expect("an id"),
-        description: String::new(),
-        tags: Volume::for_member(member).tags,
-        ..unverified("11-23T10:00")
-            .to_ec2_snapshots()
-            .remove(0)
-            .started_at(&format!("2026-11-23T{started}Z"))
-    };
+    let snapshot = |member, started| other_tools_snapshot(&Volume::for_member(member), started);
     let snapshots = [
         snapshot("a", "10:00:01"),
         snapshot("b", "10:00:02"),

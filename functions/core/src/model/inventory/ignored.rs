@@ -69,6 +69,14 @@ impl NotFoundHints {
     /// Collects the ignored snapshots and etcd cluster names from a listing.
     #[must_use]
     pub fn from_snapshots(snapshots: &ClassifiedSnapshots) -> Self {
+        Self::up_to(snapshots, None)
+    }
+
+    /// Like [`Self::from_snapshots`], but leaves out the snapshots with data from after `limit`.
+    #[must_use]
+    pub fn up_to(snapshots: &ClassifiedSnapshots, limit: Option<Timestamp>) -> Self {
+        let is_within =
+            |entry: &IgnoredSnapshot<'_>| limit.is_none_or(|limit| entry.captured() <= limit);
         let names = snapshots.etcd_clusters();
         let by_digest: BTreeMap<String, &EtcdClusterId> = names
             .iter()
@@ -80,7 +88,9 @@ impl NotFoundHints {
             // tags may have been changed.
             let digest = untrusted.etcd_cluster_digest.as_ref();
             let by_description = digest.and_then(|digest| by_digest.get(digest).copied());
-            if let Some(etcd_cluster) = by_description.or(untrusted.etcd_cluster.as_ref()) {
+            if let Some(etcd_cluster) = by_description.or(untrusted.etcd_cluster.as_ref())
+                && is_within(&untrusted.into())
+            {
                 groups
                     .entry(etcd_cluster)
                     .or_default()
@@ -88,10 +98,12 @@ impl NotFoundHints {
             }
         }
         for foreign in &snapshots.foreign {
-            groups
-                .entry(&foreign.etcd_cluster)
-                .or_default()
-                .add(foreign.into());
+            if is_within(&foreign.into()) {
+                groups
+                    .entry(&foreign.etcd_cluster)
+                    .or_default()
+                    .add(foreign.into());
+            }
         }
         let ignored = groups
             .into_iter()

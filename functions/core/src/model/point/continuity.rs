@@ -6,6 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+
 use super::recovery_point::RecoveryPoint;
 use super::replaced_data::{REPLACEMENT_RETENTION, is_data_replaced, source_volumes};
 use crate::model::ec2::ids::{Member, VolumeId};
@@ -75,10 +77,12 @@ enum Link {
 struct History<'a> {
     /// The last point that may have its data.
     last: Option<&'a RecoveryPoint>,
-    /// The volumes that have held its data.
+    /// The volumes that its points were taken of.
     volumes: BTreeSet<&'a VolumeId>,
-    /// Each member's last verified position in it, and the volume that had it.
-    positions: BTreeMap<&'a Member, (&'a VolumeId, RaftPosition)>,
+    /// Each member's last volume among them.
+    current: BTreeMap<&'a Member, &'a VolumeId>,
+    /// Each member's last verified position in it, and when that snapshot started.
+    positions: BTreeMap<&'a Member, (Timestamp, RaftPosition)>,
     /// The volumes of a quorum that replaced it. protokube gives a new etcd the old IDs, so their
     /// positions would in time look like progress.
     replaced: BTreeSet<&'a VolumeId>,
@@ -87,7 +91,10 @@ struct History<'a> {
 impl<'a> History<'a> {
     /// Adds the next point. If it `is_settled`, any new etcd in it takes over as the history.
     fn add(&mut self, point: &'a RecoveryPoint, is_settled: bool) -> Lineage<'a> {
-        let snapshots: Vec<&ManagedSnapshot> = point.selected_snapshots().into_values().collect();
+        // A volume reads as corrupt until its member has joined, which says nothing about any etcd.
+        let mut snapshots: Vec<&ManagedSnapshot> =
+            point.selected_snapshots().into_values().collect();
+        snapshots.retain(|snapshot| !snapshot.is_corrupt());
         if snapshots.iter().any(|snapshot| self.is_restored(snapshot)) {
             self.positions.clear();
         }
@@ -120,29 +127,33 @@ impl<'a> History<'a> {
         }
         let mut strays = BTreeSet::new();
         for (snapshot, link) in links {
-            let (member, volume) = (&snapshot.member_ref.member, &snapshot.volume.id);
             if link == Link::Other {
-                strays.insert(member);
-            } else if link == Link::Same {
-                self.volumes.insert(volume);
-                self.positions.extend(
-                    snapshot
-                        .position()
-                        .map(|position| (member, (volume, position))),
-                );
+                strays.insert(&snapshot.member_ref.member);
+            } else {
+                self.add_snapshot(snapshot, link);
             }
         }
-        if snapshots
-            .iter()
-            .filter(|snapshot| !snapshot.is_corrupt())
-            .count()
-            >= needed
-        {
+        if snapshots.len() >= needed {
             self.last = Some(point);
         }
         Lineage {
             continuity: Continuity::Continues,
             strays,
+        }
+    }
+
+    fn add_snapshot(&mut self, snapshot: &'a ManagedSnapshot, link: Link) {
+        let member = &snapshot.member_ref.member;
+        self.volumes.insert(&snapshot.volume.id);
+        self.current.insert(member, &snapshot.volume.id);
+        if link == Link::Same
+            && let Some(position) = snapshot.position()
+            && self
+                .positions
+                .get(member)
+                .is_none_or(|(started, _)| *started < snapshot.started)
+        {
+            self.positions.insert(member, (snapshot.started, position));
         }
     }
 
@@ -174,8 +185,8 @@ impl<'a> History<'a> {
 
     /// Returns whether a restore or an undo has changed the member's volume, and so its position.
     fn is_restored(&self, snapshot: &ManagedSnapshot) -> bool {
-        let known = self.positions.get(&snapshot.member_ref.member);
-        !self.is_blank(snapshot) && known.is_some_and(|(volume, _)| **volume != snapshot.volume.id)
+        let current = self.current.get(&snapshot.member_ref.member);
+        !self.is_blank(snapshot) && current.is_some_and(|volume| **volume != snapshot.volume.id)
     }
 
     fn link(&self, snapshot: &ManagedSnapshot, peers: &[&ManagedSnapshot]) -> Link {
@@ -196,7 +207,10 @@ impl<'a> History<'a> {
         peers: &[&ManagedSnapshot],
     ) -> Option<bool> {
         let position = snapshot.position()?;
-        if let Some((_, own)) = self.positions.get(&snapshot.member_ref.member) {
+        // A delayed scheduled backup can have started after a manual one with a later slot.
+        if let Some((started, own)) = self.positions.get(&snapshot.member_ref.member)
+            && *started < snapshot.started
+        {
             return Some(is_data_replaced(own, &position));
         }
         let has_other_id = |known: &RaftPosition| {

@@ -29,6 +29,8 @@ pub(crate) struct Divergences<'a> {
     snapshots: BTreeMap<&'a SnapshotId, (Slot, Finding)>,
     /// Each volume that has a snapshot, and its finding as of the last one.
     volumes: BTreeMap<&'a VolumeId, Option<Finding>>,
+    /// Each member's finding as of its last snapshot.
+    members: BTreeMap<&'a MemberRef, Finding>,
     evidence: BTreeSet<Slot>,
 }
 
@@ -49,8 +51,12 @@ impl<'a> Divergences<'a> {
     fn add(&mut self, snapshot: &'a ManagedSnapshot, peers: &[RaftPosition], volumes: &[Volume]) {
         let (id, slot) = (&snapshot.volume.id, snapshot.slot);
         let mut finding = self.volumes.remove(id).unwrap_or_else(|| {
-            let volume = volumes.iter().find(|volume| volume.id == *id)?;
-            self.inherited_by(volume)
+            match volumes.iter().find(|volume| volume.id == *id) {
+                Some(volume) => self.inherited_by(volume),
+                None if snapshot.volume.created_blank => None,
+                // Nothing shows any more which snapshot this volume was restored from.
+                None => self.members.get(&*snapshot.member_ref).cloned(),
+            }
         });
         match (snapshot.position(), &finding) {
             (Some(position), _) if has_diverged(&position, peers) => {
@@ -70,6 +76,9 @@ impl<'a> Divergences<'a> {
         }
         if let Some(finding) = &finding {
             self.snapshots.insert(&snapshot.id, (slot, finding.clone()));
+            self.members.insert(&snapshot.member_ref, finding.clone());
+        } else {
+            self.members.remove(&*snapshot.member_ref);
         }
         self.volumes.insert(id, finding);
     }

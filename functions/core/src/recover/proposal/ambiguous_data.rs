@@ -154,7 +154,7 @@ fn last_before_blank_volumes<'p>(
         })
 }
 
-/// Refuses a point with data that the last recovery or undo discarded. The newest point can have
+/// Refuses a point with data that the last restore or undo discarded. The newest point can have
 /// such data until the next backup.
 pub(super) fn ensure_data_not_discarded(
     proposer: &Proposer<'_>,
@@ -167,7 +167,11 @@ pub(super) fn ensure_data_not_discarded(
         .iter()
         .filter(|record| record.has_reached(Milestone::Started) && record.rolls_back(name))
         .max_by_key(|record| &record.id);
-    let Some(kept) = last.and_then(|record| retained_data_time(point, record, name)) else {
+    let kept = match last {
+        Some(record) => retained_data_time(point, record, name),
+        None => points.data(proposer.now).kept_instead_of(point.slot),
+    };
+    let Some(kept) = kept else {
         return Ok(());
     };
     let request = proposer.request;
@@ -179,11 +183,11 @@ pub(super) fn ensure_data_not_discarded(
         ..commands::recover(cluster)
     };
     let message = text![
-        "the newest point of {name} has data that the last recovery discarded, so ",
+        "the newest point of {name} has data that the last restore discarded, so ",
         field!(recover.at),
         " must specify which data you want. For the discarded data, ",
         recover_to(point.slot.time()),
-        ". For the data that the recovery kept, ",
+        ". For the data that the restore kept, ",
         recover_to(kept),
     ];
     Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))

@@ -6,7 +6,7 @@ use etcd_backup_contract::text;
 
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
-use crate::model::recovery::record::RecoveryRecord;
+use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::recover::points::MAIN;
 
 /// Describes how to manually restore the etcd clusters in this recovery.
@@ -22,7 +22,9 @@ pub fn manual_recovery_advice(record: &RecoveryRecord) -> Text {
             name: name.clone(),
         };
         // The recovery point used in a survivor rebuild may be partial, so do not suggest it.
-        let point = record.rolls_back(name).then(|| Slot::at(restored.point));
+        // Until a point is requested or restored, `plan` may know better data, such as a quorum.
+        let is_fixed = record.intent.at.is_some() || record.has_reached(Milestone::Started);
+        let point = (is_fixed && record.rolls_back(name)).then(|| Slot::at(restored.point));
         sentences.push(manual_restore_advice(&etcd_cluster, point));
     }
     Text::join(sentences, ". ")

@@ -212,6 +212,9 @@ fn plan_rollback(
     let checked = check_volume_plan(proposer, etcd_cluster, point.slot, None)?;
 
     let mut warnings = Vec::from_iter(accepted_data_warning(target, point));
+    if !request.is_check {
+        warnings.extend(points.earlier_data_warning(point, request.at, proposer.now));
+    }
     warnings.extend(points.newer_points_warning(point, request.at, proposer.now)?);
     warnings.extend(lost_survivor_warning(
         &points.all,

@@ -321,6 +321,33 @@ impl PointCatalog<'_> {
         ))
     }
 
+    /// Warns if a manual restore would prefer earlier data to the selected point.
+    pub(super) fn earlier_data_warning(
+        &self,
+        selected: &RecoveryPoint,
+        limit: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Option<Warning> {
+        let (data, slot) = (self.data(now), selected.slot);
+        let best = data
+            .recommend(&DataRequest {
+                limit,
+                ..DataRequest::default()
+            })?
+            .entry
+            .point?;
+        let drawback = data.point(slot)?.drawback(limit).filter(|_| best < slot)?;
+        let message = text![
+            "{slot} may not have the data that you want: ",
+            drawback,
+            ". The best recovery point is {best}"
+        ];
+        Some(
+            self.etcd_cluster
+                .warning(WarningType::DataReplaced, message),
+        )
+    }
+
     /// Returns warnings for the point's snapshots that are not `ok`. These use the findings,
     /// because verdict tags truncate reasons.
     pub(super) fn verdict_warnings(&self, point: &RecoveryPoint, now: Timestamp) -> Vec<Warning> {

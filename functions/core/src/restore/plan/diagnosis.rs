@@ -6,7 +6,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
 
 use super::skipped;
-use crate::model::catalog::LiveData;
+
 use crate::model::ec2::commands;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
 use crate::model::members::untagged::retag_advice;
@@ -64,10 +64,10 @@ pub(super) fn warnings(situation: &Situation<'_>) -> Vec<Warning> {
         return Vec::new();
     };
     let mut warnings = Vec::from_iter(diagnosis.health.warning());
-    // The survivors of an etcd that replaced the data have nothing worth keeping.
-    let survivors = surviving_volumes(diagnosis)
-        .filter(|_| situation.catalog().live_data != LiveData::Replaced);
-    for advice in untagged_volumes(situation).into_iter().chain(survivors) {
+    for advice in untagged_volumes(situation)
+        .into_iter()
+        .chain(surviving_volumes(diagnosis))
+    {
         warnings.push(
             diagnosis
                 .health

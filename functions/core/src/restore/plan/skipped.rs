@@ -1,13 +1,14 @@
 //! Tells the operator how a plan's data compares with the other data that exists.
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
-use crate::model::catalog::{DataEntry, DataNeed};
+use crate::model::catalog::{DataEntry, DataNeed, LiveData, Recommendation};
 use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
 use crate::model::inventory::ignored::NotFoundHints;
-use crate::model::point::advice::unsupported_point_advice;
+use crate::model::point::advice::{unsupported_point_advice, verify_event};
 use crate::model::point::continuity::Continuity;
 use crate::model::point::divergence::Divergences;
 use crate::model::point::replaced_data;
@@ -58,6 +59,7 @@ pub(super) fn warnings(
     if situation.request.apply.is_none() {
         warnings.extend(skipped_warning(situation, selection));
         if let Some(slot) = selection.slot {
+            warnings.extend(lost_restore_warning(situation, slot));
             warnings.extend(lost_survivor_warning(
                 points,
                 slot,
@@ -76,6 +78,30 @@ fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
         format!("{slot} may hold an empty etcd: nothing links it to the earlier data of {id}");
     let continuity = situation.catalog().point(slot)?.continuity;
     (continuity != Continuity::Continues).then(|| id.warning(WarningType::DataReplaced, message))
+}
+
+/// Warns if a restore replaced the last point's volumes, and its own were lost before any backup.
+/// Only they recorded which point it restored.
+fn lost_restore_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
+    let own = &situation.evidence.own;
+    let last = own.points.first().filter(|point| point.slot == slot)?;
+    if situation.catalog().live_data == LiveData::Continues {
+        return None;
+    }
+    let sources = replaced_data::source_volumes(last);
+    let volumes = situation.observed.volumes.iter();
+    let retired_at = volumes
+        .filter(|volume| sources.contains(&volume.id) && !volume.is_retired_for_blank())
+        .find_map(Volume::retired_at)?;
+    let message = format!(
+        "a restore or an undo retired the volumes of {slot} at {retired_at}. If it discarded that \
+         data on purpose, select an earlier point"
+    );
+    Some(
+        own.health
+            .etcd_cluster
+            .warning(WarningType::DataReplaced, message),
+    )
 }
 
 /// Lists the newer data within the time limit, unless the operator chose to go back further.
@@ -109,8 +135,34 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
         let (slot, replace) = (Slot::at(unsupported.time), situation.request.replace);
         message = message.and(Some(unsupported_point_advice(id, slot, replace)));
     }
-    if skipped.iter().any(|entry| entry.point.is_none()) {
-        let hints = NotFoundHints::from_snapshots(&situation.evidence.snapshots);
+    let to_verify = skipped.iter().find_map(|entry| match entry.continuity {
+        Continuity::Unproven(slot) if wanted.declines_verification => Some(slot),
+        _ => None,
+    });
+    if let Some(slot) = to_verify {
+        let verify = Remedy::send(verify_event(id, slot));
+        message = message.and(Some(text![
+            "To lose fewer writes, first verify {slot}: ",
+            verify
+        ]));
+    }
+    if let Some(entry) = skipped
+        .iter()
+        .find(|entry| matches!(entry.need, DataNeed::Consent(_)))
+    {
+        let untrusted = Recommendation {
+            entry,
+            members: entry.members.keys().cloned().collect(),
+            verify: None,
+        };
+        let mut offer = situation.advisor().offer(&untrusted);
+        let time = Slot::at(entry.time);
+        offer
+            .explanations
+            .insert(0, text!["You can restore the backup from {time} anyway"]);
+        message = message.and(Some(offer.into_advice(id)));
+    } else if skipped.iter().any(|entry| entry.point.is_none()) {
+        let hints = NotFoundHints::up_to(&situation.evidence.snapshots, wanted.limit);
         message = message.and(hints.hint_for(id));
     }
     Some(id.warning(WarningType::NewerPointPassedOver, message))

@@ -219,6 +219,14 @@ fn resolve_refusals(
             RefusalKind::MemberClaimed if !situation.request.replace => {
                 offer.replace(situation.evidence.own.needs_restore());
             }
+            RefusalKind::PositionUnknown if selection.is_untrusted() => {
+                offer.event.allow_unordered = Some(true);
+                offer.explanations.push(text![
+                    "Unverifiable snapshots need ",
+                    field!(restore.allow_unordered),
+                    ": etcd may not start"
+                ]);
+            }
             RefusalKind::NotOurs => {
                 let sources = selection.sources.members.iter();
                 let zones = sources.map(|source| (source.member(), Some(&source.zone)));

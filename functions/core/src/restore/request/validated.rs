@@ -145,7 +145,8 @@ pub enum SourceSelector {
 
 impl SourceSelector {
     /// Returns the time after which `latest` must have no data.
-    pub(crate) fn time_limit(&self) -> Option<Timestamp> {
+    #[must_use]
+    pub fn time_limit(&self) -> Option<Timestamp> {
         match self {
             Self::Point {
                 point: RestorePointSelector::Latest { at, .. },

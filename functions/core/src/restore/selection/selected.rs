@@ -45,6 +45,12 @@ impl<'a> RestoreSelection<'a> {
         slots.all(|slot| slot == Some(first)).then_some(first)
     }
 
+    /// Returns whether any snapshot is one that `verify` refuses to read.
+    pub(crate) fn is_untrusted(&self) -> bool {
+        let mut sources = self.sources.members.iter();
+        sources.any(|source| source.snapshot.to_managed().is_none())
+    }
+
     /// Returns when the oldest of the data was captured. `None` for a copy without backup tags.
     pub(crate) fn data_time(&self) -> Option<Timestamp> {
         let sources = || self.sources.members.iter();

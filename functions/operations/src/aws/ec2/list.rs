@@ -7,6 +7,7 @@ use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::classified::ClassifiedSnapshots;
 use etcd_backup_core::model::inventory::ignored::NotFoundHints;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
+use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Ec2Client;
@@ -28,11 +29,12 @@ impl Ec2Client {
     }
 
     /// Extends a "no such recovery point" refusal with the snapshots that do exist for the etcd
-    /// cluster.
+    /// cluster, up to `limit`.
     pub async fn suggest_alternatives(
         &self,
         refusal: Refusal,
         etcd_cluster: &EtcdClusterId,
+        limit: Option<Timestamp>,
         deadline: Instant,
     ) -> Refusal {
         if refusal.kind != RefusalKind::NoSuchRecoveryPoint {
@@ -42,7 +44,7 @@ impl Ec2Client {
         refusal.and(
             match listed.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots"))) {
                 Ok((snapshots, _)) => {
-                    NotFoundHints::from_snapshots(&snapshots).hint_for(etcd_cluster)
+                    NotFoundHints::up_to(&snapshots, limit).hint_for(etcd_cluster)
                 }
                 Err(error) => Some(text!["The search for ignored snapshots failed: {error}"]),
             },

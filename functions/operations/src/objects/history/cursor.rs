@@ -83,7 +83,7 @@ impl<'a> ObjectReader<'a> {
                 let refusal = not_found(etcd_cluster, None, 0, &skipped);
                 let deadline = aws.run.deadline.stop_waiting;
                 Err(ec2
-                    .suggest_alternatives(refusal, etcd_cluster, deadline)
+                    .suggest_alternatives(refusal, etcd_cluster, None, deadline)
                     .await
                     .into())
             }

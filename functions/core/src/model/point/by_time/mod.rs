@@ -6,6 +6,8 @@ mod parse;
 #[cfg(test)]
 mod tests;
 
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::restore::ListedMember;
 use etcd_backup_contract::restore::ListedPoint;
 use etcd_backup_contract::restore::{Event, ListedState};
 use jiff::Timestamp;
@@ -14,6 +16,7 @@ pub use self::parse::{ParseTimeError, parse_start_time, parse_time};
 use super::usable::{is_at_or_before, unusable_reason};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::quorum;
+use crate::model::raft::verdict::VerdictTag;
 
 /// Returns the latest usable point that contains no data from after `time`.
 pub fn newest_at<'a>(
@@ -29,39 +32,49 @@ pub fn newest_at<'a>(
 
 /// Limits a plan event to the data up to `time`, as the CLI's `--at` does.
 ///
-/// If the newest point with a quorum is whole, the event names it, because the flag has always
-/// selected that point even if it is unverified. Otherwise the function chooses.
+/// The flag has always selected the newest usable point, even an unverified one, so the event names
+/// it. If a later point may have a quorum, the event has `at` instead, and the function offers that.
 #[must_use]
 pub fn limit_plan(event: Event, points: &[ListedPoint], time: Timestamp) -> Event {
-    let has_quorum = |point: &&ListedPoint| {
-        let completed = point
-            .members
-            .iter()
-            .filter(|member| member.state == ListedState::Completed);
-        completed.count() >= quorum(point.members.len())
-    };
     let starts_all = event.cut_over != Some(false) && event.members.is_none();
-    let newest = points
+    let candidates = points
         .iter()
-        .filter(|point| is_at_or_before(time, point.recovery_point, point.taken))
-        .filter(has_quorum)
-        .max_by_key(|point| point.recovery_point)
-        .filter(|point| is_usable(point) && !(starts_all && is_contradictory(point)));
-    let limit = Slot::at(time).to_string();
-    match newest {
+        .filter(|point| !(starts_all && is_contradictory(point)));
+    let named = newest_at(candidates, time).filter(|named| {
+        let has_later_quorum = points.iter().any(|later| {
+            later.recovery_point > named.recovery_point
+                && is_at_or_before(time, later.recovery_point, later.taken)
+                && may_have_quorum(later)
+        });
+        // With `at`, these options would get an `apply` event for an older point.
+        let has_order = named.set.set.is_some() && !is_contradictory(named);
+        let is_forced = event.allow_unordered == Some(true) || event.members.is_some();
+        !has_later_quorum || (is_forced && !has_order)
+    });
+    let limit = Some(Slot::at(time).to_string());
+    match named {
         Some(point) => Event {
             recovery_point: Some(point.recovery_point.to_string()),
             at: None,
-            next_at: Some(limit),
+            next_at: limit,
             ..event
         },
         None => Event {
             recovery_point: None,
-            at: Some(limit),
+            at: limit,
             next_at: None,
             ..event
         },
     }
+}
+
+fn may_have_quorum(point: &ListedPoint) -> bool {
+    let may_be_usable = |member: &&ListedMember| {
+        let verification = member.verified.as_deref().and_then(VerdictTag::parse);
+        member.state == ListedState::Completed
+            && verification.is_none_or(|verification| verification.verdict != Verdict::Corrupt)
+    };
+    point.members.iter().filter(may_be_usable).count() >= quorum(point.members.len())
 }
 
 /// Returns whether the point's members would not form a working etcd.

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::Request;
-use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Mode, Outcome, ResolvedRequest, RestoreResult};
 use etcd_backup_contract::summary::READ_WARNINGS;
 
@@ -60,7 +59,7 @@ impl<'a> Operator<'a> {
                 Ok(reply) => {
                     self.transcript
                         .push(format!("    {}", reply.summary.sentences));
-                    self.read(&reply, &request)?
+                    self.read(&reply)?
                 }
                 Err(error) if self.transcript.len() > 1 => {
                     return Err(format!("a suggested event fails: {error}"));
@@ -153,7 +152,7 @@ impl<'a> Operator<'a> {
     }
 
     /// Checks a reply, and returns the event to send next.
-    fn read(&mut self, reply: &Reply, sent: &Request) -> Result<Option<Request>, String> {
+    fn read(&mut self, reply: &Reply) -> Result<Option<Request>, String> {
         let summary = &reply.summary;
         let result = reply.result.as_ref();
         let offered = [
@@ -192,7 +191,7 @@ impl<'a> Operator<'a> {
         {
             self.account.stop_nodes();
         }
-        Ok(next.or_else(|| accept_unknown_order(result, sent)))
+        Ok(next)
     }
 
     fn check_plan(&mut self, plan: &RestoreResult, summary: &str) {
@@ -223,23 +222,6 @@ impl<'a> Operator<'a> {
                 .insert("a plan does not name the data that it skips");
         }
     }
-}
-
-/// Makes the one decision that the summaries leave open: to start all members at once from another
-/// tool's snapshots, which cannot be verified.
-fn accept_unknown_order(plan: &RestoreResult, sent: &Request) -> Option<Request> {
-    let Request::Restore(event) = sent else {
-        return None;
-    };
-    let mut kinds = plan.refusals.iter().map(|refusal| refusal.kind);
-    let is_open = plan.suggestion.is_none()
-        && plan.recovery_point.is_none()
-        && kinds.any(|kind| kind == RefusalKind::PositionUnknown);
-    let accepted = Event {
-        allow_unordered: Some(true),
-        ..event.clone()
-    };
-    is_open.then(|| accepted.into())
 }
 
 fn choice(result: &RestoreResult) -> Choice {

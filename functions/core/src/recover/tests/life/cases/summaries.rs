@@ -208,3 +208,58 @@ fn relative_time_limit_reaches_an_etcd_cluster_that_was_lost_later() {
         ["main 05:00", "events 05:00"]
     );
 }
+
+#[test]
+fn data_that_a_manual_restore_discarded_is_not_restored_silently() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    let rollback = Event {
+        at: Some("2026-11-23T04:30:00Z".to_owned()),
+        replace: Some(true),
+        ..cluster_event()
+    };
+    life.follow_summaries(&rollback, |_| Ok(())).unwrap();
+    life.sim.advance_seconds(60);
+
+    let again = life
+        .plan(Event {
+            at: None,
+            ..rollback
+        })
+        .unwrap();
+    assert!(crate::restore::report_plan(&again, &[]).suggests_other_data());
+    let recovery = RecoveryRequest {
+        replace: true,
+        ..RecoveryRequest::default()
+    };
+    assert_eq!(
+        life.expect_refusal(&recovery),
+        RefusalKind::NoSuchRecoveryPoint
+    );
+
+    // Only the restored volumes record their point, but the retired ones still show a restore.
+    life.lose_all_volumes("main");
+    let plan = life.plan(cluster_event()).unwrap();
+    assert!(warning_kinds(&plan.warnings).contains(&WarningType::DataReplaced));
+}
+
+#[test]
+fn listed_members_get_no_others_empty_through_verification() {
+    let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
+    life.advance_hours(1);
+    let typed = Event {
+        recovery_point: Some("2026-11-23T06:00:00Z".to_owned()),
+        members: Some(vec!["a".to_owned(), "c".to_owned()]),
+        replace: Some(true),
+        ..cluster_event()
+    };
+    let replies = life.follow_summaries(&typed, |_| Ok(())).unwrap();
+    let plan = replies[0]
+        .summary
+        .verify
+        .as_ref()
+        .unwrap()
+        .plan
+        .as_ref()
+        .unwrap();
+    assert_eq!((&plan.members, &plan.others), (&typed.members, &None));
+}
