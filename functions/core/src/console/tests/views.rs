@@ -124,7 +124,7 @@ fn blocked_plan_offers_replace_instead_of_apply() {
     let (_, view) = plan_and_render(&account(0));
     assert!(find_button(&view, "Apply this plan").is_none());
     let (endpoint, _, event) = find_button(&view, "Plan a manual restore").expect("a button");
-    assert!(view.contains("discards their newer data"), "{view}");
+    assert!(view.contains("discards newer data"), "{view}");
     assert!(
         endpoint.ends_with("-plan") && event["replace"] == json!(true),
         "{endpoint} {event}"
