@@ -293,7 +293,7 @@ impl Case {
 
     /// Returns whether the newer backup is restored without its corrupt member.
     pub(super) fn omits_corrupt_member(self, etcd: &str) -> bool {
-        self.is_corrupt(etcd) && self.size >= 3 && self.damage_to(etcd).loses_quorum()
+        self.is_corrupt(etcd) && self.size >= 3
     }
 
     pub(super) fn ending(self) -> Ending {
@@ -313,28 +313,16 @@ impl Case {
         if has_corrupt_volume && start == Start::Empty && !self.backups.is_unverified() {
             return Ending::Decision("to the `recover` function");
         }
-        if self.backups.is_from_other_tool() {
-            return self.ending_with_other_tool();
+        if self.backups == Backups::OtherTool {
+            return Ending::Decision("Decide whether to restore another tool's snapshots");
         }
         Ending::Restored
-    }
-
-    /// Returns the ending for another tool's snapshots, which have no zones and no verdicts.
-    fn ending_with_other_tool(self) -> Ending {
-        if self.backups == Backups::OtherTool {
-            Ending::Decision("Decide whether to restore another tool's snapshots")
-        } else if self.size > 1 {
-            Ending::Decision("Decide how to continue: the safe order")
-        } else {
-            Ending::Restored
-        }
     }
 
     /// Returns whether this etcd cluster must end up with restored volumes.
     pub(super) fn restores(self, etcd: &str) -> bool {
         match self.ending() {
             Ending::Restored => etcd == "main" || self.damage_to(etcd).loses_quorum(),
-
             Ending::Decision(_) => false,
         }
     }

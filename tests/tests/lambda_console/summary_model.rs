@@ -100,7 +100,6 @@ async fn run(case: Case, transcript: &mut Vec<String>) {
 
     let expected: &[&str] = match case.ending() {
         Ending::Restored => &["Restored:", "Follow `next_steps` in order"],
-
         Ending::Decision(words) => &[words],
     };
     for words in expected {
