@@ -7,7 +7,7 @@
 //! - `request` validates the event.
 //! - `selection` finds the snapshots to restore.
 //! - `evidence` prepares the diagnosis of the cluster.
-//! - `offer` builds the event for the data that [`crate::model::catalog`] recommends.
+//! - `offer` builds the event for the data that `model::catalog` recommends.
 //! - `situation` normalizes the request, and `list` gives the advice where there is none.
 //! - `steps` describes the operator's manual steps.
 //! - `plan` makes all decisions, using [`crate::model::volume_plan`].
