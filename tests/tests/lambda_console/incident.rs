@@ -93,6 +93,15 @@ impl<'a> Incident<'a> {
         }
     }
 
+    /// Takes the zones from the cluster spec, if neither a snapshot nor a volume records them.
+    pub(super) fn check_guessed_zones(&self, event: &mut Value) {
+        if self.case.backups.is_from_other_tool() && self.initial_volumes.is_empty() {
+            for member in self.members_of("main") {
+                event["zones"][&member.volume.member] = json!(member.volume.zone);
+            }
+        }
+    }
+
     fn members_of(&self, etcd: &str) -> impl Iterator<Item = &BackedUpMember> {
         self.members
             .iter()

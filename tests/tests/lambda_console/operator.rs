@@ -81,9 +81,12 @@ impl<'a, 'b> Operator<'a, 'b> {
         let mut response = self.start().await;
         for _ in 0..MAX_INVOCATIONS {
             let advice = summary(&response).to_owned();
-            let Some(next) = Invocation::named_in(&response) else {
+            let Some(mut next) = Invocation::named_in(&response) else {
                 return advice;
             };
+            if advice.contains("`zones` is a guess") {
+                self.incident.check_guessed_zones(&mut next.event);
+            }
             // The events before these words are for a cluster that works on its new volumes.
             let for_lost_cluster = advice.rsplit("If the cluster is down").next().unwrap();
             assert!(

@@ -1,11 +1,15 @@
 //! Guesses the Availability Zone for a snapshot that does not record one in this region.
 
+use std::collections::BTreeSet;
+use std::iter;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{field, text};
 
-use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, Zone};
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, Member, MemberRef, Zone};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::restore::observed::RestoreObservation;
@@ -38,12 +42,22 @@ impl<'a> ZoneGuesser<'a> {
         member: &Member,
         original: Option<&Zone>,
     ) -> Option<Zone> {
-        let member_ref = MemberRef {
-            etcd_cluster: id.clone(),
-            member: member.clone(),
-        };
-        if let Some(volume) = claiming_volumes(self.volumes, &member_ref).next() {
-            return Some(volume.zone.clone());
+        // The member of that name in another etcd cluster runs on the same node.
+        let tagged = self
+            .volumes
+            .iter()
+            .flat_map(|volume| tags::etcd_tags(&volume.tags));
+        let names: BTreeSet<_> = tagged
+            .filter_map(|(name, _)| EtcdCluster::parse(name).ok())
+            .collect();
+        for name in iter::once(id.name.clone()).chain(names) {
+            let member_ref = MemberRef {
+                etcd_cluster: EtcdClusterId { name, ..id.clone() },
+                member: member.clone(),
+            };
+            if let Some(volume) = claiming_volumes(self.volumes, &member_ref).next() {
+                return Some(volume.zone.clone());
+            }
         }
         let region = self.region?;
         let letter = if let Some(zone) = original {
