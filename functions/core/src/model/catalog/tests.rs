@@ -333,3 +333,19 @@ fn other_tools_snapshots_are_not_mixed_across_backups() {
     );
     assert_eq!(best(&catalog, None), "11-23T10:00 abc");
 }
+
+#[test]
+fn member_that_missed_the_backup_after_a_restore_hides_no_later_wipe() {
+    let restored = |slot, cluster_id, revision| {
+        on_volumes(verified(slot, cluster_id, revision), "new", &MEMBERS)
+    };
+    let mut without_b = restored("11-23T11:00", "a1", 100);
+    without_b.snapshots.remove(1);
+    let points = [
+        verified("11-23T10:00", "b2", 5),
+        without_b,
+        restored("11-23T12:00", "b2", 5),
+    ];
+    let catalog = catalog(&points, &[], "11-23T12:45");
+    assert_eq!(best(&catalog, None), "11-23T11:00 ac");
+}

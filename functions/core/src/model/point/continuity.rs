@@ -97,6 +97,8 @@ impl<'a> History<'a> {
         snapshots.retain(|snapshot| !snapshot.is_corrupt());
         if snapshots.iter().any(|snapshot| self.is_restored(snapshot)) {
             self.positions.clear();
+            // A member without a snapshot here must not show the same restore again later.
+            self.current.clear();
         }
         let mut links: Vec<(&ManagedSnapshot, Link)> = snapshots
             .iter()

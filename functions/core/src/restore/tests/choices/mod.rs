@@ -14,7 +14,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
 use self::account::Account;
-use self::case::{HOURS, Incident, NAMED_HOUR, Question, Way};
+use self::case::{Backup, HOURS, Incident, NAMED_HOUR, Question, Volumes, Way};
 use self::functions::Invocations;
 use self::operator::Operator;
 use self::reference::Expected;
@@ -122,8 +122,12 @@ fn check_events(
         }
         return Ok(());
     };
-    let is_rollback =
-        question.way == Way::SnapshotOfEvents && !operator.restored.contains_key("main");
+    // Without backups or tagged volumes of `main`, a list shows only `events`.
+    let is_only_choice = question.way == Way::Empty
+        && incident.backups == [Backup::Absent; 3]
+        && matches!(incident.volumes, Volumes::AllLost | Volumes::Untagged);
+    let is_rollback = (question.way == Way::SnapshotOfEvents || is_only_choice)
+        && !operator.restored.contains_key("main");
     if !incident.is_events_lost && !is_rollback {
         return Err("events is restored needlessly".to_owned());
     }

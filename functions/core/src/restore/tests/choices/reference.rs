@@ -59,6 +59,17 @@ pub(super) fn expected(incident: &Incident, question: Question) -> Expected {
         }
         return Expected::Untouched;
     }
+    // Verifying an earlier point may find b damaged, and the last point has no snapshot of b.
+    let before_last = incident.backups[..2]
+        .iter()
+        .rfind(|backup| backup.is_trusted());
+    let may_find_repair = incident.volumes == Volumes::Healthy
+        && incident.backups[2] == Backup::Quorum
+        && before_last == Some(&Backup::UnverifiedCorrupt)
+        && (question.way.has_time_limit() || question.way.names_backup());
+    if may_find_repair && !question.replace {
+        return Expected::UntouchedOrRestored(choice);
+    }
     // A list leaves damage to `recover`, and verifying a later point may clear it.
     let mut since_damage = same_volumes(incident, u8::MAX)
         .into_iter()
