@@ -1,6 +1,6 @@
 # Checks that need no compilation: docs, demo recording, Python sources, template and local AWS.
 
-.PHONY: check-without-cargo check-docs check-recording check-python check-links check-template lint-template
+.PHONY: check-without-cargo check-docs check-recording check-python check-links check-template check-architectures lint-template
 
 check-without-cargo: local-aws check-docs check-recording check-python target/template.checked target/local-aws.checked
 
@@ -34,8 +34,11 @@ check-python: stack-tools ## Lints the Python sources, and checks their types
 check-links: check-build-tools stack-tools ## Checks external links (needs internet access)
 	@cd tools/docs && $(STACK_PYTHON) -m unittest elsewhere
 
-check-template: target/template.checked $(INSTALLED)/checkov/.ready ## Runs SAM, cfn-lint, checkov, parliament and the release template tests
+check-template: target/template.checked check-architectures $(INSTALLED)/checkov/.ready ## Runs SAM, cfn-lint, checkov, parliament and the release template tests
 	@tools/stack/scan $(STACK) $(INSTALLED)/checkov
+
+check-architectures: check-build-tools $(STACK)/.ready $(INSTALLED)/release/.ready
+	@cd tools/stack && PATH="$(INSTALLED)/release/bin:$$PATH" $(STACK_PYTHON) -m unittest architectures
 
 lint-template: check-build-tools stack-tools
 	@tools/stack/check $(STACK)

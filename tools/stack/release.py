@@ -68,12 +68,16 @@ def release(architectures: list[str], *, only_compile: bool) -> None:
     write(DIST, version, text, builds)
 
 
+def build_command(package: str, architecture: str) -> list[str]:
+    # cargo-lambda rejects --target, because CargoLambda.toml sets an architecture.
+    flag = {"arm64": "--arm64", "x86_64": "--x86-64"}[architecture]
+    return ["cargo", "lambda", "build", "--package", package, "--release", "--locked", flag]
+
+
 def compiled(package: str, architecture: str) -> bytes:
-    target = TARGETS[architecture]
-    run("rustup", "target", "add", target)
+    run("rustup", "target", "add", TARGETS[architecture])
     with tempfile.TemporaryDirectory() as folder:
-        options = ["--release", "--locked", "--target", target, "--lambda-dir", folder]
-        run("cargo", "lambda", "build", "--package", package, *options)
+        run(*build_command(package, architecture), "--lambda-dir", folder)
         return Path(folder, package, "bootstrap").read_bytes()
 
 
