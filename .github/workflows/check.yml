@@ -4,6 +4,8 @@ on:
   pull_request:
   push:
     branches: [main]
+  # release.yml runs these checks before it builds.
+  workflow_call:
   # Advisories and runner images change without a commit. GitHub also evicts caches that are unused for a week.
   schedule:
     - cron: "17 4 * * 1"

@@ -7,7 +7,30 @@ on:
 permissions: {}
 
 jobs:
+  tag:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          # Also fetches main.
+          fetch-depth: 0
+      - name: The tagged commit must be on main
+        run: git merge-base --is-ancestor HEAD refs/remotes/origin/main
+      - name: The tag must be the workspace's version
+        run: grep --line-regexp --fixed-strings "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+
+  check:
+    needs: tag
+    permissions:
+      contents: read
+    uses: ./.github/workflows/check.yml
+
   build:
+    needs: check
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     permissions:
@@ -16,8 +39,6 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: The tag must be the workspace's version
-        run: grep --line-regexp --fixed-strings "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       # Build without a cache, because other workflows can write to it.
       - run: make release
         env:
