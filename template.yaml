@@ -27,7 +27,7 @@ Metadata:
       - Label: {default: Tags on snapshots and restored volumes}
         Parameters: [SnapshotTags, VolumeTags, CopyLabels]
       - Label: {default: How the functions run}
-        Parameters: [Architecture, Concurrency, SnapshotRate, ReserveConcurrency, LogRetentionDays, NamePrefix, OwnerTag, CostCenterTag]
+        Parameters: [Architecture, MemoryLimit, Concurrency, SnapshotRate, ReserveConcurrency, LogRetentionDays, NamePrefix, OwnerTag, CostCenterTag]
     ParameterLabels:
       Clusters: {default: kops clusters}
       Slot: {default: Time between backups}
@@ -60,6 +60,7 @@ Metadata:
       CopyLabels: {default: Copy the volumes' custom tags}
       CodeSigningConfigArn: {default: Code signing configuration}
       Architecture: {default: Processor architecture}
+      MemoryLimit: {default: Memory limit in MB}
       Concurrency: {default: Maximum concurrent calls to EC2}
       SnapshotRate: {default: EC2 snapshot rate limit}
       ReserveConcurrency: {default: Reserve concurrency}
@@ -323,6 +324,13 @@ Parameters:
     Default: arm64
     AllowedValues: [arm64, x86_64]
     Description: The processor architecture of the Lambda functions. The code that you deploy must be built for it.
+  MemoryLimit:
+    Type: String
+    Default: none
+    AllowedValues: [none, "512"]
+    Description: >-
+      512 limits every function to 512 MB of memory, which is the most that Lambda allows in some new AWS accounts. The
+      console, verify, export, objects and recover functions then run more slowly. With "none", they get up to 2,048 MB.
   Concurrency:
     Type: Number
     Default: 16
@@ -439,6 +447,7 @@ Conditions:
     - !Not [!Equals [!Ref Export, "off"]]
     - !Not [!Equals [!Ref EventBus, ""]]
     - !Not [!Equals [!Select [0, !Split [":", !Sub "${EventBus}:"]], arn]]
+  HasMemoryLimit: !Equals [!Ref MemoryLimit, "512"]
   IsReserved: !Equals [!Ref ReserveConcurrency, "on"]
   IsSigned: !Not [!Equals [!Ref CodeSigningConfigArn, ""]]
   HasRecycleBin: !Not [!Equals [!Ref RecycleBinDays, 0]]
@@ -556,7 +565,7 @@ Resources:
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # More than one full vCPU, because the function reads databases while the Kubernetes API is down.
-      MemorySize: 2048
+      MemorySize: !If [HasMemoryLimit, 512, 2048]
       # Lambda's maximum, to cache snapshot blocks.
       EphemeralStorage: {Size: 10240}
       # While one invocation runs a recovery, others show its progress, plan its undo, or recover another cluster.
@@ -730,7 +739,7 @@ Resources:
       # EC2 may take seconds for each thousand snapshots, and an account may have fifty thousand.
       Timeout: 300
       # One full vCPU, because a user is waiting for the response.
-      MemorySize: 1769
+      MemorySize: !If [HasMemoryLimit, 512, 1769]
       # Several people may use the dashboard at once.
       ReservedConcurrentExecutions: !Ref AWS::NoValue
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref ConsoleLog}
@@ -780,7 +789,7 @@ Resources:
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # Verification spends as much time on CPU as on I/O, and Lambda allocates CPU in proportion to memory.
-      MemorySize: 1024
+      MemorySize: !If [HasMemoryLimit, 512, 1024]
       # Two batches plus the hourly sweep. Runs may overlap, and Lambda would throttle batches beyond this limit.
       ReservedConcurrentExecutions: !If [IsReserved, 3, !Ref AWS::NoValue]
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref VerifyLog}
@@ -835,7 +844,7 @@ Resources:
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # One full vCPU, because the function hashes and compresses every byte.
-      MemorySize: 1769
+      MemorySize: !If [HasMemoryLimit, 512, 1769]
       # Lambda's maximum, to hold a copy of the database.
       EphemeralStorage: {Size: 10240}
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref ExportLog}
@@ -897,7 +906,7 @@ Resources:
       CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # One full vCPU, because the function reads every object.
-      MemorySize: 1769
+      MemorySize: !If [HasMemoryLimit, 512, 1769]
       # Lambda's maximum, to hold a copy of the database.
       EphemeralStorage: {Size: 10240}
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref ObjectsLog}

@@ -46,6 +46,11 @@ class RunningStack:
     def variables(self, function: str) -> dict[str, str]:
         return self.functions.get_function_configuration(FunctionName=f"{NAME}-{function}")["Environment"]["Variables"]
 
+    def memory_sizes(self) -> dict[str, int]:
+        """Returns each function's memory in MB, by its short name."""
+        functions = self.functions.list_functions()["Functions"]
+        return {function["FunctionName"].removeprefix(f"{NAME}-"): function["MemorySize"] for function in functions}
+
     def programs(self) -> set[tuple[str, bytes]]:
         """Returns each function's architecture and bootstrap executable."""
         programs = set()

@@ -13,6 +13,8 @@ from running_stack import RunningStack
 # samcli/commands/deploy/deploy_context.py, and awscli/customizations/cloudformation/deployer.py.
 TAGS = {"owner": "platform", "cost-center": "4711"}
 TAGS_WITH_SPACE = "team=Platform Team,CostCenter=42"
+DEFAULT_FUNCTIONS = ["backup", "console", "plan", "restore", "verify"]
+OPTIONAL_FUNCTIONS = ["export", "objects", "recover"]
 
 _, SAM_ARM64, SAM_X86_64 = commands("With the SAM CLI")
 _, RELEASE_DEPLOY = commands("From a release")
@@ -34,8 +36,9 @@ class Updates(EmulatorTestCase):
 
     def test_sam_update_preserves_settings(self) -> None:
         first = self.clone_with_tags()
-        first.run(f"{SAM_X86_64.strip()} {quoting_example('SAM CLI')}")
+        first.run(f"{SAM_X86_64.strip()} {quoting_example('SAM CLI')} MemoryLimit=512")
         self.assert_runs(first, "x86_64", TAGS)
+        self.assertEqual(self.stack.memory_sizes(), dict.fromkeys(DEFAULT_FUNCTIONS, 512))
 
         fresh = self.clone_with_tags()
         for mistake in (
@@ -62,11 +65,12 @@ class Updates(EmulatorTestCase):
         newer.run(enable_recover())
         self.assert_runs(newer, "arm64", TAGS)
         self.assertEqual(self.stack.variables("recover")["STATE_MACHINE"], self.stack.outputs()["RecoverStateMachineArn"])
+        self.assertEqual(self.stack.memory_sizes(), dict.fromkeys(DEFAULT_FUNCTIONS + OPTIONAL_FUNCTIONS, 512))
 
     def test_release_update_preserves_settings(self) -> None:
         tags = {"owner": "Platform team", "cost-center": "a=4711"}
         with_tags = shlex.join(["--tags", *map("=".join, tags.items())])
-        options = f"{with_tags} --parameter-overrides Architecture=x86_64 {quoting_example('AWS CLI')}"
+        options = f"{with_tags} --parameter-overrides Architecture=x86_64 MemoryLimit=512 {quoting_example('AWS CLI')}"
         first = self.clone_with_release("arm64", "x86_64")
         first.run(RELEASE_DEPLOY.replace("--parameter-overrides", options))
         self.assert_runs(first, "x86_64", tags)
@@ -84,11 +88,13 @@ class Updates(EmulatorTestCase):
         newer.run(update)
         self.assert_runs(newer, "x86_64", tags)
         self.assertEqual(self.stack.variables("backup")["PRUNE"], "off")
+        self.assertEqual(self.stack.memory_sizes(), dict.fromkeys(DEFAULT_FUNCTIONS, 512))
 
         # The commands also work for a stack without tags.
-        newer.run(RELEASE_DEPLOY.replace("--parameter-overrides", "--parameter-overrides Prune=on"))
+        newer.run(RELEASE_DEPLOY.replace("--parameter-overrides", "--parameter-overrides Prune=on MemoryLimit=none"))
         newer.run(change)
         self.assert_runs(newer, "x86_64", {})
+        self.assertEqual(self.stack.memory_sizes()["console"], 1769)
 
     def clone_with_tags(self) -> Clone:
         clone = Clone(self)
