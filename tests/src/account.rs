@@ -106,13 +106,30 @@ impl LocalAccount {
         self.set("creating_volumes", false).await;
     }
 
-    /// Sets whether EC2 rejects a deleted volume's client token (aws-ebs-csi-driver#1951). By
-    /// default, it returns the deleted volume.
+    /// Sets whether EC2 rejects a deleted volume's client token, as it does by default. Otherwise
+    /// it returns the deleted volume.
     pub async fn reject_spent_tokens(&self, rejects: bool) {
         self.set("rejects_spent_tokens", rejects).await;
     }
 
-    /// Sets whether the KMS key works. If not, `CreateVolume` succeeds, and EC2 deletes the volume.
+    /// Makes new snapshots take as long to complete, to become readable and to be repeated as
+    /// they did on real AWS.
+    pub async fn use_recorded_delays(&self) {
+        self.set("recorded_delays", true).await;
+    }
+
+    /// Adds this many volumes and instances, which only the status calls see.
+    pub async fn add_unrelated_resources(&self, count: u32) {
+        self.set("unrelated_resources", count).await;
+    }
+
+    /// Disables the KMS key, so that encrypted blocks can be neither read nor written.
+    pub async fn disable_key(&self) {
+        self.set("disabled_key", true).await;
+    }
+
+    /// Sets whether new volumes can use the KMS key. If not, EC2 deletes a volume right after
+    /// `CreateVolume` has succeeded.
     pub async fn set_key_usable(&self, is_usable: bool) {
         self.set("unusable_key", !is_usable).await;
     }

@@ -90,9 +90,13 @@ impl FaultRule<'_> {
         self.set("times", Value::Null)
     }
 
-    /// Rejects the call with the given error code and HTTP status, without executing it.
+    /// Rejects the call with the given error code and HTTP status, without executing it. A denial
+    /// gets a message like EC2's.
     pub fn with_error(self, code: &str, status: u16) -> Self {
-        self.with_error_message(code, &format!("{code}, as the scenario has it"), status)
+        self.set(
+            "effect",
+            json!({ "error": { "code": code, "status": status } }),
+        )
     }
 
     /// Rejects the call with the given error code, message and HTTP status, without executing it.

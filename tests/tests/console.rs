@@ -193,6 +193,48 @@ async fn restore_can_be_undone_without_its_response() {
 }
 
 #[tokio::test]
+async fn second_of_two_rollbacks_without_a_backup_can_be_undone() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]).single_node();
+    let mut cluster = cluster.create(&account).await;
+    let points = [POINT, "2026-11-23T01:00:00Z"];
+    for point in points {
+        cluster.verified_point("main", point).await;
+    }
+    cluster.destroy_volume("main", "a").await;
+    let start = |name| {
+        TestFunction::named(name)
+            .with_deployed_name(name)
+            .account(&account)
+            .start()
+    };
+    let (restore, console) = (start("restore").await, start("console").await);
+    let mut undo_events = Vec::new();
+    for point in points {
+        let event = json!({"cluster": CLUSTER, "recovery_point": point, "replace": true});
+        let plan = restore.invoke(event).await.unwrap();
+        let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
+        undo_events.push(applied["undo"].clone());
+    }
+    let [first, second] = undo_events.try_into().unwrap();
+
+    let view = render(
+        &console,
+        &json!({"cluster": CLUSTER, "etcd_cluster": "main"}),
+    )
+    .await;
+    assert_eq!(button_event(&view, "Undo"), second);
+    let refusal = restore.invoke(first).await.unwrap_err();
+    assert!(
+        refusal
+            .summary()
+            .contains(second["volumes"]["a"].as_str().unwrap()),
+        "the refusal should name the later restore's volume: {refusal}"
+    );
+    assert_eq!(restore.invoke(second).await.unwrap()["outcome"], "undone");
+}
+
+#[tokio::test]
 async fn interrupted_restore_resumes_from_dashboard() {
     let account = LocalAws::account();
     let mut cluster = KopsCluster::builder(CLUSTER)

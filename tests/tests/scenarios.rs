@@ -28,6 +28,7 @@ mod networks;
 mod objects;
 mod protokube;
 mod readme;
+mod recorded_aws;
 mod recover;
 mod released;
 mod restore;

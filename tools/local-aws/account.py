@@ -17,8 +17,13 @@ DEFAULT_SETTINGS = {
     "page_size": None,
     "pending_snapshots": False,
     "creating_volumes": False,
-    "rejects_spent_tokens": False,
+    # Capture volume_controls. Others have reported getting the deleted volume instead.
+    "rejects_spent_tokens": True,
+    "recorded_delays": False,
+    # How many volumes and instances of other workloads the unfiltered status calls page through.
+    "unrelated_resources": 0,
     "unusable_key": False,
+    "disabled_key": False,
     "damaged_blocks": 0,
     "short_blocks": 0,
     "completed_uploads_last": False,

@@ -14,6 +14,8 @@ from moto.core.responses import ActionResult
 from moto.ebs.models import Block, EBSSnapshot
 from moto.ebs.responses import EBSResponse
 
+import clock
+import views
 from account import Account, account
 from ec2 import NO_VOLUME
 
@@ -63,7 +65,9 @@ class LocalEBS(EBSResponse):
         return json.dumps(result)
 
     def get_snapshot_block(self) -> tuple[bytes, dict[str, str]]:
-        block = self._completed().blocks.get(self._get_param("BlockIndex"))
+        snapshot = self._completed()
+        self._check_key(self.ebs_backend.ec2_backend.snapshots[snapshot.snapshot_id].encrypted)
+        block = snapshot.blocks.get(self._get_param("BlockIndex"))
         if block is None:
             raise NotFound("SNAPSHOT_NOT_FOUND", "The block does not exist.")
         if self._get_param("BlockToken") != block.block_token:
@@ -87,6 +91,7 @@ class LocalEBS(EBSResponse):
 
     def start_snapshot(self) -> ActionResult:
         """moto makes a volume for the snapshot. On AWS there is none, and the snapshot is pending until it is written."""
+        self._check_key(self._get_param("Encrypted"))
         started = super().start_snapshot()
         ec2 = self.ebs_backend.ec2_backend
         snapshot = ec2.snapshots[started.result["SnapshotId"]]
@@ -115,9 +120,17 @@ class LocalEBS(EBSResponse):
 
     def _completed(self) -> EBSSnapshot:
         snapshot = self._snapshot()
-        if self.ebs_backend.ec2_backend.snapshots[snapshot.snapshot_id].status != "completed":
+        of_ec2 = self.ebs_backend.ec2_backend.snapshots[snapshot.snapshot_id]
+        if views.snapshot_state(of_ec2) != "completed":
             raise Invalid("INVALID_SNAPSHOT_ID", "The snapshot is not completed.")
+        if clock.now() < getattr(of_ec2, "unreadable_until", 0.0):
+            raise NotFound("SNAPSHOT_NOT_FOUND", f"The snapshot '{snapshot.snapshot_id}' does not exist.")
         return snapshot
+
+    def _check_key(self, is_encrypted: bool) -> None:
+        """With a disabled key, blocks can be listed, but not read or written (capture encryption_authorization)."""
+        if is_encrypted and self.account.settings["disabled_key"]:
+            raise Invalid("INVALID_DEPENDENCY_REQUEST", "The key is disabled. (Service: AWSKMS; Error Code: DisabledException)")
 
     def _snapshot(self) -> EBSSnapshot:
         snapshot_id = self._get_param("SnapshotId")

@@ -10,6 +10,7 @@ from moto.ec2.models import elastic_block_store
 from moto.ec2.utils import filter_dict_attribute_mapping, is_tag_filter
 
 import clock
+import recorded
 import views
 from ec2_call import is_visible
 from rules import check_count, check_key, checked_tags, invalid, select
@@ -22,6 +23,16 @@ NO_VOLUME = "vol-ffffffff"
 elastic_block_store.IOPS_REQUIRED_VOLUME_TYPES.append("io2a")
 elastic_block_store.IOPS_SUPPORTED_VOLUME_TYPES.extend(["gp3a", "io2a"])
 elastic_block_store.THROUGHPUT_SUPPORTED_VOLUME_TYPES.append("gp3a")
+
+
+def is_same_request(first: dict[str, list[str]], second: dict[str, list[str]]) -> bool:
+    """Compares the parameters of two calls, apart from the order of their tags."""
+
+    def by_tag_key(params: dict[str, list[str]]) -> dict[str, list[str]]:
+        tags = {f"tag:{key}": params.get(name.replace(".Key", ".Value"), []) for name, key in params.items() if name.endswith(".Key")}
+        return tags | {name: value for name, value in params.items() if ".Tag." not in name}
+
+    return by_tag_key(first) == by_tag_key(second)
 
 
 class LocalEC2(StatusCheckCalls):
@@ -65,8 +76,20 @@ class LocalEC2(StatusCheckCalls):
     def create_snapshot(self) -> str:
         self._specified_tags("snapshot")
         self._check_volume_usable(self._get_param("VolumeId"))
+        self._check_description()
+        volume = self.ec2_backend.volumes[self._get_param("VolumeId")]
+        self.error_on_dryrun()
+        recorded.check_snapshot_rate(volume)
         snapshot = super().create_snapshot().result
-        return views.response("CreateSnapshot", **self._started(snapshot))
+        view = self._started(snapshot)
+        if self.account.settings["recorded_delays"]:
+            recorded.delay_snapshot(snapshot, volume)
+        return views.response("CreateSnapshot", **view)
+
+    def _check_description(self) -> None:
+        # Capture volume_data_contract.
+        if not (self._get_param("Description") or "").isascii():
+            raise invalid("Character sets beyond ASCII are not supported.")
 
     def create_snapshots(self) -> str:
         tags = self._specified_tags("snapshot")
@@ -155,19 +178,25 @@ class LocalEC2(StatusCheckCalls):
         zone, token = self._get_param("AvailabilityZone"), self._get_param("ClientToken")
         if self.ec2_backend.get_zone_by_name(zone) is None:
             raise EC2ClientError("InvalidZone.NotFound", f"The zone '{zone}' does not exist.")
+        # The order of the tags does not matter, and a repeated call shows the current state (capture volume_controls).
         params = {name: value for name, value in self.querystring.items() if name != "ClientToken"}
         known = self.account.client_tokens.get((self.region, token)) if token else None
         is_spent = known and known[1]["volumeId"] not in self.ec2_backend.volumes
-        if known and (known[0] != params or (is_spent and self.account.settings["rejects_spent_tokens"])):
+        if known and (not is_same_request(known[0], params) or (is_spent and self.account.settings["rejects_spent_tokens"])):
             raise EC2ClientError("IdempotentParameterMismatch", f"The client token {token} came with other parameters")
         if known:
-            return views.response("CreateVolume", **known[1])
+            current = known[1] if is_spent else views.volume(self.ec2_backend.volumes[known[1]["volumeId"]])
+            return views.response("CreateVolume", **current)
 
-        source = self._usable_source(self._get_param("SnapshotId"), self._get_param("Size"))
+        source = self._usable_source(self._get_param("SnapshotId"))
+        self._check_encryption(source)
         # Otherwise moto would start its KMS, which takes a long time to import.
         backend = self.ec2_backend
-        backend.default_kms_key_id = backend.default_kms_key_id or self._key_arn(str(uuid4()))
+        self._default_key()
         volume = super().create_volume().result
+        # EC2 enlarges a volume that is smaller than its snapshot (capture volume_data_snapshot_controls).
+        if source:
+            volume.size = max(int(volume.size), int(source.volume.size))
         volume.create_time = self.account.now()
         volume.blocks = getattr(source, "blocks", {})
         volume.restore = self._specified_tags("volume").get("etcd-backup/restore")
@@ -181,7 +210,8 @@ class LocalEC2(StatusCheckCalls):
             volume.forced_state = None
         if token:
             self.account.client_tokens[self.region, token] = (params, view)
-        if self.account.settings["unusable_key"]:
+        # The call succeeds, and the volume vanishes (capture volume_data_key_reuse_settled_contract).
+        if self.account.settings["unusable_key"] or (volume.encrypted and self.account.settings["disabled_key"]):
             backend.delete_volume(volume.id)
         return views.response("CreateVolume", **view)
 
@@ -193,24 +223,37 @@ class LocalEC2(StatusCheckCalls):
 
     def get_ebs_default_kms_key_id(self) -> str:
         self.error_on_dryrun()
+        key = self._default_key()
+        is_aws_managed = key == getattr(self.ec2_backend, "aws_managed_key", None)
+        return views.response("GetEbsDefaultKmsKeyId", kmsKeyId=recorded.AWS_MANAGED_KEY if is_aws_managed else key)
+
+    def _default_key(self) -> str:
         backend = self.ec2_backend
-        backend.default_kms_key_id = backend.default_kms_key_id or self._key_arn(str(uuid4()))
-        return views.response("GetEbsDefaultKmsKeyId", kmsKeyId=backend.default_kms_key_id)
+        if not backend.default_kms_key_id:
+            backend.default_kms_key_id = backend.aws_managed_key = self._key_arn(str(uuid4()))
+        return backend.default_kms_key_id
+
+    def _check_encryption(self, source: Any) -> None:
+        # Capture volume_data_contract.
+        encrypted = self._get_param("Encrypted")
+        if self._get_param("KmsKeyId") and not encrypted:
+            raise EC2ClientError("InvalidParameterDependency", "The parameter [KmsKeyId] requires the parameter Encrypted to be set.")
+        if encrypted is False and source and source.encrypted:
+            raise EC2ClientError("InvalidParameterCombination", "Encrypted is false, but the snapshot is encrypted.")
 
     def _check_volume_usable(self, volume_id: str) -> None:
         state = views.volume_state(self._found_volumes([volume_id])[0])
         if state not in ("available", "in-use"):
             raise EC2ClientError("IncorrectState", f"The volume '{volume_id}' is '{state}'.")
 
-    def _usable_source(self, snapshot_id: str | None, size: int | None) -> Any:
+    def _usable_source(self, snapshot_id: str | None) -> Any:
         if snapshot_id is None:
             return None
         source = self._found_snapshots([snapshot_id])[0]
-        if source.status != "completed" or source.storage_tier == "archive":
-            state = source.status if source.status != "completed" else "archived"
+        # Capture volume_data_contract.
+        state = "archived" if source.storage_tier == "archive" else views.snapshot_state(source)
+        if state != "completed":
             raise EC2ClientError("IncorrectState", f"Snapshot {snapshot_id} is in invalid state - {state}")
-        if size is not None and int(size) < source.volume.size:
-            raise invalid(f"Volume of {size}GiB is smaller than snapshot '{snapshot_id}'")
         return source
 
     def delete_volume(self) -> ActionResult:

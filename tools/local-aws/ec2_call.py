@@ -10,6 +10,7 @@ from moto.ec2.responses import EC2Response
 
 import clock
 from account import Account, account
+from recorded import MALFORMED_SNAPSHOT_ID
 from rules import check_ids, checked_specifications, invalid
 
 MIN_PAGE, MAX_PAGE = 5, 1000
@@ -65,6 +66,8 @@ class EC2Call(EC2Response):
         check_ids("snap", ids)
         known = ec2_backends[self.current_account][region or self.region].snapshots
         if missing := [each for each in ids if each not in known or not is_visible(known[each])]:
+            if missing[0] == MALFORMED_SNAPSHOT_ID:
+                raise EC2ClientError("InvalidSnapshotID.Malformed", f"Value ( {missing[0]} ) for parameter SNAPSHOT is invalid.")
             raise EC2ClientError("InvalidSnapshot.NotFound", f"The snapshot '{missing[0]}' does not exist.")
         return [known[each] for each in dict.fromkeys(ids)]
 

@@ -27,6 +27,7 @@ from moto.sts.responses import TokenResponse
 
 import autoscaling
 import clock
+import recorded
 import shortcuts
 import states
 from account import Account, account
@@ -163,7 +164,9 @@ def perform(
     if delay and effect.get("when", "before") == "before":
         clock.sleep(delay)
     if error := effect.get("error"):
-        return error_answer(request, error["code"], error.get("message", ""), error.get("status", 400), error.get("reason"))
+        is_denial = error["code"] == "UnauthorizedOperation"
+        default = recorded.denial(call["action"]) if is_denial else f"{error['code']}, as the scenario has it"
+        return error_answer(request, error["code"], error.get("message", default), error.get("status", 400), error.get("reason"))
     if effect.get("dropped"):
         return None
 

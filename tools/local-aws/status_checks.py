@@ -7,23 +7,29 @@ from collections.abc import Callable
 from typing import Any
 
 from moto.core.responses import EmptyResult
+from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.models import ec2_backends
 
 import views
 from account import Account
 from groups import Group, Node
 from nodes import NodeCalls
-from rules import Fields, select
+from rules import Fields, invalid, select
 
 IO_ENABLED, IO_PERFORMANCE = "io-enabled", "io-performance"
+MAX_INSTANCE_IDS = 100
 
 
 class StatusCheckCalls(NodeCalls):
     def describe_volume_status(self) -> str:
         self.error_on_dryrun()
         fields: Fields = {"volume-status.status": lambda volume: status_label(self._failed_check(volume) is not None)}
-        found = select(self.ec2_backend.volumes.values(), self._get_param("Filters", []), fields, {})
-        page, token = self._page("volumeStatusSet", found, whole=False)
+        ids = self._get_param("VolumeIds", [])
+        volumes = self._found_volumes(ids) if ids else list(self.ec2_backend.volumes.values())
+        # A volume that is being deleted can be listed, and have no status any more (capture volume_controls).
+        if deleting := [volume.id for volume in volumes if ids and views.volume_state(volume) == "deleting"]:
+            raise EC2ClientError("InvalidVolume.NotFound", f"The volume '{deleting[0]}' does not exist.")
+        page, token = self._filtered_page("volumeStatusSet", volumes, fields, whole=bool(ids))
         shown = [volume_status(volume, self._failed_check(volume)) for volume in page]
         return views.response("DescribeVolumeStatus", volumeStatusSet=shown, nextToken=token)
 
@@ -31,6 +37,13 @@ class StatusCheckCalls(NodeCalls):
         """Lists only running instances, unless `IncludeAllInstances` is set."""
         self.error_on_dryrun()
         statuses = [self._instance_status(group, node) for group, node in self._nodes()]
+        statuses += [healthy_instance_status(instance) for instance in self.ec2_backend.all_instances()]
+        ids = self._get_param("InstanceIds", [])
+        if len(ids) > MAX_INSTANCE_IDS:
+            raise invalid(f"At most {MAX_INSTANCE_IDS} instance IDs can be given.")
+        if missing := set(ids) - {status["instanceId"] for status in statuses}:
+            raise EC2ClientError("InvalidInstanceID.NotFound", f"The instance ID '{min(missing)}' does not exist")
+        statuses = [status for status in statuses if not ids or status["instanceId"] in ids]
         if not self._get_param("IncludeAllInstances"):
             statuses = [status for status in statuses if status["instanceState"]["name"] == "running"]
         fields: Fields = {
@@ -38,9 +51,14 @@ class StatusCheckCalls(NodeCalls):
             "system-status.status": lambda status: status["systemStatus"]["status"],
             "attached-ebs-status.status": lambda status: status["attachedEbsStatus"]["status"],
         }
-        found = select(statuses, self._get_param("Filters", []), fields, {})
-        page, token = self._page("instanceStatusSet", found, whole=False)
+        page, token = self._filtered_page("instanceStatusSet", statuses, fields, whole=bool(ids))
         return views.response("DescribeInstanceStatus", instanceStatusSet=page, nextToken=token)
+
+    def _filtered_page(self, key: str, found: list[Any], fields: Fields, whole: bool) -> tuple[list[Any], str | None]:
+        """EC2 filters after paging, so a page can be empty and still have a token (capture volume_controls)."""
+        unrelated = [] if whole else [None] * self.account.settings["unrelated_resources"]
+        page, token = self._page(key, unrelated + found, whole)
+        return select(filter(None, page), self._get_param("Filters", []), fields, {}), token
 
     def enable_volume_io(self) -> EmptyResult:
         [volume] = self._found_volumes([self._get_param("VolumeId")])
@@ -62,6 +80,12 @@ class StatusCheckCalls(NodeCalls):
             "systemStatus": {"status": status_label(group.zone_is_down)},
             "attachedEbsStatus": {"status": status_label(has_impaired_volume)},
         }
+
+
+def healthy_instance_status(instance: Any) -> dict[str, Any]:
+    ok = {"status": status_label(is_impaired=False)}
+    state = {"name": instance.state}
+    return {"instanceId": instance.id, "instanceState": state, "systemStatus": ok, "attachedEbsStatus": ok}
 
 
 def status_label(is_impaired: bool) -> str:

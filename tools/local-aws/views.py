@@ -7,6 +7,7 @@ from typing import Any
 from uuid import uuid4
 from xml.sax.saxutils import escape
 
+import clock
 from rules import Fields, as_text
 
 PROGRESS = {"completed": "100%", "pending": "0%", "error": "0%"}
@@ -39,6 +40,8 @@ def element(name: str, value: Any) -> str:
 
 
 def snapshot_state(snapshot: Any) -> str:
+    if snapshot.status == "completed" and clock.now() < getattr(snapshot, "pending_until", 0.0):
+        return "pending"
     return snapshot.status
 
 
@@ -47,14 +50,15 @@ def volume_state(volume: Any) -> str:
 
 
 def snapshot(snapshot: Any) -> dict[str, Any]:
-    completed = snapshot.status == "completed"
+    state = snapshot_state(snapshot)
+    completed = state == "completed"
     return {
         "snapshotId": snapshot.id,
         "volumeId": snapshot.volume.id,
         "volumeSize": int(snapshot.volume.size),
-        "status": snapshot.status,
+        "status": state,
         "statusMessage": getattr(snapshot, "state_message", None),
-        "progress": PROGRESS.get(snapshot.status, "0%"),
+        "progress": PROGRESS.get(state, "0%"),
         "startTime": snapshot.start_time,
         "completionTime": getattr(snapshot, "completion_time", snapshot.start_time) if completed else None,
         "ownerId": snapshot.owner_id,
@@ -144,7 +148,7 @@ SNAPSHOT_FIELDS: Fields = {
     # Only Amazon's own snapshots have an alias, and there are none here.
     "owner-alias": lambda s: [],
     "owner-id": lambda s: s.owner_id,
-    "progress": lambda s: PROGRESS.get(s.status, "0%"),
+    "progress": lambda s: PROGRESS.get(snapshot_state(s), "0%"),
     "snapshot-id": lambda s: s.id,
     "start-time": lambda s: s.start_time,
     "status": snapshot_state,

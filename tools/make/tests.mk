@@ -115,7 +115,7 @@ dashboard: check-tools local-aws browser build-dashboard $(ETCD)
 # The next three targets have prerequisites that make cannot install. The handover tests need 0.7's `recover` function.
 test-released: check-tools local-aws ## Tests that RELEASED_PROGRAM=path neither harms this version's data nor retains more
 	@test -x "$(RELEASED_PROGRAM)" || { echo "Set RELEASED_PROGRAM to the program of a released version"; exit 1; }
-	RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) $(CARGO_TEST) --test scenarios -- --ignored older_release_does_no_harm released_retention \
+	RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) $(CARGO_TEST) --test scenarios -- --ignored older_release_does_no_harm older_release_plans released_retention \
 		$(if $(filter 0.4.% 0.5.% 0.6.%,$(shell test -x "$(RELEASED_PROGRAM)" && $(abspath $(RELEASED_PROGRAM)) --version)),,released::handover)
 
 test-terraform: check-tools local-aws ## Tests that Terraform plans no change after a restore (downloads its AWS provider)

@@ -22,6 +22,7 @@ macro_rules! event {
             /// Metadata for each of the event's fields.
             pub const FIELDS: &[$crate::fields::EventField] = &[$($crate::fields::EventField {
                 name: $crate::fields::FieldName::checked(stringify!($field)),
+                kind: <$type as $crate::fields::FieldType>::KIND,
                 default: event!(@default $($variant($value))?),
                 about: concat!($($doc),+),
             },)+];

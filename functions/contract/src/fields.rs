@@ -1,6 +1,9 @@
 //! Names and descriptions of the fields in manual events.
 
+use std::collections::BTreeMap;
+
 use super::defaults::DefaultValue;
+use crate::{export, objects, restore};
 
 /// Other names for `snapshot` in every event that has it, as Terraform and the AWS CLI spell it.
 pub const SNAPSHOT_ALIASES: [&str; 2] = ["snapshot_id", "SnapshotId"];
@@ -99,11 +102,54 @@ pub mod schedule {
 pub struct EventField {
     /// The field's JSON key.
     pub name: FieldName,
+    /// The field's JSON type.
+    pub kind: FieldKind,
     /// The field's default, or `None` if omitting the field needs no explanation.
     pub default: Option<DefaultValue>,
     /// The field's description in Markdown. Links are relative to `docs/reference`.
     pub about: &'static str,
 }
+
+/// The JSON type of an event field, as far as typed input is converted to it.
+#[derive(Debug, Clone, Copy)]
+pub enum FieldKind {
+    /// `true` or `false`.
+    Switch,
+    /// A whole number, up to this maximum.
+    Number(u64),
+    /// Another event, with these fields.
+    Event(&'static [EventField]),
+    /// A string, or a list or map of strings.
+    Text,
+}
+
+/// A type that an event field can have.
+pub(crate) trait FieldType {
+    const KIND: FieldKind = FieldKind::Text;
+}
+
+impl FieldType for bool {
+    const KIND: FieldKind = FieldKind::Switch;
+}
+
+impl FieldType for u32 {
+    const KIND: FieldKind = FieldKind::Number(Self::MAX as u64);
+}
+
+impl FieldType for u64 {
+    const KIND: FieldKind = FieldKind::Number(Self::MAX);
+}
+
+impl FieldType for Box<restore::Event> {
+    const KIND: FieldKind = FieldKind::Event(restore::Event::FIELDS);
+}
+
+impl FieldType for String {}
+impl<T> FieldType for Vec<T> {}
+impl FieldType for BTreeMap<String, String> {}
+impl FieldType for export::Mode {}
+impl FieldType for objects::Mode {}
+impl FieldType for restore::Mode {}
 
 /// Replaces each Markdown link with its link text.
 #[must_use]

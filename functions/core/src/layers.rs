@@ -7,7 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The model's modules in layer order. Each may import only those before it.
-const MODEL: [&str; 20] = [
+const MODEL: [&str; 21] = [
+    "time_input",
     "event_input",
     "ec2",
     "raft",

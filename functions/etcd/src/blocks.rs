@@ -36,8 +36,17 @@ pub struct BlockSourceError {
     /// Whether this disk no longer exists or access to it is denied. Other disks may still be
     /// readable.
     pub is_inaccessible: bool,
-    /// Whether the source reported an internal error. Unlike throttling or a timeout, it can persist.
-    pub is_server_error: bool,
+    /// The cause, if it decides what else can be tried.
+    pub fault: Option<SourceFault>,
+}
+
+/// A cause of a failed read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SourceFault {
+    /// The source reported an internal error. Unlike throttling or a timeout, it can persist.
+    Internal,
+    /// The disk's encryption key is disabled, so nothing else can read the disk either.
+    UnusableKey,
 }
 
 impl BlockSourceError {
@@ -47,7 +56,7 @@ impl BlockSourceError {
             reason: reason.into(),
             is_transient: true,
             is_inaccessible: false,
-            is_server_error: false,
+            fault: None,
         }
     }
 
@@ -57,7 +66,7 @@ impl BlockSourceError {
             reason: reason.into(),
             is_transient: false,
             is_inaccessible: false,
-            is_server_error: false,
+            fault: None,
         }
     }
 }

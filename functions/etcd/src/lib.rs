@@ -46,7 +46,7 @@ mod tests;
 mod version;
 mod wal;
 
-pub use blocks::{BlockSource, BlockSourceError};
+pub use blocks::{BlockSource, BlockSourceError, SourceFault};
 pub use database::{DbSummary, EtcdDatabase, check_db};
 pub use db_position::read_db_position;
 pub use etcd_backup_contract::findings::{EtcdId, Findings};

@@ -81,10 +81,11 @@ impl LambdaHandler for BackupService {
             Response::Deletion(deletion) => response_json(deletion),
             Response::Data(data) => response_json(data),
         };
-        Ok(HandlerResponse::Json(with_summary(
-            json,
-            summary::backup::summarize(&result),
-        )))
+        let mut summary = summary::backup::summarize(&result);
+        if matches!(&result, Response::Backup(backup) if backup.recovery_points.is_empty()) {
+            summary = summary::with_searched_region(summary, self.ec2.region());
+        }
+        Ok(HandlerResponse::Json(with_summary(json, summary)))
     }
 }
 

@@ -13,13 +13,13 @@ use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::status::{Assessment, Status, assess};
 use etcd_backup_operations::aws::clients::SdkConfig;
-use etcd_backup_operations::aws::config::ConsoleConfig;
+use etcd_backup_operations::aws::config::{ConsoleConfig, SnapshotLocks};
 use etcd_backup_operations::aws::ec2::Ec2Client;
 use etcd_backup_operations::aws::error::AwsError;
 use etcd_backup_operations::aws::state_machine::StateMachineClient;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::aws::truncate::response_json;
-use etcd_backup_operations::status::{StatusService, observe, observe_for_quorum_check};
+use etcd_backup_operations::status::{StatusService, observe};
 use etcd_backup_operations::{Operation, OperationError, RunContext};
 use serde_json::Value;
 use tokio::time::timeout_at;
@@ -93,7 +93,8 @@ impl ConsoleService {
         let scope = self
             .validate(Event::default(), run)
             .map_err(OperationError::invalid)?;
-        let listing = observe_for_quorum_check(ec2, auto_scaling, run).await?;
+        // Locks never affect the quorum.
+        let listing = observe(ec2, auto_scaling, SnapshotLocks::Ignore, run).await?;
         let mut lost = 0_u32;
         for etcd_cluster in assess(&listing, &scope, &config.settings, ec2.now()).lost_quorums() {
             tracing::warn!("{etcd_cluster} has lost quorum");
@@ -138,9 +139,13 @@ impl LambdaHandler for ConsoleService {
             Ok(event) if event.status == Some(true) => {
                 let mut status = self.respond(event, invocation.run).await?;
                 status.warnings.extend(invocation.config_warning.cloned());
+                let mut summary = summary::status::summarize(&status);
+                if status.etcd_clusters.is_empty() {
+                    summary = summary::with_searched_region(summary, self.overview.ec2.region());
+                }
                 return Ok(HandlerResponse::Json(with_summary(
                     response_json(&status),
-                    summary::status::summarize(&status),
+                    summary,
                 )));
             }
             Ok(event) => render_view(self, &event, &viewer, invocation).await,

@@ -42,11 +42,15 @@ impl LambdaHandler for RestoreService {
             return readiness::handle(self, event, invocation).await;
         }
         let viewer = invocation.take_viewer(&mut event);
-        let event = EVENT_PARSER.parse_normalized::<Event>(event);
+        let event = EVENT_PARSER.parse::<Event>(event);
         let Some(viewer) = viewer else {
             let event = event?;
             let result = respond(self, event.clone(), invocation).await?;
-            let summary = summary::restore::summarize(&result, &event, time::now());
+            let mut summary = summary::restore::summarize(&result, &event, time::now());
+            if matches!(&result, Response::List(list) if list.etcd_clusters.is_empty() && list.recovery_points.is_empty())
+            {
+                summary = summary::with_searched_region(summary, self.ec2.region());
+            }
             return Ok(HandlerResponse::Json(with_summary(
                 response_json(&result),
                 summary,

@@ -41,12 +41,14 @@ impl LambdaHandler for VerifyService {
             return handle_notification(self, &event, run).await;
         }
         let mut plan = None;
+        let mut at = None;
         let result = if is_scheduled(&event) {
             self.run(VerifyRequest::Sweep, run).await
         } else {
-            match EVENT_PARSER.parse_normalized::<Event>(event) {
+            match EVENT_PARSER.parse::<Event>(event) {
                 Ok(event) => {
                     plan.clone_from(&event.plan);
+                    at.clone_from(&event.at);
                     self.respond(event, run).await
                 }
                 Err(error) => Err(error),
@@ -56,9 +58,10 @@ impl LambdaHandler for VerifyService {
         let result = result.map_err(|error| with_plan_options(error, plan));
         let Some(viewer) = viewer else {
             let result = result?;
+            let summary = summary::verify::summarize(&result, plan);
             return Ok(HandlerResponse::Json(with_summary(
                 response_json(&result),
-                summary::verify::summarize(&result, plan),
+                summary::with_time_caution(summary, at.as_deref()),
             )));
         };
         match result {

@@ -6,9 +6,7 @@ use std::time::Duration;
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::console::Event;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::ec2::node_state::InactiveNodes;
 use etcd_backup_core::model::ec2::scope::Scope;
-use etcd_backup_core::model::ec2::status_checks::StatusChecks;
 use etcd_backup_core::model::groups::ScalingGroup;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::store::contents::UnreadableStore;
@@ -80,7 +78,7 @@ impl StatusService {
     }
 }
 
-/// Lists all resources in one round of calls. Needs none of the stack's settings, so the caller can
+/// Lists all resources, and then reads their status checks. Needs none of the stack's settings, so the caller can
 /// fetch those concurrently.
 pub async fn observe(
     ec2: &Ec2Client,
@@ -88,48 +86,17 @@ pub async fn observe(
     locks: SnapshotLocks,
     run: RunContext<'_>,
 ) -> Result<Ec2Listing, OperationError> {
-    list_resources(
-        ec2,
-        auto_scaling,
-        ec2.status_checks_and_inactive_nodes(),
-        locks,
-        run,
-    )
-    .await
-}
-
-/// Like [`observe`], but does not list inactive nodes or snapshot locks, because they never affect
-/// the `QuorumsLost` metric.
-pub async fn observe_for_quorum_check(
-    ec2: &Ec2Client,
-    auto_scaling: &AutoScalingClient,
-    run: RunContext<'_>,
-) -> Result<Ec2Listing, OperationError> {
-    let statuses = async { (ec2.status_checks().await, InactiveNodes::new()) };
-    list_resources(ec2, auto_scaling, statuses, SnapshotLocks::Ignore, run).await
-}
-
-async fn list_resources(
-    ec2: &Ec2Client,
-    auto_scaling: &AutoScalingClient,
-    statuses: impl Future<Output = (StatusChecks, InactiveNodes)>,
-    locks: SnapshotLocks,
-    run: RunContext<'_>,
-) -> Result<Ec2Listing, OperationError> {
     run.sink.progress(ProgressUpdate::LISTING);
     let all = Box::pin(async {
         let groups = async { Ok(list_groups(auto_scaling).await) };
-        let statuses = async { Ok(statuses.await) };
-        tokio::try_join!(ec2.list_for_dashboard(locks), statuses, groups)
+        tokio::try_join!(ec2.list_for_dashboard(locks), groups)
     });
     let Ok(listed) = timeout_at(run.deadline.stop_waiting, all).await else {
         return Err(OperationError::external(
             "EC2 did not respond in time: try again",
         ));
     };
-    let (mut listing, statuses, groups) =
-        listed.map_err(|error| OperationError::external(error.message))?;
-    (listing.status_checks, listing.inactive_nodes) = statuses;
+    let (mut listing, groups) = listed.map_err(|error| OperationError::external(error.message))?;
     match groups {
         Ok(groups) => listing.groups = groups,
         // The roles of version 0.5 lack this permission.
@@ -138,6 +105,13 @@ async fn list_resources(
             listing.groups_error = Some(error.append_request_id(advice).to_string());
         }
         Err(error) => listing.groups_error = Some(error.to_string()),
+    }
+
+    let members = listing.groups.iter().flat_map(|group| &group.members);
+    let statuses = ec2.status_checks(&listing.volumes, members.map(|node| &node.id));
+    match timeout_at(run.deadline.stop_waiting, Box::pin(statuses)).await {
+        Ok(statuses) => (listing.status_checks, listing.inactive_nodes) = statuses,
+        Err(_) => listing.status_checks.read_error = Some("No time was left".to_owned()),
     }
     Ok(listing)
 }

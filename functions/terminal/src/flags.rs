@@ -9,6 +9,8 @@ use etcd_backup_contract::defaults;
 use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use etcd_backup_core::model::ec2::slot::Slot;
+use etcd_backup_core::model::event_input::normalize_text;
+use etcd_backup_core::model::time_input::parse_absolute_time;
 use etcd_backup_core::objects::PointSelector;
 
 /// The etcd cluster that a command needs.
@@ -91,7 +93,7 @@ pub(super) fn to_member_map(
 pub(super) fn trimmed<T, E>(
     parse: fn(&str) -> Result<T, E>,
 ) -> impl Fn(&str) -> Result<T, E> + Clone {
-    move |text| parse(text.trim())
+    move |text| parse(normalize_text(text))
 }
 
 /// Returns a parser that accepts any string, for values that are validated later.
@@ -110,7 +112,7 @@ pub(super) fn member_pair_parser<T, E: Display>(
         let member = Member::parse(member.trim()).map_err(|reason| reason.to_string())?;
         Ok((
             member,
-            parse(value.trim()).map_err(|reason| reason.to_string())?,
+            parse(normalize_text(value)).map_err(|reason| reason.to_string())?,
         ))
     }
 }
@@ -119,7 +121,7 @@ pub(super) fn member_pair_parser<T, E: Display>(
 pub(super) fn parse_point(text: &str) -> Result<PointSelector, &'static str> {
     match text.trim() {
         word if word.eq_ignore_ascii_case(defaults::LATEST) => Ok(PointSelector::Latest),
-        time => Slot::parse(time).map(PointSelector::Slot).ok_or(
+        time => Slot::parse(time).or(parse_absolute_time(time, None).map(Slot::at)).map(PointSelector::Slot).ok_or(
             "this is not the name of a recovery point\n\n  tip: write `latest`, or a time as `list` shows it: 2026-11-23T02:00:00Z\n  tip: --at takes any time, and finds the last point up to it",
         ),
     }

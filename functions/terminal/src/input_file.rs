@@ -8,7 +8,7 @@ use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::fields::EventField;
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::{field, text};
-use etcd_backup_core::model::event_input::{normalize, resolve_fields};
+use etcd_backup_core::model::event_input::normalize;
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -94,20 +94,11 @@ pub(super) fn parse_event<E: DeserializeOwned>(
     mut saved: InputJson,
     fields: &[EventField],
 ) -> Result<E, OperationError> {
-    resolve_fields(&mut saved, fields).map_err(invalid_file_error)?;
+    normalize(&mut saved, fields).map_err(invalid_file_error)?;
     let parsed = serde_path_to_error::deserialize(Value::from(saved));
     parsed.map_err(|error| {
         OperationError::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))
     })
-}
-
-/// Like [`parse_event`], but first applies [`normalize`].
-pub(super) fn parse_normalized_event<E: DeserializeOwned>(
-    mut saved: InputJson,
-    fields: &[EventField],
-) -> Result<E, OperationError> {
-    normalize(&mut saved).map_err(invalid_file_error)?;
-    parse_event(saved, fields)
 }
 
 fn invalid_file_error(reason: InvalidInput) -> OperationError {

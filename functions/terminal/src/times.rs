@@ -5,7 +5,7 @@ use std::env;
 use etcd_backup_contract::advice::field_error;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::FieldName;
-use etcd_backup_core::model::point::by_time::{ParseTimeError, parse_start_time, parse_time};
+use etcd_backup_core::model::time_input::{ParseTimeError, parse_start_time, parse_time};
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::time;
 use jiff::Timestamp;

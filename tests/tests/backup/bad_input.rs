@@ -19,8 +19,8 @@ async fn invalid_event_is_rejected_without_calls() {
     for (event, expected) in [
         (json!({"clusters": "all"}), "unknown field `clusters`"),
         (
-            json!({"dry_run": "true"}),
-            "dry_run: invalid type: string \"true\", expected a boolean",
+            json!({"dry_run": "yes"}),
+            "dry_run: `yes` is neither `true` nor `false`",
         ),
         (
             json!({"cluster": "*"}),

@@ -8,6 +8,7 @@ mod operator;
 mod pasting;
 mod real_etcd;
 mod summary_model;
+mod typed_input;
 
 use scenarios::{KopsCluster, LocalAccount, RunningFunction, TestFunction};
 use serde_json::Value;

@@ -25,7 +25,7 @@ async fn invalid_event_is_rejected_without_calls() {
         ),
         (
             main_event(json!({"replace": "yes"})),
-            "replace: invalid type: string \"yes\", expected a boolean",
+            "replace: `yes` is neither `true` nor `false`",
         ),
         (
             main_event(json!({"recovery_point": "yesterday"})),

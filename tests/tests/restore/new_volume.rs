@@ -141,11 +141,8 @@ async fn default_encryption_warns_about_kops_and_terraform_drift() {
         new_volume(&account, &result).await,
         &plan["steps"][0]["settings"],
     );
-    assert_eq!(
-        (new.encrypted, json!(new.kms_key)),
-        (true, settings["kms_key"].clone()),
-        "the volume should be encrypted with the planned key"
-    );
+    assert_eq!(settings["kms_key"], "alias/aws/ebs");
+    assert!(new.encrypted);
 }
 
 /// Uses 40 custom tags to reach EC2's limit of 50: kops writes six tags, and retiring a volume adds

@@ -9,6 +9,7 @@ use scenarios::resources::SimulatedSnapshot;
 use scenarios::tags::TagMap;
 
 use super::*;
+use crate::recover::survivors::released_function;
 
 /// Returns the event that the function suggests for the existing snapshots when it cannot plan,
 /// with the members' zones added.
@@ -108,19 +109,26 @@ async fn cross_region_copies_are_restored_in_stage_order() {
 
 /// AWS Backup and DLM can be configured to copy the volume's tags. Reserved `aws:` tags cannot be
 /// set on a new volume.
-#[tokio::test]
-async fn foreign_snapshot_set_requires_allow_unordered() {
-    let account = account_with_snapshot_copies(
+async fn account_with_dlm_snapshots() -> LocalAccount {
+    account_with_snapshot_copies(
         async |cluster: &KopsCluster<'_>| drop(cluster.past_point("main", POINT).await),
         |snapshot, volume_tags| {
             let copied = RawSnapshot::new(&snapshot.volume, &snapshot.start_time.to_string())
                 .tags(volume_tags);
             copied
-                .tagged([("aws:dlm:lifecycle-policy-id", "policy-1")])
+                .tagged([
+                    ("aws:dlm:lifecycle-policy-id", "policy-1"),
+                    ("dlm:managed", "true"),
+                ])
                 .description("by another tool")
         },
     )
-    .await;
+    .await
+}
+
+#[tokio::test]
+async fn foreign_snapshot_set_requires_allow_unordered() {
+    let account = account_with_dlm_snapshots().await;
     let strict = start_restore(&account).await;
     let event = suggested_event(&strict).await;
     assert_eq!(
@@ -145,4 +153,27 @@ async fn foreign_snapshot_set_requires_allow_unordered() {
         )
         .await
     ));
+    for volume in account.volumes().await {
+        assert!(!volume.tags.contains_key("dlm:managed"), "{volume:?}");
+    }
+}
+
+/// Version 0.10 planned to pass `dlm:managed` on, which is part of its plan's digest.
+#[tokio::test]
+#[ignore = "needs a released program"]
+async fn older_release_plans_dlm_restore_that_still_applies() {
+    let account = account_with_dlm_snapshots().await;
+    let start = async |function: TestFunction| {
+        let function = function.env("FOREIGN_SNAPSHOTS", "account");
+        function.account(&account).start().await
+    };
+    let current = start(TestFunction::named("restore")).await;
+    let released = start(released_function("restore")).await;
+    let event = suggested_event(&current).await;
+    let event = with_fields(&event, json!({"allow_unordered": true}));
+
+    let plan = released.invoke(event).await.unwrap();
+    let result = current.invoke(plan["apply"].clone()).await.unwrap();
+
+    assert!(is_accepted(&result), "{result:#}");
 }

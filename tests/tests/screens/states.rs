@@ -222,7 +222,7 @@ async fn verify_reports_damaged_snapshot() {
 /// `status` requests the settings, the time and all listings concurrently, so their latencies do
 /// not add up.
 #[tokio::test]
-async fn status_sends_all_calls_concurrently() {
+async fn status_sends_all_listings_concurrently() {
     let account = LocalAws::account();
     create_cluster(&account, &["main"])
         .await
@@ -236,6 +236,8 @@ async fn status_sends_all_calls_concurrently() {
             .await
             .into_iter()
             .filter(|call| call.action.starts_with("Describe"))
+            // Status checks take the IDs from the listing.
+            .filter(|call| !call.action.ends_with("Status"))
             .collect::<Vec<_>>()
     };
     assert_eq!(

@@ -1,12 +1,13 @@
 //! Tests properties shared by the IAM roles of several functions.
 
-use scenarios::TemplateStack;
 use scenarios::stack::IamRequest;
 use scenarios::tags::TagMap;
+use scenarios::{KopsCluster, LocalAws, TemplateStack, TestFunction};
 use serde_json::json;
 
 use super::iam_requests::{iam_request, put_events, with_condition};
-use super::{KMS_KEY, STORE_KMS_KEY, stack_with_store};
+use super::{CLUSTER, KMS_KEY, STORE_KMS_KEY, stack_with_store};
+use crate::backup::hours_ago;
 
 #[test]
 fn optional_functions_exist_only_when_enabled() {
@@ -84,6 +85,34 @@ fn block_reading_roles_can_describe_key_and_decrypt() {
     });
     for role in ["VerifyRole", "ObjectsRole", "ExportRole"] {
         assert_eq!(stack.role(role).allows(&requests), [true; 2], "{role}");
+    }
+}
+
+/// An operator whose key policy does not delegate to IAM copies the actions from these two places.
+#[tokio::test]
+async fn manual_and_readiness_check_name_every_kms_action_of_a_restore() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    cluster.verified_point("main", &hours_ago(1)).await;
+    let restore = TestFunction::named("restore")
+        .account(&account)
+        .start()
+        .await;
+    let report = restore.invoke(json!({"check": true})).await.unwrap();
+    let manual = include_str!("../../../docs/deploy.md");
+
+    let mut actions = stack_with_keys("").role("RestoreRole").actions();
+    actions.retain(|action| action.starts_with("kms:"));
+    assert!(!actions.is_empty());
+    for action in actions {
+        assert!(
+            report["unchecked"].to_string().contains(&action),
+            "{action}"
+        );
+        assert!(manual.contains(&format!("`{action}`")), "{action}");
     }
 }
 

@@ -7,7 +7,7 @@ event! {
     /// their defaults.
     pub struct Event {
         /// The operation: `export`, `list`, `restore` or `apply`.
-        mode: Mode = Described("`export`; `list` if the event is `{}`"),
+        mode: Mode = Described("`export`; `list` for `{}`, or with `limit`"),
         /// The kops cluster name.
         cluster: String = Described("required, except with `snapshot` or in `list` mode"),
         /// The etcd cluster, such as `main`, `events` or `cilium`.

@@ -9,7 +9,7 @@ event! {
     /// together, and lists their defaults.
     pub struct Event {
         /// What to do: `list`, `plan`, `apply` or `undo`.
-        mode: Mode = Described("`plan`; `list` if the event is `{}`"),
+        mode: Mode = Described("`plan`; `list` for `{}`, or with `limit`"),
         /// The kops cluster name.
         cluster: String = Described("required, unless in the snapshot's tags"),
         /// The etcd cluster, such as `main`, `events` or `cilium`.

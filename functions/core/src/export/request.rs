@@ -113,7 +113,7 @@ impl ExportInvocation {
     pub fn from_event(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
         let mode = match event.mode {
             Some(mode) => mode,
-            None if *event == Event::default() => Mode::List,
+            None if *event == Event::default() || event.limit.is_some() => Mode::List,
             None => Mode::Export,
         };
         if let Some(invalid_field) = first_unexpected_field(event, allowed_fields(mode)) {

@@ -1,10 +1,14 @@
-//! Checks and tidies the JSON of a manual event before it is deserialized.
+//! Converts a manual event, as an operator typed or pasted it, to the JSON that its type expects.
 
 use etcd_backup_contract::advice::join;
 use etcd_backup_contract::error::InvalidInput;
-use etcd_backup_contract::fields::{EventField, SNAPSHOT_ALIASES};
+use etcd_backup_contract::fields::{EventField, FieldKind, FieldName, SNAPSHOT_ALIASES};
 use etcd_backup_contract::{backup, export, field, objects, printable, recover, restore, verify};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde_json::{Map, Value};
+
+use super::time_input::parse_absolute_time;
 
 /// The maximum size of one field's JSON. This fits the longest KMS key ID (2,048 characters).
 const MAX_FIELD_BYTES: usize = 4096;
@@ -21,44 +25,130 @@ const EVENTS: [(&str, &[EventField]); 7] = [
     ("objects", objects::Event::FIELDS),
 ];
 
-/// Prepares a `plan`, `restore` or `verify` event: rejects oversized values, and removes the spaces
-/// around IDs and names. Not for other functions, whose events can hold long state or Kubernetes
-/// names with spaces.
-pub fn normalize(event: &mut Map<String, Value>) -> Result<(), InvalidInput> {
-    for (name, value) in event.iter_mut() {
-        let name = printable::value(name);
-        if value.to_string().len() > MAX_FIELD_BYTES {
-            return Err(format!("{name}: is longer than {MAX_FIELD_BYTES} bytes").into());
-        }
-        trim(value).map_err(|reason| format!("{name}: {reason}"))?;
-    }
-    Ok(())
-}
+/// The fields that are passed on unchanged: Kubernetes names and patterns, which may have spaces,
+/// and a recovery's state, which is long.
+const VERBATIM_FIELDS: [FieldName; 8] = [
+    field!(objects.name),
+    field!(objects.namespaces),
+    field!(objects.selector),
+    field!(objects.exclude),
+    field!(objects.changed_by),
+    field!(objects.etcd_prefix),
+    field!(recover.known),
+    field!(recover.step),
+];
+/// The fields that hold an RFC 3339 time. `at` is parsed later, because it can be relative.
+const TIME_FIELDS: [FieldName; 7] = [
+    field!(restore.recovery_point),
+    field!(objects.to),
+    field!(objects.as_of),
+    field!(objects.to_as_of),
+    field!(objects.since),
+    field!(objects.until),
+    field!(objects.before),
+];
 
-fn resolve_snapshot_aliases(event: &mut Map<String, Value>) -> Result<(), InvalidInput> {
-    let snapshot = field!(restore.snapshot).as_str();
-    for alias in SNAPSHOT_ALIASES {
-        let Some(id) = event.remove(alias).filter(|id| !id.is_null()) else {
-            continue;
+/// Gives each of the event's fields the name and type that it has in `fields`. An error names the
+/// first field that is unknown, ambiguous, oversized or of another type.
+pub fn normalize(
+    event: &mut Map<String, Value>,
+    fields: &[EventField],
+) -> Result<(), InvalidInput> {
+    for (typed, mut value) in std::mem::take(event) {
+        let Some(field) = find_field(fields, &typed) else {
+            let unknown = printable::value(&typed).to_string();
+            let hint = unknown_field_hint(&unknown, fields);
+            return Err(format!("unknown field `{unknown}`; {hint}").into());
         };
-        let previous = event.insert(snapshot.to_owned(), id.clone());
-        if previous.is_some_and(|previous| !previous.is_null() && previous != id) {
-            return Err(format!(
-                "{alias}: the event names two snapshots; specify only `{snapshot}`"
-            )
-            .into());
+        if value.is_null() {
+            continue;
+        }
+        let name = field.name.as_str();
+        normalize_value(&mut value, field).map_err(|reason| format!("{name}: {reason}"))?;
+        let previous = event.insert(name.to_owned(), value.clone());
+        if previous.is_some_and(|previous| previous != value) {
+            return Err(format!("{name}: is given twice, with different values").into());
         }
     }
     Ok(())
 }
 
-fn trim(value: &mut Value) -> Result<(), InvalidInput> {
+/// Removes the spaces around a value, and reduces a snapshot's or volume's ARN to its ID.
+#[must_use]
+pub fn normalize_text(text: &str) -> &str {
+    let text = text.trim();
+    let id = text.strip_prefix("arn:").and_then(|arn| {
+        let (_, id) = arn
+            .split_once(":snapshot/")
+            .or(arn.split_once(":volume/"))?;
+        Some(id)
+    });
+    id.unwrap_or(text)
+}
+
+/// Finds a field by its name or an alias, in any of snake, camel or kebab case.
+fn find_field<'a>(fields: &'a [EventField], typed: &str) -> Option<&'a EventField> {
+    let letters = |name: &str| name.trim().replace(['_', '-'], "").to_ascii_lowercase();
+    let mut wanted = letters(typed);
+    if SNAPSHOT_ALIASES
+        .iter()
+        .any(|alias| letters(alias) == wanted)
+    {
+        wanted = letters(field!(restore.snapshot).as_str());
+    }
+    fields
+        .iter()
+        .find(|field| letters(field.name.as_str()) == wanted)
+}
+
+fn normalize_value(value: &mut Value, field: &EventField) -> Result<(), InvalidInput> {
+    if VERBATIM_FIELDS.contains(&field.name) {
+        return Ok(());
+    }
+    if value.to_string().len() > MAX_FIELD_BYTES {
+        return Err(format!("is longer than {MAX_FIELD_BYTES} bytes").into());
+    }
+    let typed = match value.as_str() {
+        Some(text) => text.trim().to_owned(),
+        None => value.to_string(),
+    };
+    let shown = printable::value(&typed);
+    match field.kind {
+        FieldKind::Switch => {
+            let switch: Option<bool> = typed.to_ascii_lowercase().parse().ok();
+            *value = switch
+                .ok_or(format!("`{shown}` is neither `true` nor `false`"))?
+                .into();
+        }
+        FieldKind::Number(max) => {
+            let number = typed.parse::<u64>().ok().filter(|number| *number <= max);
+            *value = number
+                .ok_or(format!("`{shown}` is not a whole number from 0 to {max}"))?
+                .into();
+        }
+        FieldKind::Event(fields) => {
+            if let Value::Object(event) = value {
+                normalize(event, fields)?;
+            }
+        }
+        FieldKind::Text => normalize_texts(value)?,
+    }
+    if TIME_FIELDS.contains(&field.name)
+        && typed.parse::<Timestamp>().is_err()
+        && let Some(time) = parse_absolute_time(&typed, Some(&TimeZone::UTC))
+    {
+        *value = time.to_string().into();
+    }
+    Ok(())
+}
+
+fn normalize_texts(value: &mut Value) -> Result<(), InvalidInput> {
     match value {
-        Value::String(text) => *text = text.trim().to_owned(),
-        Value::Array(items) => items.iter_mut().try_for_each(trim)?,
+        Value::String(text) => *text = normalize_text(text).to_owned(),
+        Value::Array(items) => items.iter_mut().try_for_each(normalize_texts)?,
         Value::Object(entries) => {
             for (key, mut entry) in std::mem::take(entries) {
-                trim(&mut entry)?;
+                normalize_texts(&mut entry)?;
                 let key = key.trim();
                 if entries.insert(key.to_owned(), entry).is_some() {
                     return Err(format!("lists `{}` twice", printable::value(key)).into());
@@ -68,22 +158,6 @@ fn trim(value: &mut Value) -> Result<(), InvalidInput> {
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
     Ok(())
-}
-
-/// Replaces aliases with their fields' names, and rejects any other field that is not in `fields`.
-pub fn resolve_fields(
-    event: &mut Map<String, Value>,
-    fields: &[EventField],
-) -> Result<(), InvalidInput> {
-    if has_field(fields, field!(restore.snapshot).as_str()) {
-        resolve_snapshot_aliases(event)?;
-    }
-    let Some(unknown) = event.keys().find(|key| !has_field(fields, key)) else {
-        return Ok(());
-    };
-    let unknown = printable::value(unknown).to_string();
-    let hint = unknown_field_hint(&unknown, fields);
-    Err(format!("unknown field `{unknown}`; {hint}").into())
 }
 
 fn has_field(fields: &[EventField], name: &str) -> bool {
@@ -141,8 +215,7 @@ mod tests {
     use super::*;
 
     fn normalized(mut event: Value) -> Option<Value> {
-        normalize(event.as_object_mut()?).ok()?;
-        resolve_fields(event.as_object_mut()?, restore::Event::FIELDS).ok()?;
+        normalize(event.as_object_mut()?, restore::Event::FIELDS).ok()?;
         Some(event)
     }
 
@@ -152,6 +225,7 @@ mod tests {
             json!({"snapshot_id": " snap-1\n"}),
             json!({"SnapshotId": "snap-1", "snapshot": null}),
             json!({"SnapshotId": "snap-1 ", "snapshot": "snap-1"}),
+            json!({"snapshotId": "arn:aws:ec2:eu-central-1::snapshot/snap-1"}),
         ] {
             assert_eq!(normalized(event), Some(json!({"snapshot": "snap-1"})));
         }
@@ -162,11 +236,48 @@ mod tests {
     }
 
     #[test]
+    fn values_get_the_type_of_their_field() {
+        let typed = json!({
+            "Size": " 40", "replace": "True", "cut-over": false,
+            "recoveryPoint": "2027-01-02 14:00 UTC", "at": "14:00",
+        });
+        let expected = json!({
+            "size": 40, "replace": true, "cut_over": false,
+            "recovery_point": "2027-01-02T14:00:00Z", "at": "14:00",
+        });
+        assert_eq!(normalized(typed), Some(expected));
+    }
+
+    #[test]
+    fn nested_event_is_normalized_and_kubernetes_name_is_not() {
+        for (fields, mut typed, expected) in [
+            (
+                verify::Event::FIELDS,
+                json!({"plan": {"size": "40"}}),
+                json!({"plan": {"size": 40}}),
+            ),
+            (
+                objects::Event::FIELDS,
+                json!({"name": " a "}),
+                json!({"name": " a "}),
+            ),
+        ] {
+            normalize(typed.as_object_mut().unwrap(), fields).unwrap();
+            assert_eq!(typed, expected);
+        }
+    }
+
+    #[test]
     fn ambiguous_or_oversized_values_are_rejected() {
         for event in [
             json!({"snapshot_id": "snap-1", "snapshot": "snap-2"}),
             json!({"snapshot_id": "snap-1", "SnapshotId": "snap-2"}),
             json!({"snapshots": {"a": "snap-1", "a ": "snap-2"}}),
+            json!({"replace": "no"}),
+            json!({"replace": true, "Replace": false}),
+            json!({"size": "40 GiB"}),
+            json!({"size": -1}),
+            json!({"size": 1_u64 << 32}),
             json!({"members": vec!["a"; MAX_FIELD_BYTES]}),
         ] {
             assert_eq!(normalized(event), None);
@@ -178,7 +289,7 @@ mod tests {
         for (function, fields) in EVENTS {
             let resolve = |name: &str| {
                 let mut event = Map::from_iter([(name.to_owned(), json!("snap-1"))]);
-                resolve_fields(&mut event, fields).ok().map(|()| event)
+                normalize(&mut event, fields).ok().map(|()| event)
             };
             for alias in SNAPSHOT_ALIASES {
                 assert_eq!(resolve(alias), resolve("snapshot"), "{function}");

@@ -20,5 +20,6 @@ pub mod snapshot;
 pub mod snapshot_selection;
 pub mod store;
 pub mod survivor_rebuild;
+pub mod time_input;
 pub mod trial;
 pub mod volume_plan;

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 use super::events::with_suggestion;
 use super::status;
-use crate::model::point::time_limit::with_absolute_times;
+use crate::model::point::time_limit::{with_absolute_times, yesterday_caution};
 
 /// The most words in a plan's summary. An operator in an outage reads no more.
 const MAX_PLAN_WORDS: usize = 80;
@@ -71,9 +71,10 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
     };
     let mut summary = Summary::new(format!("{}.", result.headline(now).text.as_str()));
     if result.outcome == Outcome::Planned {
+        let time_caution = yesterday_caution(event.at.as_deref(), now);
         let event = with_absolute_times(event.clone(), now);
         summary.plan = plan_again(result, &ResolvedRequest::from_plan(event, result));
-        return summarize_plan(summary, result);
+        return summarize_plan(summary, result, time_caution);
     }
     if result.undo.is_some() {
         summary = summary.with_sentence("Save this response, which has the `undo` event.");
@@ -82,7 +83,11 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
 }
 
 /// Adds the next action to a plan's headline, and between them as much as fits.
-fn summarize_plan(mut summary: Summary, result: &RestoreResult) -> Summary {
+fn summarize_plan(
+    mut summary: Summary,
+    result: &RestoreResult,
+    time_caution: Option<String>,
+) -> Summary {
     summary.recover = single_suggested_recovery(losses(result)).cloned();
     let words = |text: &str| text.split_whitespace().count();
     let limit = MAX_PLAN_WORDS - words(READ_WARNINGS);
@@ -99,7 +104,7 @@ fn summarize_plan(mut summary: Summary, result: &RestoreResult) -> Summary {
         left.is_some()
     };
 
-    let mut shown = cautions(result);
+    let mut shown: Vec<String> = time_caution.into_iter().chain(cautions(result)).collect();
     shown.retain(&mut fits);
     let state = result.highlights.state.clone().filter(fits);
     for sentence in state.iter().chain(&shown) {

@@ -264,7 +264,7 @@ impl BatchPlan {
                         failures.failed += 1;
                         skip_retry |= inspection.is_retry;
                     }
-                    InspectionOutcome::Refused(_) => {
+                    InspectionOutcome::Refused(_) | InspectionOutcome::KeyUnusable(_) => {
                         failures.failed += 1;
                         skip_retry = true;
                     }

@@ -26,6 +26,8 @@ pub enum InspectionOutcome {
     Unavailable(String),
     /// Reading failed with an error that an operator must fix. There is no verdict.
     Refused(String),
+    /// KMS refuses the snapshot's key, so the snapshot cannot be restored either.
+    KeyUnusable(String),
     /// The inspection was not started, because the deadline was near.
     NotStarted,
 }
@@ -36,7 +38,11 @@ impl InspectionOutcome {
     pub fn findings(&self) -> Option<&Findings> {
         match self {
             Self::Inspected { findings, .. } => Some(findings),
-            Self::Failed(_) | Self::Unavailable(_) | Self::Refused(_) | Self::NotStarted => None,
+            Self::Failed(_)
+            | Self::Unavailable(_)
+            | Self::Refused(_)
+            | Self::KeyUnusable(_)
+            | Self::NotStarted => None,
         }
     }
 }

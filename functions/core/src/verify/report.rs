@@ -125,8 +125,10 @@ impl UninspectedSnapshots {
                 uninspected.old.push(warning);
             } else {
                 uninspected.recent.push(warning);
-                uninspected.needs_intervention |=
-                    matches!(attempt.outcome, InspectionOutcome::Refused(_));
+                uninspected.needs_intervention |= matches!(
+                    attempt.outcome,
+                    InspectionOutcome::Refused(_) | InspectionOutcome::KeyUnusable(_)
+                );
             }
         }
         uninspected
@@ -315,7 +317,8 @@ impl<'a> InspectionAttempt<'a> {
             InspectionOutcome::NotStarted => "not started before the deadline",
             InspectionOutcome::Failed(reason)
             | InspectionOutcome::Unavailable(reason)
-            | InspectionOutcome::Refused(reason) => reason,
+            | InspectionOutcome::Refused(reason)
+            | InspectionOutcome::KeyUnusable(reason) => reason,
         };
         let SnapshotInspection {
             snapshot,

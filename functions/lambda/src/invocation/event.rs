@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use etcd_backup_contract::fields::EventField;
-use etcd_backup_core::model::event_input::resolve_fields;
+use etcd_backup_core::model::event_input::normalize;
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
@@ -61,7 +61,7 @@ pub(crate) fn parse_manual_event<T: DeserializeOwned>(
     fields: &[EventField],
 ) -> Result<T, OperationError> {
     if let Value::Object(event) = &mut event {
-        resolve_fields(event, fields).map_err(OperationError::invalid)?;
+        normalize(event, fields).map_err(OperationError::invalid)?;
     }
     parse_event(event)
 }

@@ -4,7 +4,6 @@ use std::fmt::Display;
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::EventField;
-use etcd_backup_core::model::event_input::normalize;
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -39,18 +38,6 @@ impl ManualEventParser {
         pasted: Value,
     ) -> Result<E, OperationError> {
         parse_manual_event(self.extract_event::<E>(pasted)?, self.fields)
-    }
-
-    /// Like [`Self::parse`], but first applies [`normalize`].
-    pub(crate) fn parse_normalized<E: DeserializeOwned + Display>(
-        &self,
-        pasted: Value,
-    ) -> Result<E, OperationError> {
-        let mut event = self.extract_event::<E>(pasted)?;
-        if let Value::Object(fields) = &mut event {
-            normalize(fields).map_err(OperationError::invalid)?;
-        }
-        parse_manual_event(event, self.fields)
     }
 
     fn extract_event<E: DeserializeOwned + Display>(

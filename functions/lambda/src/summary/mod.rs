@@ -10,7 +10,9 @@ pub(super) mod recover;
 
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::point::time_limit::yesterday_caution;
 pub(super) use etcd_backup_core::summary::{restore, status, verify};
+use etcd_backup_operations::aws::time;
 
 /// Adds the warnings that an operator must read before confirming a plan.
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
@@ -33,4 +35,21 @@ fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
         }
     }
     summary
+}
+
+/// Names the region in the summary of a run that found nothing, because the likely cause is that
+/// the stack is in the wrong one.
+pub(super) fn with_searched_region(summary: Summary, region: Option<String>) -> Summary {
+    match region {
+        Some(region) => summary.with_sentence(&format!("This stack looks only in {region}.")),
+        None => summary,
+    }
+}
+
+/// Adds a caution if the event's `at` field was taken as yesterday.
+pub(super) fn with_time_caution(summary: Summary, at: Option<&str>) -> Summary {
+    match yesterday_caution(at, time::now()) {
+        Some(caution) => summary.with_sentence(&caution),
+        None => summary,
+    }
 }

@@ -38,11 +38,11 @@ const LARGE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for a whole call that transfers a block or a large listing, including retries.
 const LARGE_CALL_TIMEOUT: Duration = Duration::from_secs(90);
 /// How long to retry while EBS reports a new snapshot as not found. This happens to writes after
-/// the snapshot is started (awslabs/coldsnap#56), and to reads after EC2 reports it completed
-/// (awslabs/coldsnap#141). The read timeout is short, because reading a snapshot that really was
-/// deleted fails only after the whole timeout.
+/// the snapshot is started (awslabs/coldsnap#56), and to reads for up to a minute after EC2 reports
+/// it completed (awslabs/coldsnap#141). The read timeout is shorter, because reading a snapshot that
+/// really was deleted fails only after the whole timeout.
 const WRITE_NOT_FOUND_TIMEOUT: Duration = Duration::from_mins(2);
-const READ_NOT_FOUND_TIMEOUT: Duration = Duration::from_secs(15);
+const READ_NOT_FOUND_TIMEOUT: Duration = Duration::from_secs(75);
 
 const KMS_READ_HINT: &str = "the caller needs `kms:DescribeKey` and `kms:Decrypt` for the \
                                     snapshot's KMS key. Add that key to the `KmsKeyArns` stack \
@@ -345,8 +345,7 @@ where
     }
 }
 
-/// Converts an SDK error. An error caused by the snapshot's KMS key becomes an access denial with
-/// the given remedy.
+/// Converts an SDK error. An error caused by the snapshot's KMS key gets the given remedy.
 fn convert_error<E>(
     call: &'static str,
     error: SdkError<E, HttpResponse>,
@@ -359,7 +358,14 @@ where
     let aws_error = AwsError::from_sdk(call, &error);
     let error = aws_sdk_ebs::Error::from(error);
     if is_kms_error(&error) {
-        return aws_error.into_denial(call, error.meta(), key_remedy);
+        return aws_error.reclassify(AwsErrorKind::Denied, call, error.meta(), key_remedy);
+    }
+    if is_rejected_by_kms(&error) {
+        let remedy = format!(
+            "enable the snapshot's KMS key, or cancel its deletion. A restore needs the same key. \
+             If it is enabled, {key_remedy}"
+        );
+        return aws_error.reclassify(AwsErrorKind::KeyUnusable, call, error.meta(), &remedy);
     }
     aws_error
 }
@@ -379,6 +385,12 @@ fn is_kms_error(error: &aws_sdk_ebs::Error) -> bool {
         }
         _ => false,
     }
+}
+
+/// EBS gives this reason for a disabled key, and for a new snapshot whose data key is denied.
+fn is_rejected_by_kms(error: &aws_sdk_ebs::Error) -> bool {
+    matches!(error, aws_sdk_ebs::Error::ValidationException(exception)
+        if exception.reason() == Some(&ValidationExceptionReason::InvalidDependencyRequest))
 }
 
 fn is_expired(error: &GetSnapshotBlockError) -> bool {

@@ -1,6 +1,7 @@
 //! Classifies AWS errors and suggests remedies. No other module matches on AWS error codes.
 
 mod codes;
+mod denial;
 mod kind;
 mod request_id;
 
@@ -78,9 +79,11 @@ impl AwsError {
         let aws_error = Self::from_response(call, code, metadata.message(), status, request_id);
         if aws_error.kind != AwsErrorKind::DryRunAccepted {
             // Log here, because the caller may retry or tolerate the error and never report it.
+            let (_, encoded) = denial::split_encoded(metadata.message().unwrap_or_default());
             tracing::info!(
                 call,
                 code,
+                encoded_authorization_message = encoded,
                 aws_request_id = aws_error.request_id,
                 "AWS returned an error"
             );
@@ -135,13 +138,18 @@ impl AwsError {
         }
     }
 
-    /// Reclassifies the error as an access denial, for when the error code does not indicate one or
-    /// a specific remedy applies.
-    pub(crate) fn into_denial(self, call: &str, response: &ErrorMetadata, remedy: &str) -> Self {
+    /// Replaces the error's kind and remedy, for when the error code does not tell them.
+    pub(crate) fn reclassify(
+        self,
+        kind: AwsErrorKind,
+        call: &str,
+        response: &ErrorMetadata,
+        remedy: &str,
+    ) -> Self {
         Self::from_parts(
             call,
             &format_metadata(response),
-            AwsErrorKind::Denied,
+            kind,
             Some(remedy.into()),
             self.request_id,
         )
@@ -242,7 +250,10 @@ fn format_metadata(response: &ErrorMetadata) -> String {
 }
 
 fn format_code_and_message(code: &str, message: Option<&str>) -> String {
-    format!("{code}: {}", message.unwrap_or("no message"))
+    format!(
+        "{code}: {}",
+        denial::shorten(message.unwrap_or("no message"))
+    )
 }
 
 /// Formats a call's error message and sanitizes it. EC2 echoes the request, which may contain

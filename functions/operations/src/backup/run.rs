@@ -28,7 +28,8 @@ use crate::{Operation, OperationError, PartialResult, RunContext};
 pub struct BackupService {
     /// The operation's settings.
     pub config: BackupConfig,
-    pub(super) ec2: Ec2Client,
+    /// The client for the stack's region.
+    pub ec2: Ec2Client,
     events: EventPublisher,
 }
 

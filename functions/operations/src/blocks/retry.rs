@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use etcd_backup_contract::text;
-use etcd_backup_etcd::BlockSourceError;
+use etcd_backup_etcd::{BlockSourceError, SourceFault};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::aws::error::{AwsError, AwsErrorKind};
@@ -97,6 +97,11 @@ impl StallTracker {
 
 /// Converts an AWS error to the parsers' error type.
 fn to_read_error(error: &AwsError) -> BlockSourceError {
+    let fault = if error.kind == AwsErrorKind::KeyUnusable {
+        Some(SourceFault::UnusableKey)
+    } else {
+        error.is_server_error.then_some(SourceFault::Internal)
+    };
     BlockSourceError {
         reason: error.to_string(),
         is_transient: error.is_transient(),
@@ -104,6 +109,6 @@ fn to_read_error(error: &AwsError) -> BlockSourceError {
         // by this particular snapshot. Either it was deleted, or its KMS key is denied, disabled or
         // deleted.
         is_inaccessible: !error.is_transient(),
-        is_server_error: error.is_server_error,
+        fault,
     }
 }

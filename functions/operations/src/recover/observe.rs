@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use etcd_backup_core::model::ec2::node_state::InactiveNodes;
 use etcd_backup_core::model::ec2::status_checks::StatusChecks;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::snapshot::Snapshot;
@@ -80,27 +81,35 @@ impl RecoveryRunner<'_> {
     async fn observe_cluster(&mut self) -> Result<Vec<Option<LaunchSource>>, AwsError> {
         let ec2 = &self.ec2;
         let cluster = &self.observed.cluster;
-        // The encryption defaults and status checks are optional, so their errors are ignored.
+        // The encryption defaults and status checks are optional, so their errors only warn.
         let snapshots = async {
             let snapshots = ec2.cluster_snapshots(cluster).await?;
             let needed = NeededDefaults::for_snapshots(&snapshots);
-            Ok((snapshots, ec2.default_encryption(needed).await.defaults))
+            Ok((snapshots, ec2.default_encryption(needed).await))
         };
-        let statuses = async { Ok(ec2.status_checks_and_inactive_nodes().await) };
-        let ((snapshots, encryption), volumes, groups, nodes, instances, statuses) = tokio::try_join!(
+        let members = async {
+            let (volumes, nodes) = tokio::try_join!(
+                Box::pin(ec2.volumes_for_recovery(cluster)),
+                Box::pin(ec2.group_instances(cluster)),
+            )?;
+            let statuses = ec2
+                .status_checks(&volumes, nodes.iter().map(|node| &node.id))
+                .await;
+            Ok((volumes, nodes, statuses))
+        };
+        let ((snapshots, encryption), (volumes, nodes, statuses), groups, instances) = tokio::try_join!(
             Box::pin(snapshots),
-            Box::pin(ec2.volumes_for_recovery(cluster)),
+            Box::pin(members),
             Box::pin(self.auto_scaling.groups(cluster)),
-            Box::pin(ec2.group_instances(cluster)),
             Box::pin(ec2.cluster_instances(cluster)),
-            Box::pin(statuses),
         )?;
         let (status_checks, inactive_nodes) = statuses;
         let (groups, launch_sources): (Vec<ScalingGroup>, Vec<_>) = groups.into_iter().unzip();
         self.observed = ObservedCluster {
             volumes,
             snapshots,
-            encryption: Some(encryption),
+            encryption_warnings: encryption.warnings(),
+            encryption: Some(encryption.defaults),
             groups,
             nodes,
             instances,
@@ -153,7 +162,7 @@ impl RecoveryRunner<'_> {
         // A replacement's checks depend on which nodes are running. Read that first, because it can be
         // slow, and the other listings should be as recent as possible.
         if phase.precedes_member_change() {
-            let (checks, inactive) = Box::pin(self.ec2.status_checks_and_inactive_nodes()).await;
+            let (checks, inactive) = Box::pin(self.status_checks()).await;
             // After a failed read, known impairments and stopped nodes still count.
             if checks.read_error.is_none() {
                 self.observed.status_checks = checks;
@@ -234,9 +243,16 @@ impl RecoveryRunner<'_> {
         // are not retried once the Kubernetes API is down.
         let were_read = self.observed.status_checks.read_error.is_none();
         if phase == RecoveryPhase::Prepare || (phase == RecoveryPhase::Stop && were_read) {
-            return Some(self.ec2.status_checks().await);
+            let (checks, _inactive) = self.status_checks().await;
+            return Some(checks);
         }
         None
+    }
+
+    /// Reads the status checks of the volumes and nodes that were last listed.
+    async fn status_checks(&self) -> (StatusChecks, InactiveNodes) {
+        let nodes = self.observed.nodes.iter().map(|node| &node.id);
+        self.ec2.status_checks(&self.observed.volumes, nodes).await
     }
 
     /// Adds the latest failed launch to a control-plane group that is missing an instance.

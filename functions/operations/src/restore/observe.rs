@@ -241,25 +241,12 @@ async fn add_encryption_defaults(
     needed: NeededDefaults,
 ) {
     let lookup = Box::pin(ec2.default_encryption(needed)).await;
-    observed.encryption = Some(lookup.defaults);
-    let failures = [
-        (
-            lookup.is_enabled_error,
-            "the EBS encryption by default setting could not be read, so the plan assumes that it \
-             is off",
-        ),
-        (
-            lookup.key_error,
-            "the default EBS key could not be read, so the plan does not name it",
-        ),
-    ];
-    for (error, consequence) in failures {
-        if let Some(error) = error {
-            let message = format!("{consequence}: {error}");
-            observed
-                .warnings
-                .push(etcd_cluster.warning(WarningType::AnswerIncomplete, message));
-            observed.encryption_error = Some(error.message);
-        }
+    for warning in lookup.warnings() {
+        observed
+            .warnings
+            .push(etcd_cluster.warning(warning.kind, warning.message));
     }
+    let error = lookup.key_error.or(lookup.is_enabled_error);
+    observed.encryption_error = error.map(|error| error.message);
+    observed.encryption = Some(lookup.defaults);
 }

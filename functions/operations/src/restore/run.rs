@@ -38,7 +38,8 @@ use crate::{Operation, OperationError, PartialResult, RunContext};
 pub struct RestoreService {
     /// The operation's settings.
     pub config: RestoreConfig,
-    pub(super) ec2: Ec2Client,
+    /// The client for the stack's region.
+    pub ec2: Ec2Client,
     events: EventPublisher,
 }
 

@@ -1,7 +1,7 @@
 //! Inspects snapshots sequentially, fetching each one's blocks concurrently.
 
 use etcd_backup_core::verify::{InspectionOutcome, SnapshotInspection};
-use etcd_backup_etcd::{BlockSourceError, InspectionDepth};
+use etcd_backup_etcd::{BlockSourceError, InspectionDepth, SourceFault};
 use tokio::time::Instant;
 use tracing::info;
 
@@ -37,6 +37,9 @@ pub(crate) async fn inspect_all(
         };
         let outcome = match tag_and_inspect(verify, inspection, until, run).await {
             Ok(found) => found,
+            Err(unreadable) if unreadable.fault == Some(SourceFault::UnusableKey) => {
+                InspectionOutcome::KeyUnusable(unreadable.reason)
+            }
             Err(unreadable) if !unreadable.is_transient => {
                 InspectionOutcome::Refused(unreadable.reason)
             }
@@ -45,7 +48,7 @@ pub(crate) async fn inspect_all(
             Err(_) if is_sweep && has_read_any && Instant::now() >= stop_starting => {
                 InspectionOutcome::NotStarted
             }
-            Err(unreadable) if unreadable.is_server_error => {
+            Err(unreadable) if unreadable.fault == Some(SourceFault::Internal) => {
                 InspectionOutcome::Unavailable(unreadable.reason)
             }
             Err(unreadable) => InspectionOutcome::Failed(unreadable.reason),

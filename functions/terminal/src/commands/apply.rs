@@ -14,7 +14,7 @@ use super::restore_common::related::retry_command;
 use super::restore_common::risks::RiskFlags;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
-use crate::input_file::{self, InputJson, parse_event, parse_normalized_event};
+use crate::input_file::{self, InputJson, parse_event};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::settings::{SettingOverrides, SettingsFlags};
@@ -68,7 +68,7 @@ impl CliCommand for ApplyCommand {
         let risks = self.risks.event();
         let saved = restore::Event {
             mode: Some(restore::Mode::Apply),
-            ..parse_normalized_event(saved, restore::Event::FIELDS)?
+            ..parse_event(saved, restore::Event::FIELDS)?
         };
         let save = session.options.save.as_deref();
         session.related.current =

@@ -23,7 +23,7 @@ use crate::flags::{
     ClusterFlags, EventFileFlag, RecoveryPointFlags, member_pair_parser, string_parser, to_field,
     to_member_map, trimmed,
 };
-use crate::input_file::{InputJson, parse_normalized_event};
+use crate::input_file::{InputJson, parse_event};
 use crate::output::CliOutput;
 use crate::resolve::resolve_saved_time;
 use crate::session::CliSession;
@@ -166,7 +166,7 @@ impl CliCommand for PlanCommand {
         let at = self.when.at.clone();
         let save = session.options.save.clone();
 
-        let mut saved: Event = parse_normalized_event(saved, Event::FIELDS)?;
+        let mut saved: Event = parse_event(saved, Event::FIELDS)?;
         saved.at = resolve_saved_time(saved.at.as_deref(), &self.when)?;
         // Every plan is a dry run, so suggested commands have no flag for it.
         saved.dry_run = None;

@@ -87,9 +87,8 @@ impl CliCommand for StatusCommand {
     }
 }
 
-/// Fetches the status. The listing and the settings are fetched concurrently, so that this takes
-/// one round of calls, like the dashboard. Backup stores are checked afterwards, because the
-/// listing provides their etcd clusters.
+/// Fetches the status. The listing and the settings are fetched concurrently. Backup stores are
+/// checked afterwards, because the listing provides their etcd clusters.
 async fn fetch_status(
     session: &CliSession,
     event: Event,

@@ -11,7 +11,7 @@ use super::restore_common::change::apply_or_undo;
 use super::restore_common::related::retry_command;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
-use crate::input_file::{self, InputJson, parse_normalized_event};
+use crate::input_file::{self, InputJson, parse_event};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::settings::{SettingOverrides, SettingsFlags};
@@ -55,7 +55,7 @@ impl CliCommand for UndoCommand {
             .map_err(OperationError::invalid)?;
         let event = Event {
             mode: Some(Mode::Undo),
-            ..parse_normalized_event(saved, Event::FIELDS)?
+            ..parse_event(saved, Event::FIELDS)?
         };
         let save = session.options.save.as_deref();
         session.related.current =

@@ -18,7 +18,7 @@ use super::list::suggest_plan;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::flags::{ClusterFlags, EventFileFlag, RecoveryPointFlags, to_field, trimmed};
-use crate::input_file::{InputJson, parse_normalized_event};
+use crate::input_file::{InputJson, parse_event};
 use crate::output::CliOutput;
 use crate::resolve::{point_fields, resolve_saved_time};
 use crate::screen::{HeadlineTone, Screen, time_with_age};
@@ -84,7 +84,7 @@ impl CliCommand for VerifyCommand {
             plan: self.plan,
             ..Event::default()
         };
-        let mut event = event.or(parse_normalized_event(saved, Event::FIELDS)?);
+        let mut event = event.or(parse_event(saved, Event::FIELDS)?);
         event.at = resolve_saved_time(event.at.as_deref(), &self.when)?;
         session.related.current = CommandLine::from_request(event.clone());
         let names_point =

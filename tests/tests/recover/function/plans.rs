@@ -152,7 +152,7 @@ async fn invalid_event_names_field_and_makes_no_calls() {
             json!({"follow": "arn:aws:states:eu-central-1:123456789012:execution:other:x"}),
         ),
         ("undo", json!({"follow": "x", "undo": true})),
-        ("undo", json!({"cluster": CLUSTER, "undo": "true"})),
+        ("undo", json!({"cluster": CLUSTER, "undo": "yes"})),
         ("dry_run", edited("dry_run", json!(true))),
         ("id", edited("id", Value::Null)),
         ("known", edited("known", json!(known[4..]))),
@@ -225,5 +225,35 @@ async fn unnamed_cluster_suggests_lost_and_ignores_deleted() {
     assert_eq!(
         plan_recovery(&function, json!({"replace": true})).await["cluster"],
         CLUSTER
+    );
+}
+
+#[tokio::test]
+async fn denied_encryption_default_warns() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    for volume in account.volumes().await {
+        let volume = account.change_volumes(volume.id.as_str());
+        volume.encrypted_with(None).await;
+    }
+    let plane = cluster.start().await;
+    plane.cli().run_json("backup").await;
+    let fault = account.fail_next("GetEbsEncryptionByDefault");
+    fault
+        .with_error("UnauthorizedOperation", 403)
+        .always()
+        .await;
+    let function = plane.recover_function().start().await;
+
+    let plan = invoke_expecting(&function, &json!({"replace": true}), "planned").await;
+
+    assert!(
+        plan["warnings"]
+            .to_string()
+            .contains("GetEbsEncryptionByDefault"),
+        "{plan}"
     );
 }

@@ -7,7 +7,7 @@ use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{defaults, field};
 
-use super::ids::{EtcdCluster, EtcdClusterId};
+use super::ids::{EtcdCluster, EtcdClusterId, Region, Zone};
 use super::scope::ClusterSet;
 use super::slot::Slot;
 
@@ -66,6 +66,15 @@ pub(crate) fn parse_etcd_cluster_or_default(
         clusters,
         "specify the kops cluster or a snapshot",
     )
+}
+
+/// Parses an Availability Zone.
+pub(crate) fn parse_zone(field: FieldName, zone: &str) -> Result<Zone, Text> {
+    if let Ok(region) = Region::parse(zone) {
+        let reason = format!("`{region}` is a region; specify a zone in it, such as `{region}a`");
+        return Err(field_error(field, reason));
+    }
+    with_field_name(field, Zone::parse(zone))
 }
 
 /// Parses the maximum number of entries to list per etcd cluster.

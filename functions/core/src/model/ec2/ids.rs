@@ -98,6 +98,24 @@ id!(
     "an availability zone such as `eu-central-1a`"
 );
 
+id!(
+    /// An AWS region.
+    Region,
+    is_region_name,
+    "a region such as `eu-central-1`"
+);
+
+/// Returns whether `value` consists of two or more words and a number, as in `us-gov-west-1`.
+fn is_region_name(value: &str) -> bool {
+    const MAX_LEN: usize = 30;
+    let Some((words, number)) = value.rsplit_once('-') else {
+        return false;
+    };
+    let is_word = |word: &str| !word.is_empty() && word.bytes().all(|c| c.is_ascii_lowercase());
+    let is_number = !number.is_empty() && number.bytes().all(|c| c.is_ascii_digit());
+    value.len() <= MAX_LEN && words.contains('-') && words.split('-').all(is_word) && is_number
+}
+
 /// Returns whether `value` is a resource ID with the given prefix. A valid ID never contains an EC2
 /// filter wildcard.
 fn is_resource_id(value: &str, prefix: &str) -> bool {
@@ -177,6 +195,22 @@ mod tests {
         assert!(SnapshotId::parse("snap-0123456789abcdef0").is_ok());
         for bad in ["snap-", "snap-*", "snap-?", "vol-1", "snap-1 "] {
             assert!(SnapshotId::parse(bad).is_err(), "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn regions_are_told_from_every_kind_of_zone() {
+        for region in ["eu-central-1", "us-gov-west-1", "eusc-de-east-1"] {
+            assert!(Region::parse(region).is_ok(), "{region}");
+        }
+        for zone in [
+            "eu-central-1a",
+            "us-west-2-lax-1a",
+            "us-east-1-wl1-bos-wlz-1",
+            "euc1-az1",
+            "a-1",
+        ] {
+            assert!(Region::parse(zone).is_err(), "{zone}");
         }
     }
 

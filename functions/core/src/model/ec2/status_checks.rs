@@ -11,7 +11,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use super::ids::{InstanceId, VolumeId};
 use super::volume::Volume;
 
-/// The failed EC2 status checks in a region.
+/// The failed EC2 status checks of the etcd volumes and their nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct StatusChecks {
     /// The volumes whose status is `impaired`.

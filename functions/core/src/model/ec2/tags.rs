@@ -38,6 +38,9 @@ pub const ROLE_VALUE: &str = "1";
 pub const AUTO_SCALING_GROUP: &str = "aws:autoscaling:groupName";
 /// The tag prefix on instances launched by Karpenter.
 pub const KARPENTER_PREFIX: &str = "karpenter.sh/";
+/// The tag that Data Lifecycle Manager adds to its snapshots.
+pub const DLM_MANAGED: &str = "dlm:managed";
+
 /// The prefix of all of this tool's tags.
 pub const TOOL_PREFIX: &str = "etcd-backup/";
 /// Snapshot tag that holds the kops cluster name. The kops tag is not used, because it would give
@@ -130,7 +133,15 @@ fn is_kubernetes(key: &str) -> bool {
 /// Returns whether IAM could confuse this key with one of this tool's.
 #[must_use]
 pub fn resembles_tool_key(key: &str) -> bool {
-    fold_case(key).starts_with(TOOL_PREFIX)
+    fold_case(key.trim()).starts_with(TOOL_PREFIX)
+}
+
+/// Returns whether a snapshot is pinned. People type this tag, so its key may have another case or
+/// surrounding spaces. Every value pins, except exactly `false`.
+#[must_use]
+pub fn is_pinned(tags: &Tags) -> bool {
+    tags.iter()
+        .any(|(key, value)| key.trim().eq_ignore_ascii_case(KEEP) && value != "false")
 }
 
 /// Returns whether two keys are equal when case is ignored, so that IAM could confuse them.

@@ -8,11 +8,11 @@ use etcd_backup_contract::{field, printable, text};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::by_time::parse_time;
 use super::recovery_point::RecoveryPoint;
 use super::usable::is_at_or_before;
 use crate::model::ec2::fields::PointSelector;
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
+use crate::model::time_input::parse_time;
 
 /// Parses an event's `at` field. A time without an offset is in UTC.
 pub fn parse_at(input: Option<&str>, now: Timestamp) -> Result<Option<Timestamp>, Text> {
@@ -95,4 +95,19 @@ pub(crate) fn future_time_warning(at: Option<Timestamp>, now: Timestamp) -> Opti
          {now}. Both times are UTC: check the time zone"
     ];
     Some(Warning::new(WarningType::TimeInFuture, message))
+}
+
+/// Returns a caution if `at` is a time of day that has not come yet today, and so means yesterday.
+/// That happens when an operator east of UTC enters a local time.
+#[must_use]
+pub fn yesterday_caution(at: Option<&str>, now: Timestamp) -> Option<String> {
+    let at = at?;
+    let meant = parse_time(at, now, Some(&TimeZone::UTC)).ok()?;
+    let today = parse_time(&format!("today {at}"), now, Some(&TimeZone::UTC)).ok()?;
+    let meant = meant.to_zoned(TimeZone::UTC);
+    let is_yesterday = today > now && meant.date() < now.to_zoned(TimeZone::UTC).date();
+    is_yesterday.then(|| {
+        let time = meant.strftime("%H:%M");
+        format!("`at` was taken as yesterday at {time} UTC: check the time zone.")
+    })
 }

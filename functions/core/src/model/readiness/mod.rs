@@ -205,7 +205,14 @@ fn dry_run_limitations() -> Vec<Unchecked> {
         Unchecked::new("EC2 capacity and service quotas", &[]),
         Unchecked::new(
             "whether a KMS key can be used to create and attach the new volumes",
-            &["kms:CreateGrant", "kms:GenerateDataKeyWithoutPlaintext"],
+            &[
+                "kms:CreateGrant",
+                "kms:Decrypt",
+                "kms:DescribeKey",
+                "kms:GenerateDataKeyWithoutPlaintext",
+                "kms:ReEncryptFrom",
+                "kms:ReEncryptTo",
+            ],
         ),
         Unchecked::new("whether a new control-plane node boots", &[]),
         Unchecked::new("whether anyone receives the alarms", &[]),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::restore::Event;
 
 use super::volumes::{find_restored_volumes, undo_event};
-use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
@@ -118,15 +118,23 @@ fn is_withdrawn(id: &str, volumes: &[Volume]) -> bool {
     volume.is_some_and(|volume| matches!(volume.role(), VolumeRole::Withdrawn(_)))
 }
 
-/// Filters out volumes that are tagged as replaced but were never backed up. Otherwise anyone who
-/// can write tags could trick an undo into giving their own volume to a member. EC2 records each
-/// snapshot's source volume, so snapshots prove which volumes a member really had.
+/// Filters out volumes that are tagged as replaced, but were neither backed up nor restored from a
+/// backup. Otherwise anyone who can write tags could trick an undo into giving their own volume to
+/// a member. EC2 records the source of each snapshot and volume, and nobody can change that.
 pub(crate) fn trusted_volumes(volumes: &[Volume], managed: &[ManagedSnapshot]) -> Vec<Volume> {
     let snapshotted: BTreeSet<&VolumeId> =
         managed.iter().map(|snapshot| &snapshot.volume.id).collect();
+    let backups: BTreeSet<&SnapshotId> = managed.iter().map(|snapshot| &snapshot.id).collect();
+    let has_members_data = |volume: &Volume| {
+        snapshotted.contains(&volume.id)
+            || volume
+                .snapshot
+                .as_ref()
+                .is_some_and(|source| backups.contains(source))
+    };
     volumes
         .iter()
-        .filter(|volume| volume.role().as_replaced().is_none() || snapshotted.contains(&volume.id))
+        .filter(|volume| volume.role().as_replaced().is_none() || has_members_data(volume))
         .cloned()
         .collect()
 }

@@ -296,10 +296,7 @@ fn parse_managed(
         archived: snapshot.archived,
         state_message: snapshot.state_message.clone(),
         started: snapshot.started,
-        pinned: snapshot
-            .tags
-            .get(tags::KEEP)
-            .is_some_and(|value| value != "false"),
+        pinned: tags::is_pinned(&snapshot.tags),
         verified: snapshot.tags.get(tags::VERIFIED).cloned(),
         request: description.request.clone(),
         accepts_members: description.accepts_members,

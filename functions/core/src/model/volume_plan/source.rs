@@ -81,7 +81,7 @@ impl<'a> RestoreSource<'a> {
 pub(crate) fn saved_volume_tags(snapshot: &Snapshot) -> Tags {
     match decode_volume_tags(&snapshot.tags) {
         Some(decoded) if !decoded.is_empty() => decoded,
-        _ => snapshot.tags.clone(),
+        _ => tags::filter_by_key(&snapshot.tags, |key| key != tags::DLM_MANAGED),
     }
 }
 

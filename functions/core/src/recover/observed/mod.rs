@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::findings::Findings;
 use etcd_backup_contract::position::Ancestry;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use self::client_tokens::SentTokens;
@@ -53,6 +54,8 @@ pub struct ObservedCluster {
     pub snapshots: Vec<Snapshot>,
     /// The default EBS encryption setting, if it could be read.
     pub encryption: Option<EbsDefaultEncryption>,
+    /// A warning for each part of that setting that could not be read.
+    pub encryption_warnings: Vec<Warning>,
     /// The Auto Scaling groups with the cluster's tag.
     pub groups: Vec<ScalingGroup>,
     /// The instances in groups with [control-plane
@@ -117,6 +120,7 @@ impl ObservedCluster {
             volumes: Vec::new(),
             snapshots: Vec::new(),
             encryption: None,
+            encryption_warnings: Vec::new(),
             groups: Vec::new(),
             nodes: Vec::new(),
             instances: Vec::new(),

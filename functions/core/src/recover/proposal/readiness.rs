@@ -105,6 +105,9 @@ pub(super) fn check_readiness(
             refusals = with_node_refusals(proposer, refusals, control_plane);
             warnings.extend(control_plane.warnings());
             warnings.extend(observed.status_checks.warning());
+            if record.direction() == Way::Forward {
+                warnings.extend(observed.encryption_warnings.clone());
+            }
             preflight_calls.extend(control_plane.preflight_calls());
             preflight_calls.extend(snapshot_preflight_calls(volumes));
         }

@@ -20,6 +20,7 @@ impl ReplacementPlan {
     ) -> Vec<Warning> {
         let mut warnings = self.restart_warnings(observed);
         warnings.extend(observed.status_checks.warning());
+        warnings.extend(observed.encryption_warnings.clone());
         for (name, lost) in &self.lost {
             // The new member gets its data from whichever peer is the leader.
             warnings.extend(

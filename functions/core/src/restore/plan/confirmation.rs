@@ -12,7 +12,7 @@ use super::restore_plan::RestorePlan;
 use super::resume::with_undo_advice;
 use crate::model::ec2::digest::DigestBuilder;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
-use crate::model::ec2::tags::Tags;
+use crate::model::ec2::tags::{DLM_MANAGED, Tags};
 use crate::model::volume_plan::member_plan::MemberRestoreState;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{ConfirmedPlan, RestoreRequest};
@@ -121,7 +121,10 @@ fn matches_digest(
     confirmed: &ConfirmedPlan,
     observed: &RestoreObservation,
 ) -> bool {
-    let matches = |plan: &RestorePlan| confirmed.digest == Some(digest(plan, &confirmed.retire));
+    let is_confirmed =
+        |plan: &RestorePlan| confirmed.digest == Some(digest(plan, &confirmed.retire));
+    let matches =
+        |plan: &RestorePlan| is_confirmed(plan) || with_dlm_tag(plan).iter().any(is_confirmed);
     if matches(plan) {
         return true;
     }
@@ -132,6 +135,21 @@ fn matches_digest(
     let is_from_0_9 =
         observed.encryption_error.is_some() && matches(&without_encryption(plan, None));
     is_from_0_9 || matches(&without_encryption(plan, Some(UNKNOWN_KEY)))
+}
+
+/// Returns the plans that version 0.10 could have made from Data Lifecycle Manager's snapshots. It
+/// passed their marker on to the volumes: at the cutover, and at creation if it copied custom tags.
+fn with_dlm_tag(plan: &RestorePlan) -> [RestorePlan; 2] {
+    let add_marker = |tags: &mut Tags| tags.insert(DLM_MANAGED.to_owned(), "true".to_owned());
+    let mut at_cutover = plan.clone();
+    for member in &mut at_cutover.members {
+        add_marker(&mut member.final_tags);
+    }
+    let mut at_creation = at_cutover.clone();
+    for member in &mut at_creation.members {
+        add_marker(&mut member.new.custom_tags);
+    }
+    [at_cutover, at_creation]
 }
 
 fn without_encryption(plan: &RestorePlan, key: Option<&str>) -> RestorePlan {

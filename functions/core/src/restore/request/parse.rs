@@ -65,13 +65,13 @@ struct ResolvedMode {
 }
 
 impl ResolvedMode {
-    /// Moves `mode` out of the event. It defaults to `list` for an empty event, and to `plan`
-    /// otherwise.
+    /// Moves `mode` out of the event. It defaults to `list` for an empty event or one with
+    /// `limit`, and to `plan` otherwise.
     fn take(event: &mut Event) -> Self {
         let explicit = event.mode.take();
         let mode = match explicit {
             Some(mode) => mode,
-            None if *event == Event::default() => Mode::List,
+            None if *event == Event::default() || event.limit.is_some() => Mode::List,
             None => Mode::Plan,
         };
         Self {

@@ -15,7 +15,7 @@ use super::stages::{PLAN_FIRST_HINT, parse_apply_params};
 use super::validated::{
     AllowedRisk, ApplyParams, RestorePointSelector, RestoreRequest, SourceSelector,
 };
-use crate::model::ec2::fields::{parse_etcd_cluster_id, with_field_name};
+use crate::model::ec2::fields::{parse_etcd_cluster_id, parse_zone};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::point::time_limit::parse_time_field;
@@ -48,7 +48,7 @@ pub(super) fn plan_request(
         is_main_implied: fields.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
         next_at: selector.time_limit().or(parse_next_at(fields, now)?),
         selector,
-        zone: parse_zone(fields)?,
+        zone: parse_optional_zone(fields)?,
         replace: fields.should_replace(),
         cut_over: fields.should_cut_over(),
         empty_others,
@@ -96,7 +96,7 @@ pub(super) fn apply_request(
         selector,
         is_main_implied: false,
         next_at: parse_next_at(planned, now)?,
-        zone: parse_zone(planned)?,
+        zone: parse_optional_zone(planned)?,
         replace: planned.should_replace(),
         cut_over: planned.should_cut_over(),
         empty_others,
@@ -252,9 +252,9 @@ fn parse_next_at(fields: &PlanFields, now: Timestamp) -> Result<Option<Timestamp
     parse_time_field(field!(restore.next_at), fields.next_at.as_deref(), now)
 }
 
-fn parse_zone(fields: &PlanFields) -> Result<Option<Zone>, Text> {
+fn parse_optional_zone(fields: &PlanFields) -> Result<Option<Zone>, Text> {
     match &fields.zone {
-        Some(zone) => with_field_name(field!(restore.zone), Zone::parse(zone)).map(Some),
+        Some(zone) => parse_zone(field!(restore.zone), zone).map(Some),
         None => Ok(None),
     }
 }

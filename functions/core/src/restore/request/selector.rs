@@ -10,7 +10,7 @@ use super::fields::{PinnedFields, PlanFields, first_present};
 use super::validated::{ExplicitSnapshots, RestorePointSelector, SnapshotIdentity, SourceSelector};
 use super::values::{parse_members, parse_snapshots};
 use crate::model::ec2::fields::{
-    PointSelector as NamedPoint, parse_etcd_cluster_or_default, parse_recovery_point,
+    PointSelector as NamedPoint, parse_etcd_cluster_or_default, parse_recovery_point, parse_zone,
     with_field_name,
 };
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, Zone};
@@ -173,10 +173,7 @@ fn parse_zones(
                 text![field!(restore.snapshots), " has no member `{member}`"],
             ));
         }
-        zones.insert(
-            member,
-            with_field_name(field!(restore.zones), Zone::parse(zone))?,
-        );
+        zones.insert(member, parse_zone(field!(restore.zones), zone)?);
     }
     Ok(zones)
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::printable;
 use etcd_backup_contract::warning::WarningType;
 
 use super::blockers::undo_blockers;
@@ -14,7 +15,7 @@ use super::old_volumes::{
 use super::risks::undo_warnings;
 use super::steps::steps_after_undo;
 use super::undo_plan::{MemberUndoPlan, UndoPlan};
-use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::UndoRequest;
@@ -96,9 +97,10 @@ fn partition_members(
     for (member, new) in &request.volumes {
         let member_ref = request.member_ref(member);
         match plan_member(volumes, &member_ref, new, requested_old) {
-            Ok(undo) if undo.is_noop() => partitioned.nothing_to_undo.push(format!(
-                "{new} of {member_ref} has already been undone: it is retired"
-            )),
+            Ok(undo) if undo.is_noop() => {
+                let message = already_retired_message(volumes, &member_ref, new);
+                partitioned.nothing_to_undo.push(message);
+            }
             Ok(undo) => {
                 partitioned.to_undo.push(undo.restored);
                 partitioned.to_undo.extend(undo.joining_empty);
@@ -126,4 +128,17 @@ fn partition_members(
         }
     }
     partitioned
+}
+
+/// Explains why a restored volume is retired already: an undo withdrew it, or a later restore
+/// replaced it.
+fn already_retired_message(volumes: &[Volume], member_ref: &MemberRef, new: &VolumeId) -> String {
+    let volume = volumes.iter().find(|volume| volume.id == *new);
+    match volume.and_then(Volume::replacement) {
+        Some(later) => format!(
+            "a later restore has replaced {new} of {member_ref} with {}: undo that restore first",
+            printable::value(later)
+        ),
+        None => format!("{new} of {member_ref} has already been undone: it is retired"),
+    }
 }

@@ -1,5 +1,6 @@
 //! Reads the account's default EBS encryption settings.
 
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::volume_plan::encryption::{EbsDefaultEncryption, NeededDefaults};
 
 use super::client::Ec2Client;
@@ -15,6 +16,26 @@ pub(crate) struct EncryptionLookup {
     pub(crate) defaults: EbsDefaultEncryption,
     pub(crate) is_enabled_error: Option<AwsError>,
     pub(crate) key_error: Option<AwsError>,
+}
+
+impl EncryptionLookup {
+    /// Says what a plan assumes about each setting that could not be read.
+    pub(crate) fn warnings(&self) -> Vec<Warning> {
+        let mut messages = Vec::new();
+        if let Some(error) = &self.is_enabled_error {
+            messages.push(format!(
+                "the EBS encryption by default setting could not be read, so the plan assumes that \
+                 it is off: {error}"
+            ));
+        }
+        if let Some(error) = &self.key_error {
+            messages.push(format!(
+                "the default EBS key could not be read, so the plan does not name it: {error}"
+            ));
+        }
+        let warning = |message| Warning::new(WarningType::AnswerIncomplete, message);
+        messages.into_iter().map(warning).collect()
+    }
 }
 
 impl Ec2Client {

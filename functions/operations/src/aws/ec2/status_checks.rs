@@ -1,24 +1,31 @@
-//! Lists the volumes and instances that EC2 finds impaired, and the instances that are not running.
+//! Reads EC2's status checks of the etcd volumes and their instances.
+//!
+//! The calls name the resources. EC2 appears to apply a filter only after paging, so a filtered
+//! listing would take a call for every thousand unrelated resources in the region.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use aws_sdk_ec2::operation::describe_instance_status::builders::DescribeInstanceStatusFluentBuilder;
 use aws_sdk_ec2::types::{
-    InstanceStatus, SummaryStatus, VolumeStatusInfo, VolumeStatusInfoStatus, VolumeStatusName,
+    InstanceStatus, InstanceStatusSummary, SummaryStatus, VolumeStatusInfo, VolumeStatusInfoStatus,
+    VolumeStatusItem, VolumeStatusName,
 };
 use etcd_backup_core::model::ec2::ids::{InstanceId, VolumeId};
 use etcd_backup_core::model::ec2::node_state::{InactiveNodes, InactiveState};
 use etcd_backup_core::model::ec2::status_checks::{StatusChecks, VolumeFault};
-use tokio::time::timeout;
+use etcd_backup_core::model::ec2::volume::Volume;
+use futures::future::join_all;
+use tokio::time::{Instant, timeout_at};
 
 use super::client::Ec2Client;
-use super::read::filter;
 use crate::aws::error::{AwsError, AwsErrorKind};
 
 const DESCRIBE_VOLUME_STATUS: &str = "DescribeVolumeStatus";
 const DESCRIBE_INSTANCE_STATUS: &str = "DescribeInstanceStatus";
-const IMPAIRED: &str = "impaired";
+/// The most IDs that `DescribeInstanceStatus` accepts.
+const MAX_IDS: usize = 100;
+/// Into how many calls a call is split if one of its resources is gone.
+const SPLIT_FACTOR: usize = 10;
 
 const INACTIVE_STATES: [(&str, InactiveState); 5] = [
     ("pending", InactiveState::Pending),
@@ -33,145 +40,130 @@ const INACTIVE_STATES: [(&str, InactiveState); 5] = [
 const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Ec2Client {
-    /// Returns the failed status checks for the whole region. The calls take no IDs, so they can
-    /// run concurrently with the listings. The checks are optional, so an error is only recorded in
-    /// the result.
-    pub async fn status_checks(&self) -> StatusChecks {
-        let system = |status: &InstanceStatus| status.system_status()?.status().cloned();
-        let attached_ebs =
-            |status: &InstanceStatus| status.attached_ebs_status()?.status().cloned();
-        let (volumes, bad_hosts, cut_off_from_ebs) = tokio::join!(
-            Box::pin(with_timeout(
-                DESCRIBE_VOLUME_STATUS,
-                self.impaired_volumes()
-            )),
-            Box::pin(with_timeout(
-                DESCRIBE_INSTANCE_STATUS,
-                self.impaired_instances("system-status.status", system)
-            )),
-            Box::pin(with_timeout(
-                DESCRIBE_INSTANCE_STATUS,
-                self.impaired_instances("attached-ebs-status.status", attached_ebs)
-            )),
+    /// Returns the failed status checks of these volumes, of the instances that they are attached to
+    /// and of `nodes`, and those of the instances that are not running. The checks are optional, so
+    /// an error is only recorded in the result.
+    pub async fn status_checks(
+        &self,
+        volumes: &[Volume],
+        nodes: impl IntoIterator<Item = &InstanceId>,
+    ) -> (StatusChecks, InactiveNodes) {
+        let existing = volumes
+            .iter()
+            .filter(|volume| !volume.is_deleting_or_deleted());
+        let volume_ids = existing.map(|volume| volume.id.to_string()).collect();
+        let attached = volumes.iter().flat_map(|volume| &volume.attached_to);
+        let mut node_ids: BTreeSet<String> = attached.map(ToString::to_string).collect();
+        node_ids.extend(nodes.into_iter().map(ToString::to_string));
+
+        let ((volumes, volume_error), (nodes, node_error)) = tokio::join!(
+            Box::pin(read_by_id(DESCRIBE_VOLUME_STATUS, volume_ids, |ids| self
+                .volume_statuses(ids))),
+            Box::pin(read_by_id(DESCRIBE_INSTANCE_STATUS, node_ids, |ids| self
+                .instance_statuses(ids))),
         );
-        let error = volumes
-            .as_ref()
-            .err()
-            .or(bad_hosts.as_ref().err())
-            .or(cut_off_from_ebs.as_ref().err());
-        StatusChecks {
-            read_error: error.map(describe_status_error),
-            volumes: volumes.unwrap_or_default(),
-            impaired_hosts: bad_hosts.unwrap_or_default(),
-            ebs_unreachable: cut_off_from_ebs.unwrap_or_default(),
-        }
-    }
-
-    /// Returns [`Self::status_checks`] together with the region's instances that are not running.
-    pub async fn status_checks_and_inactive_nodes(&self) -> (StatusChecks, InactiveNodes) {
-        let inactive = Box::pin(with_timeout(
-            DESCRIBE_INSTANCE_STATUS,
-            self.inactive_nodes(),
-        ));
-        let (mut checks, inactive) = tokio::join!(self.status_checks(), inactive);
-        if let Err(error) = &inactive {
-            checks
-                .read_error
-                .get_or_insert_with(|| describe_status_error(error));
-        }
-        (checks, inactive.unwrap_or_default())
-    }
-
-    /// Lists the instances that are not running. Uses `DescribeInstanceStatus`, which older stacks'
-    /// policies already allow, unlike `DescribeInstances`.
-    async fn inactive_nodes(&self) -> Result<InactiveNodes, AwsError> {
-        let names = INACTIVE_STATES.map(|(name, _)| name.to_owned());
-        let call = self
-            .client
-            .describe_instance_status()
-            .include_all_instances(true)
-            .filters(filter("instance-state-name", names));
-        let inactive_state = |status: &InstanceStatus| {
-            let listed = status.instance_state()?.name()?.as_str();
-            let (_, state) = INACTIVE_STATES
-                .into_iter()
-                .find(|(name, _)| *name == listed)?;
-            Some(state)
+        let mut checks = StatusChecks {
+            volumes: volumes.iter().filter_map(impaired_volume).collect(),
+            read_error: volume_error
+                .or(node_error)
+                .as_ref()
+                .map(describe_status_error),
+            ..StatusChecks::default()
         };
-        instance_statuses(call, inactive_state).await
+        let mut inactive = InactiveNodes::new();
+        for status in &nodes {
+            let Ok(id) = InstanceId::parse(status.instance_id().unwrap_or_default()) else {
+                continue;
+            };
+            if let Some(state) = inactive_state(status) {
+                inactive.insert(id, state);
+                continue;
+            }
+            let system = status
+                .system_status()
+                .and_then(InstanceStatusSummary::status);
+            if system == Some(&SummaryStatus::Impaired) {
+                checks.impaired_hosts.insert(id.clone());
+            }
+            let attached_ebs = status.attached_ebs_status().and_then(|ebs| ebs.status());
+            if attached_ebs == Some(&SummaryStatus::Impaired) {
+                checks.ebs_unreachable.insert(id);
+            }
+        }
+        (checks, inactive)
     }
 
-    async fn impaired_volumes(&self) -> Result<BTreeMap<VolumeId, VolumeFault>, AwsError> {
-        let mut impaired = BTreeMap::new();
+    async fn volume_statuses(&self, ids: Vec<String>) -> Result<Vec<VolumeStatusItem>, AwsError> {
         let call = self
             .client
             .describe_volume_status()
-            .filters(filter("volume-status.status", [IMPAIRED.to_owned()]));
-        let mut pages = call
-            .into_paginator()
-            .page_size(1000)
-            .stop_on_duplicate_token(false)
-            .send();
-        while let Some(page) = pages.next().await {
-            let page = page.map_err(|error| AwsError::from_sdk(DESCRIBE_VOLUME_STATUS, &error))?;
-            for entry in page.volume_statuses() {
-                let id = VolumeId::parse(entry.volume_id().unwrap_or_default());
-                if let (Ok(id), Some(fault)) = (id, entry.volume_status().and_then(volume_fault)) {
-                    impaired.insert(id, fault);
-                }
-            }
-        }
-        Ok(impaired)
+            .set_volume_ids(Some(ids));
+        let response = call.send().await;
+        let response =
+            response.map_err(|error| AwsError::from_sdk(DESCRIBE_VOLUME_STATUS, &error))?;
+        Ok(response.volume_statuses.unwrap_or_default())
     }
 
-    /// Lists the running instances that fail one status check, given its filter name and a function
-    /// that extracts its status.
-    async fn impaired_instances(
-        &self,
-        check: &str,
-        get_status: fn(&InstanceStatus) -> Option<SummaryStatus>,
-    ) -> Result<BTreeSet<InstanceId>, AwsError> {
+    /// Also tells which instances are not running. Older stacks' policies allow this call, unlike
+    /// `DescribeInstances`.
+    async fn instance_statuses(&self, ids: Vec<String>) -> Result<Vec<InstanceStatus>, AwsError> {
         let call = self
             .client
             .describe_instance_status()
-            .filters(filter(check, [IMPAIRED.to_owned()]));
-        let mut statuses = instance_statuses(call, get_status).await?;
-        statuses.retain(|_, status| *status == SummaryStatus::Impaired);
-        Ok(statuses.into_keys().collect())
+            .include_all_instances(true);
+        let response = call.set_instance_ids(Some(ids)).send().await;
+        let response =
+            response.map_err(|error| AwsError::from_sdk(DESCRIBE_INSTANCE_STATUS, &error))?;
+        Ok(response.instance_statuses.unwrap_or_default())
     }
 }
 
-/// Reads all pages, and returns the value that `extract` finds in each instance's status. Omits
-/// instances for which `extract` returns `None`.
-async fn instance_statuses<T>(
-    call: DescribeInstanceStatusFluentBuilder,
-    extract: fn(&InstanceStatus) -> Option<T>,
-) -> Result<BTreeMap<InstanceId, T>, AwsError> {
-    let mut values = BTreeMap::new();
-    let mut pages = call
-        .into_paginator()
-        .page_size(1000)
-        .stop_on_duplicate_token(false)
-        .send();
-    while let Some(page) = pages.next().await {
-        let page = page.map_err(|error| AwsError::from_sdk(DESCRIBE_INSTANCE_STATUS, &error))?;
-        for entry in page.instance_statuses() {
-            let id = InstanceId::parse(entry.instance_id().unwrap_or_default());
-            if let (Ok(id), Some(value)) = (id, extract(entry)) {
-                values.insert(id, value);
+/// Reads the statuses of the resources that still exist, and returns them with the first error.
+///
+/// EC2 fails a whole call if one of its resources is gone, so such a call is repeated in parts.
+async fn read_by_id<T, F>(
+    call: &'static str,
+    ids: BTreeSet<String>,
+    read: impl Fn(Vec<String>) -> F,
+) -> (Vec<T>, Option<AwsError>)
+where
+    F: Future<Output = Result<Vec<T>, AwsError>>,
+{
+    let deadline = Instant::now() + STATUS_TIMEOUT;
+    let ids = Vec::from_iter(ids);
+    let mut batches: Vec<&[String]> = ids.chunks(MAX_IDS).collect();
+    let mut statuses = Vec::new();
+    let mut first_error = None;
+    while !batches.is_empty() {
+        let calls = batches
+            .iter()
+            .map(|batch| timeout_at(deadline, read(batch.to_vec())));
+        let responses = join_all(calls).await;
+        for (batch, response) in std::mem::take(&mut batches).into_iter().zip(responses) {
+            match response.unwrap_or_else(|_| Err(AwsError::no_response(call))) {
+                Ok(found) => statuses.extend(found),
+                Err(error) if error.kind != AwsErrorKind::NotFound => {
+                    first_error.get_or_insert(error);
+                }
+                Err(_) if batch.len() == 1 => {}
+                Err(_) => batches.extend(batch.chunks(batch.len().div_ceil(SPLIT_FACTOR))),
             }
         }
     }
-    Ok(values)
+    (statuses, first_error)
 }
 
-async fn with_timeout<T>(
-    call: &'static str,
-    listing: impl Future<Output = Result<T, AwsError>>,
-) -> Result<T, AwsError> {
-    timeout(STATUS_TIMEOUT, listing)
-        .await
-        .unwrap_or_else(|_| Err(AwsError::no_response(call)))
+fn inactive_state(status: &InstanceStatus) -> Option<InactiveState> {
+    let listed = status.instance_state()?.name()?.as_str();
+    let (_, state) = INACTIVE_STATES
+        .into_iter()
+        .find(|(name, _)| *name == listed)?;
+    Some(state)
+}
+
+fn impaired_volume(status: &VolumeStatusItem) -> Option<(VolumeId, VolumeFault)> {
+    let id = VolumeId::parse(status.volume_id()?).ok()?;
+    Some((id, volume_fault(status.volume_status()?)?))
 }
 
 fn volume_fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {

@@ -32,7 +32,10 @@ pub(super) fn classify(
     match code {
         "DryRunOperation" => (AwsErrorKind::DryRunAccepted, None),
         "PreconditionFailed" | "ExecutionAlreadyExists" => (AwsErrorKind::AlreadyExists, None),
+        // EC2 calls some well-formed IDs that it never issued malformed.
         "InvalidSnapshot.NotFound"
+        | "InvalidSnapshotID.Malformed"
+        | "InvalidInstanceID.NotFound"
         | "InvalidVolume.NotFound"
         | "InvalidAMIID.NotFound"
         | "InvalidAMIID.Unavailable"

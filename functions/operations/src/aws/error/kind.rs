@@ -40,6 +40,8 @@ pub enum AwsErrorKind {
     InvalidRequest,
     /// The client token was used with other parameters, or for a volume that has been deleted.
     TokenRejected,
+    /// KMS refuses to use a snapshot's key, so no volume can be created from it either.
+    KeyUnusable,
 }
 
 impl AwsErrorKind {
@@ -58,7 +60,8 @@ impl AwsErrorKind {
             | Self::Denied
             | Self::Refused
             | Self::InvalidRequest
-            | Self::TokenRejected => false,
+            | Self::TokenRejected
+            | Self::KeyUnusable => false,
         }
     }
 }

@@ -99,6 +99,7 @@ impl<'a> SnapshotAttempts<'a> {
                 | AwsErrorKind::DryRunAccepted
                 | AwsErrorKind::Refused
                 | AwsErrorKind::TokenRejected
+                | AwsErrorKind::KeyUnusable
                 | AwsErrorKind::InvalidRequest => {
                     return AttemptResult::Finished(MemberBackupOutcome::Failed(error.message));
                 }

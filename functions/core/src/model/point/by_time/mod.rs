@@ -1,8 +1,5 @@
 //! Selects a recovery point by a user-supplied time.
 
-mod normalize;
-mod parse;
-
 #[cfg(test)]
 mod tests;
 
@@ -12,7 +9,6 @@ use etcd_backup_contract::restore::ListedPoint;
 use etcd_backup_contract::restore::{Event, ListedState};
 use jiff::Timestamp;
 
-pub use self::parse::{ParseTimeError, parse_start_time, parse_time};
 use super::usable::{is_at_or_before, unusable_reason};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::quorum;

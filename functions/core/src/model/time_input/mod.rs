@@ -1,12 +1,16 @@
 //! Parses user-supplied times.
 
+mod normalize;
+#[cfg(test)]
+mod tests;
+
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::friendly::SpanParser;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{Timestamp, ToSpan};
 
-use super::normalize::normalize_date;
+use self::normalize::normalize_date;
 
 /// An error for input that does not identify a single point in time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -90,6 +94,14 @@ pub fn parse_time(
         [first, second] => Err(ParseTimeError::DstOverlap(first, second)),
         _ => Err(ParseTimeError::DstGap),
     }
+}
+
+/// Like [`parse_time`], but only for input with a date, which means the same whenever it is sent.
+#[must_use]
+pub fn parse_absolute_time(text: &str, zone: Option<&TimeZone>) -> Option<Timestamp> {
+    // With the epoch as the current time, all other input is at most two days after it.
+    let time = parse_time(text, Timestamp::UNIX_EPOCH, zone).ok()?;
+    (time > Timestamp::UNIX_EPOCH + 48.hours()).then_some(time)
 }
 
 /// Parses the start of a time range. A date without a time means the start of that day.

@@ -4,12 +4,18 @@ use jiff::civil::Date;
 
 const WEEKDAYS: [&str; 7] = ["MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
 
-/// Rewrites a date from `kubectl describe`, `date` or Helm as `2026-12-25 19:00:00 +0100`. Other
-/// formats pass through. `text` must be uppercase, with single spaces.
+/// Rewrites a date from `kubectl describe`, `date`, Helm or the AWS console as
+/// `2026-12-25 19:00:00 +0100`. Other formats pass through.
+/// `text` must be uppercase, with single spaces.
 pub(super) fn normalize_date(text: &str) -> String {
     let mut words: Vec<&str> = strip_age(text).split(' ').collect();
     if WEEKDAYS.contains(&words[0].trim_end_matches(',')) {
         words.remove(0);
+    }
+    let console_offset = words.last().and_then(|zone| parse_console_offset(zone));
+    if let Some(offset) = &console_offset {
+        words.pop();
+        words.push(offset);
     }
     // Go prints the zone name following the offset, as in `helm list` output.
     if let [.., offset, _] = words[..]
@@ -25,6 +31,17 @@ pub(super) fn normalize_date(text: &str) -> String {
         _ => None,
     };
     rewritten.unwrap_or_else(|| words.join(" "))
+}
+
+/// Converts a zone such as `GMT+1` or `(UTC+05:30)` to an offset such as `+01:00`.
+fn parse_console_offset(zone: &str) -> Option<String> {
+    let zone = zone.trim_matches(['(', ')']);
+    let offset = zone.strip_prefix("GMT").or(zone.strip_prefix("UTC"))?;
+    let digits = offset.strip_prefix(['+', '-'])?;
+    let sign = offset.chars().next()?;
+    let (hours, minutes) = digits.split_once(':').unwrap_or((digits, "00"));
+    let hours: u8 = hours.parse().ok().filter(|_| hours.len() <= 2)?;
+    Some(format!("{sign}{hours:02}:{minutes}"))
 }
 
 /// Strips the age that this tool's own output appends, as in `2026-12-25 19:00 UTC (2h ago)`.

@@ -1,0 +1,154 @@
+//! Tests events and tags as operators type them.
+
+use jiff::SignedDuration;
+use scenarios::{LocalAws, REGION};
+use serde_json::json;
+
+use super::*;
+use crate::backup::scheduled_event;
+use crate::recover::ALL_MEMBERS;
+
+#[tokio::test]
+async fn typed_plans_equal_the_exact_one() {
+    let account = LocalAws::account();
+    cluster_with_lost_members(&account, &ALL_MEMBERS).await;
+    let LambdaConsole { plan, .. } = LambdaConsole::start(&account).await;
+    let planned = async |event: Value| plan.invoke(event).await.unwrap()["apply"]["plan"].clone();
+    let point = hours_ago(1);
+    let exact = json!({"cluster": CLUSTER, "recovery_point": point, "size": 40, "replace": true});
+    let expected = planned(exact).await;
+    assert!(expected.is_string());
+
+    let point: jiff::Timestamp = point.parse().unwrap();
+    let in_summary = point.strftime("%F %R UTC").to_string();
+    let in_berlin = point + SignedDuration::from_mins(90);
+    let in_ec2_console = in_berlin.strftime("%Y/%m/%d %R GMT+1").to_string();
+    for (field, time) in [("recoveryPoint", in_summary), ("at", in_ec2_console)] {
+        let typed = json!({"cluster": CLUSTER, field: time, "size": "40", "replace": "true"});
+        assert_eq!(planned(typed).await, expected, "{time}");
+    }
+}
+
+#[tokio::test]
+async fn every_function_accepts_typed_fields() {
+    let account = LocalAws::account();
+    account.bucket("state").await;
+    let disk = scenarios::disk::objects_volume("before");
+    let snapshot = crate::etcds::seed_single_member(&account, &disk).await;
+    let arn = format!("arn:aws:ec2:{REGION}::snapshot/{snapshot}");
+    let cluster = format!("{CLUSTER} ");
+    for (name, event) in [
+        ("backup", json!({"cluster": cluster, "dryRun": "true"})),
+        ("console", json!({"cluster": cluster, "status": "true"})),
+        ("export", json!({"limit": 50})),
+        ("export", json!({"snapshotId": arn})),
+        ("objects", json!({"snapshotId": arn})),
+        ("restore", json!({"limit": 50})),
+        ("restore", json!({"snapshotId": arn})),
+        ("verify", json!({"snapshotId": arn})),
+    ] {
+        let function = TestFunction::named(name)
+            .account(&account)
+            .env("STORE", "s3://state/{cluster}/{etcd_cluster}")
+            .start()
+            .await;
+        if let Err(error) = function.invoke(event.clone()).await {
+            // `export` refuses this volume for reasons of its own.
+            assert!(
+                name == "export" && error.error_type != "InvalidRequest",
+                "{name} {event}: {error}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn time_of_day_that_means_yesterday_is_pointed_out() {
+    let account = LocalAws::account();
+    let cluster = cluster_with_lost_members(&account, &[]).await;
+    cluster.verified_point("main", &hours_ago(72)).await;
+    let start = format!("{}T16:15:00Z", &hours_ago(24)[..10])
+        .parse()
+        .unwrap();
+    let plan = TestFunction::plan()
+        .account(&account)
+        .with_start_time(start)
+        .start()
+        .await;
+
+    for (at, is_yesterday) in [
+        ("17:00", true),
+        ("16:00", false),
+        ("yesterday 17:00", false),
+    ] {
+        let event = json!({"cluster": CLUSTER, "at": at, "replace": true});
+        let response = plan.invoke(event).await.unwrap();
+        let summary = response["summary"].as_str().unwrap();
+        assert_eq!(
+            summary.contains("yesterday at 17:00 UTC"),
+            is_yesterday,
+            "{summary}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn region_is_refused_as_a_zone() {
+    let account = LocalAws::account();
+    let snapshot =
+        crate::etcds::seed_single_member(&account, &scenarios::disk::SparseBlocks::new()).await;
+    let plan = TestFunction::plan().account(&account).start().await;
+    for event in [
+        json!({"snapshot": snapshot, "zone": REGION}),
+        json!({"snapshots": {"a": snapshot}, "zones": {"a": REGION}}),
+    ] {
+        let error = plan.invoke(event).await.unwrap_err();
+        assert_eq!(error.error_type, "InvalidRequest");
+        assert!(error.summary().starts_with("zone"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn empty_region_is_named() {
+    let account = LocalAws::account();
+    let LambdaConsole { backup, plan, .. } = LambdaConsole::start(&account).await;
+    for function in [backup, plan] {
+        let response = function.invoke(json!({})).await.unwrap();
+        assert!(
+            response["summary"].as_str().unwrap().contains(REGION),
+            "{response}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn pin_key_may_have_another_case_or_spaces() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]).single_node();
+    let cluster = cluster.create(&account).await;
+    let pins = [
+        ("etcd-backup/Keep", "true", true),
+        ("etcd-backup/keep ", "true", true),
+        ("etcd-backup/keep", "False", true),
+        ("etcd-backup/Keep", "false", false),
+        ("etcd-backup/keeper", "true", false),
+    ];
+    let mut snapshots = Vec::new();
+    for (hours, (key, value, _)) in (10..).zip(pins) {
+        let point = cluster.past_point("main", &hours_ago(hours));
+        snapshots.extend(point.tagged(key, value).await.into_values());
+    }
+    cluster.seed_hourly_points("main", &hours_ago(1), 2).await;
+    let backup = TestFunction::named("backup").account(&account);
+    let backup = backup.env("RETENTION", "keep-last=1").start().await;
+
+    backup.invoke(scheduled_event(0)).await.unwrap();
+
+    for (snapshot, (key, value, is_kept)) in snapshots.iter().zip(pins) {
+        assert_eq!(
+            account.snapshot(snapshot).await.is_some(),
+            is_kept,
+            "{key}={value}"
+        );
+    }
+}
