@@ -74,6 +74,13 @@ pub(crate) fn parse_zone(field: FieldName, zone: &str) -> Result<Zone, Text> {
         let reason = format!("`{region}` is a region; specify a zone in it, such as `{region}a`");
         return Err(field_error(field, reason));
     }
+    if let Some((region, letter)) = zone.rsplit_once('-')
+        && letter.len() == 1
+        && Region::parse(region).is_ok()
+    {
+        let reason = format!("`{zone}` is not a zone; did you mean `{region}{letter}`?");
+        return Err(field_error(field, reason));
+    }
     with_field_name(field, Zone::parse(zone))
 }
 

@@ -119,19 +119,25 @@ fn is_withdrawn(id: &str, volumes: &[Volume]) -> bool {
 }
 
 /// Filters out volumes that are tagged as replaced, but were neither backed up nor restored from a
-/// backup. Otherwise anyone who can write tags could trick an undo into giving their own volume to
-/// a member. EC2 records the source of each snapshot and volume, and nobody can change that.
+/// backup of the member that their saved tags name. Otherwise anyone who can write tags could trick
+/// an undo into giving their own volume to a member. EC2 records the source of each snapshot and
+/// volume, and nobody can change that.
 pub(crate) fn trusted_volumes(volumes: &[Volume], managed: &[ManagedSnapshot]) -> Vec<Volume> {
     let snapshotted: BTreeSet<&VolumeId> =
         managed.iter().map(|snapshot| &snapshot.volume.id).collect();
-    let backups: BTreeSet<&SnapshotId> = managed.iter().map(|snapshot| &snapshot.id).collect();
-    let has_members_data = |volume: &Volume| {
-        snapshotted.contains(&volume.id)
-            || volume
-                .snapshot
-                .as_ref()
-                .is_some_and(|source| backups.contains(source))
+    let backups: BTreeMap<&SnapshotId, &MemberRef> = managed
+        .iter()
+        .map(|snapshot| (&snapshot.id, &*snapshot.member_ref))
+        .collect();
+    let is_restored_for_member = |volume: &Volume| {
+        let member = volume.snapshot.as_ref().and_then(|id| backups.get(id));
+        let saved = decode_saved_tags(&volume.tags);
+        member
+            .zip(saved)
+            .is_some_and(|(member, saved)| claims_member(&saved, member))
     };
+    let has_members_data =
+        |volume: &Volume| snapshotted.contains(&volume.id) || is_restored_for_member(volume);
     volumes
         .iter()
         .filter(|volume| volume.role().as_replaced().is_none() || has_members_data(volume))

@@ -123,8 +123,9 @@ fn matches_digest(
 ) -> bool {
     let is_confirmed =
         |plan: &RestorePlan| confirmed.digest == Some(digest(plan, &confirmed.retire));
-    let matches =
-        |plan: &RestorePlan| is_confirmed(plan) || with_dlm_tag(plan).iter().any(is_confirmed);
+    let matches = |plan: &RestorePlan| {
+        is_confirmed(plan) || with_dlm_tag(plan, observed).iter().any(is_confirmed)
+    };
     if matches(plan) {
         return true;
     }
@@ -139,15 +140,19 @@ fn matches_digest(
 
 /// Returns the plans that version 0.10 could have made from Data Lifecycle Manager's snapshots. It
 /// passed their marker on to the volumes: at the cutover, and at creation if it copied custom tags.
-fn with_dlm_tag(plan: &RestorePlan) -> [RestorePlan; 2] {
-    let add_marker = |tags: &mut Tags| tags.insert(DLM_MANAGED.to_owned(), "true".to_owned());
+fn with_dlm_tag(plan: &RestorePlan, observed: &RestoreObservation) -> [RestorePlan; 2] {
     let mut at_cutover = plan.clone();
-    for member in &mut at_cutover.members {
-        add_marker(&mut member.final_tags);
-    }
-    let mut at_creation = at_cutover.clone();
-    for member in &mut at_creation.members {
-        add_marker(&mut member.new.custom_tags);
+    let mut at_creation = plan.clone();
+    for (index, member) in plan.members.iter().enumerate() {
+        let mut snapshots = observed.snapshots.iter();
+        let source = snapshots.find(|snapshot| snapshot.id == member.new.snapshot);
+        let Some(value) = source.and_then(|snapshot| snapshot.tags.get(DLM_MANAGED)) else {
+            continue;
+        };
+        let add_marker = |tags: &mut Tags| tags.insert(DLM_MANAGED.to_owned(), value.clone());
+        add_marker(&mut at_cutover.members[index].final_tags);
+        add_marker(&mut at_creation.members[index].final_tags);
+        add_marker(&mut at_creation.members[index].new.custom_tags);
     }
     [at_cutover, at_creation]
 }

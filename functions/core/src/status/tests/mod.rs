@@ -259,7 +259,8 @@ fn unfinished_restore_takes_priority_and_offers_undo() {
 
 /// Returns a volume of member a that a restore has retired in favor of `vol-new`.
 fn retired_volume(id: &str) -> Volume {
-    let saved_tags = "2;17:15:KubernetesClusterk8s.example.com16:7:k8s.io/etcd/maina/a,b,c";
+    let saved_tags = "3;17:15:KubernetesClusterk8s.example.com16:7:k8s.io/etcd/maina/a,b,c\
+                      18:1:k8s.io/role/master1";
     let mut volume = Volume::for_member("a").with_id(id);
     volume.tags.clear();
     let volume = volume
@@ -275,7 +276,12 @@ fn undo_ignores_volume_with_forged_tags() {
     let new = Volume::for_member("a")
         .with_id("vol-new")
         .with_tag("k8s.io/role/master", "1");
-    let all = vec![new, retired_volume("vol-a"), retired_volume("vol-forged")];
+    let from_other_member = Volume {
+        snapshot: Some(complete_point(SLOT).snapshots[1].id.clone()),
+        ..retired_volume("vol-other")
+    };
+    let forged = retired_volume("vol-forged");
+    let all = vec![new, retired_volume("vol-a"), forged, from_other_member];
     let details = assess_single(
         all,
         complete_point(SLOT).verified().to_ec2_snapshots(),

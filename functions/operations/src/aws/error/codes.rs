@@ -63,7 +63,7 @@ pub(super) fn classify(
         | "VolumeTypeNotAvailableInZone"
         | "UnknownVolumeType" => {
             let advice = text![
-                "EC2 does not offer that volume type in that zone. Choose another ",
+                "That zone does not exist, or lacks that volume type. Choose another ",
                 field!(restore.zone),
                 " or ",
                 field!(restore.volume_type),
