@@ -18,6 +18,8 @@ Metadata:
         Parameters: [Verify, Objects]
       - Label: {default: Recovering a control plane}
         Parameters: [Recover]
+      - Label: {default: Copying recovery points from another region}
+        Parameters: [CopyFromRegion, CopyInterval, CopyRetention, CopyKmsKeyArn]
       - Label: {default: etcd-manager's backup store}
         Parameters: [Store, StoreRegion, StoreKmsKeyArn, Export, ExportStore, ExportStoreKmsKeyArn, StoreBackupMaxAgeMinutes]
       - Label: {default: Alarms and notifications}
@@ -40,6 +42,10 @@ Metadata:
       Verify: {default: Verify snapshots automatically}
       Objects: {default: Deploy the function that reads Kubernetes objects}
       Recover: {default: Let the stack stop and recover a control plane}
+      CopyFromRegion: {default: Region to copy recovery points from}
+      CopyInterval: {default: Time between copies}
+      CopyRetention: {default: Retention policy for copies}
+      CopyKmsKeyArn: {default: KMS key of the copies}
       Store: {default: Location of etcd-manager's backups}
       StoreRegion: {default: Region of the store's bucket}
       StoreKmsKeyArn: {default: KMS key of the store}
@@ -91,10 +97,10 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether backups run on a schedule. "off" disables scheduled backups, the daily readiness check, the
+      Whether backups run on a schedule. "off" disables scheduled backups and copies, the daily readiness check, the
       quorum-lost alarm, and the verify function's hourly run, which catches up on missed snapshots. With "off",
-      the recovery-point-too-old alarm does not fire merely because no backups run. You can still invoke every function
-      manually.
+      the recovery-point-too-old and copy-too-old alarms do not fire merely because nothing runs. You can still invoke
+      every function manually.
   Retention:
     Type: String
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
@@ -109,16 +115,16 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether the backup function deletes recovery points that have expired under Retention. With "off", it does not
-      delete any snapshots.
+      Whether the backup and copy functions delete recovery points that have expired under Retention or CopyRetention.
+      With "off", they do not delete any snapshots.
   MaxPrune:
     Type: Number
     Default: 30
     MinValue: 1
     MaxValue: 1000000
     Description: >-
-      The maximum number of snapshots that one backup run deletes per etcd cluster. A run deletes whole recovery points,
-      starting with the oldest expired one.
+      The maximum number of snapshots that one backup or copy run deletes per etcd cluster. A run deletes whole recovery
+      points, starting with the oldest expired one.
     ConstraintDescription: must be a whole number from 1 to 1000000
   MaxSkew:
     Type: String
@@ -151,6 +157,37 @@ Parameters:
       "on" deploys the "recover" Lambda function and a Step Functions state machine that drives it. After you confirm
       the plan, they replace a lost member, or stop the control-plane nodes, restore etcd, and start new nodes. Anyone
       who can invoke the function or start the state machine can do this. If you use etcd-manager, also set Store.
+  CopyFromRegion:
+    Type: String
+    Default: ""
+    Description: >-
+      Another region of this account in which this tool takes backups. Setting this deploys the "copy" Lambda function,
+      which copies recovery points from that region to this one. The copies contain the clusters' Secrets.
+    AllowedPattern: '^$|^[a-z]{2}(-[a-z]+)+-[0-9]$'
+    ConstraintDescription: must be a region such as eu-central-1, or empty
+  CopyInterval:
+    Type: String
+    Default: 6h
+    AllowedValues: [1h, 2h, 3h, 4h, 6h, 8h, 12h, 24h]
+    Description: >-
+      The time between copies of an etcd cluster: 1h, 2h, 3h, 4h, 6h, 8h, 12h or 24h. It should be at least the source
+      region's Slot. The copy-too-old alarm fires if the latest verified copy is older than three intervals.
+  CopyRetention:
+    Type: String
+    Default: keep-last=4,keep-daily=7,keep-weekly=4
+    Description: >-
+      Which copied recovery points to keep, in the same format as Retention. Your value replaces the whole default.
+      Deleting a snapshot in the source region does not delete its copy.
+    AllowedPattern: '^(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})(,(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4}))*$'
+    ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
+  CopyKmsKeyArn:
+    Type: String
+    Default: ""
+    Description: >-
+      The ARN of the customer managed KMS key in this region that encrypts the copies of encrypted snapshots. Leave
+      empty to use this region's default EBS key. Copies of unencrypted snapshots do not use this key.
+    AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
+    ConstraintDescription: must be the ARN of a KMS key (not an alias), or empty
   Store:
     Type: String
     Default: ""
@@ -269,6 +306,8 @@ Parameters:
     Description: >-
       The comma-separated ARNs of the customer managed KMS keys that encrypt your etcd volumes. The functions need these
       keys to read snapshots and create volumes from them. You do not need to list the AWS managed key aws/ebs.
+      With CopyFromRegion, also list the source region's keys, and this region's default EBS key if it is customer
+      managed.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
     ConstraintDescription: must be ARNs of KMS keys (not aliases) such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, separated by commas, or empty
   ForeignSnapshots:
@@ -406,6 +445,10 @@ Rules:
     Assertions:
       - Assert: !Not [!Or [!Equals [!Ref ExportStore, ""], !Equals [!Ref ExportStore, !Ref Store]]]
         AssertDescription: "ExportStoreKmsKeyArn: requires a separate ExportStore. For Store, use StoreKmsKeyArn"
+  CopyFromAnotherRegion:
+    Assertions:
+      - Assert: !Not [!Equals [!Ref CopyFromRegion, !Ref AWS::Region]]
+        AssertDescription: "CopyFromRegion: must differ from the stack's region. Deploy this stack in the region that receives the copies"
 
 Mappings:
   # tools/stack/release.py fills in the release's documentation URL.
@@ -414,16 +457,16 @@ Mappings:
   # keeps events for at most six hours. With 15m, a run that times out is not retried, because the retry would coincide
   # with the next run.
   Slots:
-    15m: {Cron: "cron(0/15 * * * ? *)", Seconds: 900, ThreeSlots: 2700, EventAge: 840}
-    30m: {Cron: "cron(0/30 * * * ? *)", Seconds: 1800, ThreeSlots: 5400, EventAge: 1800}
-    1h: {Cron: "cron(0 * * * ? *)", Seconds: 3600, ThreeSlots: 10800, EventAge: 3600}
-    2h: {Cron: "cron(0 0/2 * * ? *)", Seconds: 7200, ThreeSlots: 21600, EventAge: 7200}
-    3h: {Cron: "cron(0 0/3 * * ? *)", Seconds: 10800, ThreeSlots: 32400, EventAge: 10800}
-    4h: {Cron: "cron(0 0/4 * * ? *)", Seconds: 14400, ThreeSlots: 43200, EventAge: 14400}
-    6h: {Cron: "cron(0 0/6 * * ? *)", Seconds: 21600, ThreeSlots: 64800, EventAge: 21600}
-    8h: {Cron: "cron(0 0/8 * * ? *)", Seconds: 28800, ThreeSlots: 86400, EventAge: 21600}
-    12h: {Cron: "cron(0 0/12 * * ? *)", Seconds: 43200, ThreeSlots: 129600, EventAge: 21600}
-    24h: {Cron: "cron(0 0 * * ? *)", Seconds: 86400, ThreeSlots: 259200, EventAge: 21600}
+    15m: {Cron: "cron(0/15 * * * ? *)", Seconds: 900, TwoSlots: 1800, ThreeSlots: 2700, EventAge: 840}
+    30m: {Cron: "cron(0/30 * * * ? *)", Seconds: 1800, TwoSlots: 3600, ThreeSlots: 5400, EventAge: 1800}
+    1h: {Cron: "cron(0 * * * ? *)", Seconds: 3600, TwoSlots: 7200, ThreeSlots: 10800, EventAge: 3600}
+    2h: {Cron: "cron(0 0/2 * * ? *)", Seconds: 7200, TwoSlots: 14400, ThreeSlots: 21600, EventAge: 7200}
+    3h: {Cron: "cron(0 0/3 * * ? *)", Seconds: 10800, TwoSlots: 21600, ThreeSlots: 32400, EventAge: 10800}
+    4h: {Cron: "cron(0 0/4 * * ? *)", Seconds: 14400, TwoSlots: 28800, ThreeSlots: 43200, EventAge: 14400}
+    6h: {Cron: "cron(0 0/6 * * ? *)", Seconds: 21600, TwoSlots: 43200, ThreeSlots: 64800, EventAge: 21600}
+    8h: {Cron: "cron(0 0/8 * * ? *)", Seconds: 28800, TwoSlots: 57600, ThreeSlots: 86400, EventAge: 21600}
+    12h: {Cron: "cron(0 0/12 * * ? *)", Seconds: 43200, TwoSlots: 86400, ThreeSlots: 129600, EventAge: 21600}
+    24h: {Cron: "cron(0 0 * * ? *)", Seconds: 86400, TwoSlots: 172800, ThreeSlots: 259200, EventAge: 21600}
   # Alarm thresholds in seconds, by Slot and Verify: three slots, plus the interval between verified points.
   VerifiedAges:
     15m: {all: 2700, 3h: 13500, daily: 89100, "off": 2700}
@@ -442,6 +485,9 @@ Conditions:
   HasObjects: !Equals [!Ref Objects, "on"]
   HasRecover: !Equals [!Ref Recover, "on"]
   HasStore: !Not [!Equals [!Ref Store, ""]]
+  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
+  HasCopyKey: !Not [!Equals [!Ref CopyKmsKeyArn, ""]]
+  HasVolumeKeys: !Not [!Equals [!Join ["", !Ref KmsKeyArns], ""]]
   # A bus given by ARN may belong to another account, where this stack cannot create a rule.
   ExportsByItself: !And
     - !Not [!Equals [!Ref Export, "off"]]
@@ -495,6 +541,7 @@ Resources:
           SNAPSHOT_RATE: !Ref SnapshotRate
           SNAPSHOT_TAGS: !Ref SnapshotTags
           COPY_LABELS: !Ref CopyLabels
+          COPY_FROM_REGION: !Ref CopyFromRegion
       EventInvokeConfig:
         # A retry does only the remaining work.
         MaximumRetryAttempts: 2
@@ -515,6 +562,55 @@ Resources:
     Type: AWS::Logs::LogGroup
     Properties:
       LogGroupName: !Sub /aws/lambda/${NamePrefix}-backup
+      RetentionInDays: !Ref LogRetentionDays
+
+  CopyFunction:
+    Type: AWS::Serverless::Function
+    Condition: HasCopy
+    Metadata:
+      BuildMethod: rust-cargolambda
+      BuildProperties: {Binary: etcd-backup-bootstrap}
+    Properties:
+      FunctionName: !Sub ${NamePrefix}-copy
+      Handler: copy
+      Description: Copies recovery points from another region to this one, and deletes old copies
+      Role: !GetAtt Roles.Outputs.CopyRoleArn
+      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      # EventBridge and Lambda may each hold an event for a minute. Overlapping runs could copy a snapshot twice.
+      Timeout: 780
+      LoggingConfig: {LogFormat: JSON, LogGroup: !Ref CopyLog}
+      Environment:
+        Variables:
+          COPY_FROM_REGION: !Ref CopyFromRegion
+          COPY_INTERVAL: !Ref CopyInterval
+          COPY_RETENTION: !Ref CopyRetention
+          COPY_KMS_KEY: !Ref CopyKmsKeyArn
+          PRUNE: !Ref Prune
+          MAX_PRUNE: !Ref MaxPrune
+          SNAPSHOT_RATE: !Ref SnapshotRate
+          SNAPSHOT_TAGS: !Ref SnapshotTags
+          VERIFY: !Ref Verify
+          # This function sends no events.
+          EVENT_BUS: ""
+      # The next scheduled run does the remaining work, so a failed one is neither retried nor queued.
+      EventInvokeConfig:
+        MaximumRetryAttempts: 0
+        MaximumEventAgeInSeconds: 60
+      Events:
+        Schedule:
+          Type: Schedule
+          Properties:
+            Description: Copies the recovery points that are due, and deletes old copies
+            # Ten minutes after a slot begins, the source's snapshots have usually completed.
+            Schedule: cron(10/15 * * * ? *)
+            State: !If [IsScheduled, ENABLED, DISABLED]
+            RetryPolicy: {MaximumRetryAttempts: 0, MaximumEventAgeInSeconds: 60}
+
+  CopyLog:
+    Type: AWS::Logs::LogGroup
+    Condition: HasCopy
+    Properties:
+      LogGroupName: !Sub /aws/lambda/${NamePrefix}-copy
       RetentionInDays: !Ref LogRetentionDays
 
   RestoreFunction:
@@ -753,6 +849,7 @@ Resources:
           SNAPSHOT_RATE: !Ref SnapshotRate
           SNAPSHOT_TAGS: !Ref SnapshotTags
           COPY_LABELS: !Ref CopyLabels
+          COPY_FROM_REGION: !Ref CopyFromRegion
           EVENT_BUS: ""
           RECOVER_FUNCTION: !If [HasRecover, !Ref RecoverFunction, ""]
           STATE_MACHINE: !If [HasRecover, !GetAtt Recovery.Outputs.StateMachineArn, ""]
@@ -931,7 +1028,9 @@ Resources:
       EventPattern:
         source: [aws.ec2]
         detail-type: [EBS Snapshot Notification]
-        detail: {event: [createSnapshot], result: [succeeded, failed]}
+        detail:
+          event: !If [HasCopy, [createSnapshot, copySnapshot], [createSnapshot]]
+          result: [succeeded, failed]
       Targets:
         - {Id: queue, Arn: !GetAtt Notifications.Arn}
 
@@ -1016,6 +1115,12 @@ Resources:
         Clusters: !Join [",", !Ref Clusters]
         EventBus: !Ref EventBus
         KmsKeyArns: !Join [",", !Ref KmsKeyArns]
+        CopyKmsKeyArn: !Ref CopyKmsKeyArn
+        SnapshotKeyArns: !If
+          - HasCopyKey
+          - !If [HasVolumeKeys, !Join [",", [!Join [",", !Ref KmsKeyArns], !Ref CopyKmsKeyArn]], !Ref CopyKmsKeyArn]
+          - !Join [",", !Ref KmsKeyArns]
+        CopyFromRegion: !Ref CopyFromRegion
         ForeignSnapshots: !Ref ForeignSnapshots
         PermissionsBoundaryArn: !Ref PermissionsBoundaryArn
         Objects: !Ref Objects
@@ -1047,6 +1152,9 @@ Resources:
         ThreeSlots: !FindInMap [Slots, !Ref Slot, ThreeSlots]
         Verify: !Ref Verify
         VerifiedAge: !FindInMap [VerifiedAges, !Ref Slot, !Ref Verify]
+        CopyFromRegion: !Ref CopyFromRegion
+        CopyIntervalSeconds: !FindInMap [Slots, !Ref CopyInterval, Seconds]
+        TwoCopyIntervals: !FindInMap [Slots, !Ref CopyInterval, TwoSlots]
         Store: !Ref Store
         StoreBackupMaxAgeMinutes: !Ref StoreBackupMaxAgeMinutes
         Dashboard: !GetAtt Dashboard.Outputs.Url
@@ -1068,6 +1176,8 @@ Resources:
         StoreBackupMaxAgeMinutes: !Ref StoreBackupMaxAgeMinutes
         Objects: !Ref Objects
         Recover: !Ref Recover
+        CopyFromRegion: !Ref CopyFromRegion
+        MaxCopyAge: !FindInMap [Slots, !Ref CopyInterval, ThreeSlots]
 
   Recovery:
     Type: AWS::CloudFormation::Stack
@@ -1101,6 +1211,10 @@ Outputs:
   BackupFunctionName:
     Description: The Lambda function that takes recovery points and deletes old ones
     Value: !Ref BackupFunction
+  CopyFunctionName:
+    Condition: HasCopy
+    Description: The Lambda function that copies recovery points from CopyFromRegion and deletes old copies
+    Value: !Ref CopyFunction
   PlanFunctionName:
     Description: The Lambda function that lists recovery points and plans restores (read-only)
     Value: !Ref PlanFunction
@@ -1164,6 +1278,12 @@ Outputs:
       The IAM role of the verify function. If the policy of a key in KmsKeyArns does not delegate access to IAM, allow
       this role in that key policy
     Value: !GetAtt Roles.Outputs.VerifyRoleArn
+  CopyRoleArn:
+    Condition: HasCopy
+    Description: >-
+      The IAM role of the copy function. If the policy of CopyKmsKeyArn or of a key in KmsKeyArns does not delegate
+      access to IAM, allow this role in that key policy
+    Value: !GetAtt Roles.Outputs.CopyRoleArn
   ExportRoleArn:
     Condition: HasStore
     Description: >-

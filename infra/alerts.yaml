@@ -39,6 +39,15 @@ Parameters:
   VerifiedAge:
     Type: Number
     Description: The age of the newest verified recovery point, in seconds, above which an alarm fires
+  CopyFromRegion:
+    Type: String
+    Description: The region from which recovery points are copied; empty if copy is not deployed
+  CopyIntervalSeconds:
+    Type: Number
+    Description: The time between two copies of an etcd cluster, in seconds
+  TwoCopyIntervals:
+    Type: Number
+    Description: Two times CopyIntervalSeconds
   Store:
     Type: String
     Description: The location of etcd-manager's backups; empty if export is not deployed
@@ -65,6 +74,7 @@ Conditions:
   ExpectsBackups: !Equals [!Ref Schedule, "on"]
   ExpectsVerified: !Not [!Equals [!Ref Verify, "off"]]
   HasRecover: !Equals [!Ref Recover, "on"]
+  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
   HasStore: !Not [!Equals [!Ref Store, ""]]
   ExpectsStoreBackups: !And [!Condition HasStore, !Not [!Equals [!Ref StoreBackupMaxAgeMinutes, 0]]]
   # A bus given by ARN may belong to another account, where this stack cannot create a rule.
@@ -214,6 +224,76 @@ Resources:
       EvaluationPeriods: 3
       ComparisonOperator: GreaterThanThreshold
       Threshold: !Ref VerifiedAge
+      TreatMissingData: notBreaching
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
+  # The alarm waits for two runs, because the next run does the work of a failed one.
+  CopyFailed:
+    Type: AWS::CloudWatch::Alarm
+    Condition: HasCopy
+    Properties:
+      AlarmName: !Sub ${Prefix}-copy-failed
+      AlarmDescription: !Sub >-
+        Copying etcd backups from ${CopyFromRegion} failed twice in a row. Dashboard: ${Dashboard} The Last errors and
+        warnings table names the cause: the source region is unreachable, EC2 failed a copy (often because of a KMS key:
+        check KmsKeyArns and CopyKmsKeyArn), a copy is stuck or untrusted, a deletion was refused, or CopyFromRegion is
+        the wrong region. The function runs again every 15 minutes. See ${Docs}docs/reference/copy.md
+      Namespace: AWS/Lambda
+      MetricName: Errors
+      Dimensions: [{Name: FunctionName, Value: !Sub "${Prefix}-copy"}]
+      Statistic: Sum
+      Period: 900
+      EvaluationPeriods: 2
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 1
+      TreatMissingData: notBreaching
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
+  # An age that stays above two intervals for a whole interval has reached three. A single high value must not count:
+  # whenever the source cannot be listed, the copies of long-deleted clusters count again.
+  CopyTooOld:
+    Type: AWS::CloudWatch::Alarm
+    Condition: HasCopy
+    Properties:
+      AlarmName: !Sub ${Prefix}-copy-too-old
+      AlarmDescription: !Sub >-
+        An etcd cluster's newest verified copy from ${CopyFromRegion} is older than three copy intervals, or the copy
+        function is not running. Dashboard: ${Dashboard} The Last errors and warnings table shows whether copying or
+        verification fails, or the source has no new complete recovery point. If it is empty, check that the EventBridge
+        schedule rule is enabled. In a new stack, this alarm may fire until the function has run. See
+        ${Docs}docs/reference/copy.md
+      Namespace: EtcdVolumeBackup
+      MetricName: CopyAge
+      Statistic: Minimum
+      Period: !Ref CopyIntervalSeconds
+      EvaluationPeriods: 1
+      ComparisonOperator: GreaterThanThreshold
+      Threshold: !Ref TwoCopyIntervals
+      TreatMissingData: !If [ExpectsBackups, breaching, notBreaching]
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
+  # CopyAge omits etcd clusters without a verified copy. Four periods have data once three intervals have passed since
+  # the first run, so a new stack has time to make its first copies.
+  CopyMissing:
+    Type: AWS::CloudWatch::Alarm
+    Condition: HasCopy
+    Properties:
+      AlarmName: !Sub ${Prefix}-copy-missing
+      AlarmDescription: !Sub >-
+        An etcd cluster in ${CopyFromRegion} has had no verified copy in this region for three copy intervals.
+        Dashboard: ${Dashboard} The Last errors and warnings table shows whether copying or verification fails, or the
+        source has no complete recovery point. Failures are often caused by a KMS key: check the KmsKeyArns and
+        CopyKmsKeyArn parameters. See ${Docs}docs/reference/copy.md
+      Namespace: EtcdVolumeBackup
+      MetricName: CopiesMissing
+      Statistic: Minimum
+      Period: !Ref CopyIntervalSeconds
+      EvaluationPeriods: 4
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 1
       TreatMissingData: notBreaching
       AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
       OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]

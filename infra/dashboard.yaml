@@ -30,6 +30,12 @@ Parameters:
   Recover:
     Type: String
     Description: Whether the recover function is deployed (on or off)
+  CopyFromRegion:
+    Type: String
+    Description: The region from which recovery points are copied; empty if copy is not deployed
+  MaxCopyAge:
+    Type: Number
+    Description: The age of the data in the newest verified copy, in seconds, above which an alarm fires
 
 Conditions:
   IsChina: !Equals [!Ref AWS::Partition, aws-cn]
@@ -38,6 +44,7 @@ Conditions:
   IsScheduled: !Equals [!Ref Schedule, "on"]
   HasObjects: !Equals [!Ref Objects, "on"]
   HasRecover: !Equals [!Ref Recover, "on"]
+  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
   HasStore: !Not [!Equals [!Ref Store, ""]]
   ExpectsStoreBackups: !And [!Condition HasStore, !Not [!Equals [!Ref StoreBackupMaxAgeMinutes, 0]]]
 
@@ -56,7 +63,7 @@ Resources:
               "alarms": [
                 ${QuorumAlarms} ${RecoverAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recovery-point-too-old",
-                ${VerifiedAlarm} ${StoreAlarms} ${StoreAgeAlarm}
+                ${VerifiedAlarm} ${CopyAlarms} ${StoreAlarms} ${StoreAgeAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-backup-failed",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-not-ready",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-missing",
@@ -111,6 +118,7 @@ Resources:
               "metrics": [
                 ["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-backup", {"label": "backup"}],
                 ["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-console", {"label": "console"}],
+                ${CopyDuration}
                 ${ExportDuration}
                 ${ObjectsDuration}
                 ${RecoverDuration}
@@ -137,10 +145,10 @@ Resources:
                 ["EtcdVolumeBackup", "RestoresInterrupted", {"label": "interrupted", "color": "#d62728"}]]}},
             {"type": "log", "x": 0, "y": 32, "width": 24, "height": 8, "properties": {
               "title": "Last errors and warnings", "region": "${AWS::Region}", "view": "table",
-              "query": "SOURCE '/aws/lambda/${Prefix}-backup' | ${ExportSource} ${ObjectsSource} ${RecoverSource} SOURCE '/aws/lambda/${Prefix}-plan' | SOURCE '/aws/lambda/${Prefix}-restore' | SOURCE '/aws/lambda/${Prefix}-verify' | ${LastErrors}"}},
+              "query": "SOURCE '/aws/lambda/${Prefix}-backup' | ${CopySource} ${ExportSource} ${ObjectsSource} ${RecoverSource} SOURCE '/aws/lambda/${Prefix}-plan' | SOURCE '/aws/lambda/${Prefix}-restore' | SOURCE '/aws/lambda/${Prefix}-verify' | ${LastErrors}"}},
             {"type": "log", "x": 0, "y": 40, "width": 24, "height": 4, "properties": {
               "title": "Quorum check and dashboard: last errors and warnings", "region": "${AWS::Region}", "view": "table",
-              "query": "SOURCE '/aws/lambda/${Prefix}-console' | ${LastErrors}"}} ${StoreWidget}
+              "query": "SOURCE '/aws/lambda/${Prefix}-console' | ${LastErrors}"}} ${StoreWidget} ${CopyWidget}
           ]}
         # `console` gets its own table, because the quorum check can log every two minutes and would crowd out the rest.
         - LastErrors: "filter level in ['ERROR', 'WARN'] or record.status in ['error', 'failure', 'timeout'] | fields @timestamp, @log, coalesce(level, record.status) as what, `fields.message` as message | sort @timestamp desc | limit 50"
@@ -151,11 +159,20 @@ Resources:
             - !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-quorum-lost", "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-quorum-check-silent",'
             - ""
           RecoverAlarm: !If [HasRecover, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recover-check-failed",', ""]
+          CopyAlarms: !If
+            - HasCopy
+            - !Sub |-
+              "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-copy-too-old",
+              "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-copy-missing",
+              "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-copy-failed",
+            - ""
           StoreAlarms: !If
             - HasStore
             - !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-export-failed", "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-store-backup-unsound",'
             - ""
           StoreAgeAlarm: !If [ExpectsStoreBackups, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-store-backup-too-old",', ""]
+          CopyDuration: !If [HasCopy, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-copy", {"label": "copy"}],', ""]
+          CopySource: !If [HasCopy, !Sub "SOURCE '/aws/lambda/${Prefix}-copy' |", ""]
           ExportDuration: !If [HasStore, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-export", {"label": "export"}],', ""]
           ExportSource: !If [HasStore, !Sub "SOURCE '/aws/lambda/${Prefix}-export' |", ""]
           ObjectsDuration: !If [HasObjects, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-objects", {"label": "objects"}],', ""]
@@ -173,6 +190,18 @@ Resources:
                   ["EtcdVolumeBackup", "StoreBackupAge", {"label": "age of etcd-manager's newest backup (worst etcd cluster)", "stat": "Maximum"}],
                   ["EtcdVolumeBackup", "BackupsExported", {"label": "snapshots exported to the store", "yAxis": "right"}],
                   ["EtcdVolumeBackup", "StoreBackupsUnsound", {"label": "backups that cannot be restored", "yAxis": "right", "color": "#d62728"}]]}}
+            - ""
+          CopyWidget: !If
+            - HasCopy
+            - !Sub |-
+              , {"type": "metric", "x": 0, "y": 50, "width": 24, "height": 6, "properties": {
+                "title": "Copies from ${CopyFromRegion}: age of the data in seconds (left axis), and missing copies (right axis)", "region": "${AWS::Region}",
+                "view": "timeSeries", "stat": "Maximum", "period": 900,
+                "yAxis": {"left": {"min": 0, "showUnits": false}, "right": {"min": 0, "showUnits": false}},
+                "annotations": {"horizontal": [{"label": "Alarm threshold", "value": ${MaxCopyAge}}]},
+                "metrics": [
+                  ["EtcdVolumeBackup", "CopyAge", {"label": "newest verified copy (worst etcd cluster)"}],
+                  ["EtcdVolumeBackup", "CopiesMissing", {"label": "etcd clusters without a verified copy", "yAxis": "right", "color": "#d62728"}]]}}
             - ""
 
 Outputs:

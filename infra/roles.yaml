@@ -16,6 +16,15 @@ Parameters:
   KmsKeyArns:
     Type: CommaDelimitedList
     Description: Customer managed keys of encrypted volumes; empty if there are none
+  CopyKmsKeyArn:
+    Type: String
+    Description: The key that encrypts copies; empty if there is none
+  SnapshotKeyArns:
+    Type: CommaDelimitedList
+    Description: KmsKeyArns and CopyKmsKeyArn in one list
+  CopyFromRegion:
+    Type: String
+    Description: The region from which recovery points are copied; empty if copy is not deployed
   ForeignSnapshots:
     Type: String
     Description: Which snapshots that this tool did not take may be restored (off, account or any)
@@ -55,7 +64,8 @@ Parameters:
 
 Conditions:
   HasBoundary: !Not [!Equals [!Ref PermissionsBoundaryArn, ""]]
-  HasKeys: !Not [!Equals [!Join ["", !Ref KmsKeyArns], ""]]
+  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
+  HasKeys: !Or [!Not [!Equals [!Join ["", !Ref KmsKeyArns], ""]], !Not [!Equals [!Ref CopyKmsKeyArn, ""]]]
   SendsEvents: !Not [!Equals [!Ref EventBus, ""]]
   RestoresMarkedAlone: !Equals [!Ref ForeignSnapshots, "off"]
   RestoresAnybodys: !Equals [!Ref ForeignSnapshots, any]
@@ -66,7 +76,12 @@ Conditions:
   HasExportStore: !Not [!Equals [!Ref ExportStore, ""]]
   HasExportStoreKey: !Not [!Equals [!Ref ExportStoreKmsKeyArn, ""]]
   # A managed policy has at most 6,144 characters. With more than eight keys, the narrower RecoverPolicy might not fit.
-  HasRoomForVolumeConditions: !Equals [!Select [8, !Split [",", !Join ["", [!Join [",", !Ref KmsKeyArns], ",,,,,,,,"]]]], ""]
+  # CopyKmsKeyArn counts as one of them.
+  HasRoomForVolumeConditions: !And
+    - !Equals [!Select [8, !Split [",", !Join ["", [!Join [",", !Ref KmsKeyArns], ",,,,,,,,"]]]], ""]
+    - !Or
+      - !Equals [!Ref CopyKmsKeyArn, ""]
+      - !Equals [!Select [7, !Split [",", !Join ["", [!Join [",", !Ref KmsKeyArns], ",,,,,,,"]]]], ""]
   IsBusArn: !Equals [!Select [0, !Split [":", !Sub "${EventBus}:"]], arn]
 
 Resources:
@@ -122,7 +137,7 @@ Resources:
                 Action: [ec2:CreateTags, ec2:DeleteTags]
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition:
-                  "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
+                  "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:ResourceTag/etcd-backup/copied-from: "true"}
                   StringLike: {aws:ResourceTag/KubernetesCluster: !Ref Clusters}
               # For accept_deletion and accept_data. ForAllValues is also true for a request without tags.
               - Sid: RecordAcceptances
@@ -139,13 +154,107 @@ Resources:
                 Action: ec2:DeleteSnapshot
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition:
-                  "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
+                  "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:ResourceTag/etcd-backup/copied-from: "true"}
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
                   StringEqualsIfExists: {aws:ResourceTag/etcd-backup/keep: "false"}
               - Sid: Log
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-backup:*
+
+  CopyRole:
+    Type: AWS::IAM::Role
+    Condition: HasCopy
+    Properties:
+      Path: /etcd-volume-backup/
+      Description: Lets the copy function copy this tool's snapshots from another region, and delete the copies
+      ManagedPolicyArns: [!Ref EveryFunction]
+      PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
+      AssumeRolePolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          - Effect: Allow
+            Principal: {Service: lambda.amazonaws.com}
+            Action: sts:AssumeRole
+      Policies:
+        - PolicyName: copy
+          PolicyDocument:
+            Version: "2012-10-17"
+            Statement:
+              # These actions support no resource-level permissions.
+              - Sid: DescribeResources
+                Effect: Allow
+                Action: [ec2:DescribeLockedSnapshots, ec2:DescribeSnapshots, ec2:DescribeVolumes]
+                Resource: "*"
+              # IAM checks CopySnapshot twice: for the original, and for the new snapshot. AWS does not document which
+              # of the two regions is in the original's ARN.
+              - Sid: CopyFromOriginals
+                Effect: Allow
+                Action: ec2:CopySnapshot
+                Resource:
+                  - !Sub arn:${AWS::Partition}:ec2:${CopyFromRegion}::snapshot/snap-*
+                  - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/snap-*
+                Condition:
+                  StringEquals: {ec2:Owner: !Ref AWS::AccountId}
+                  "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:ResourceTag/etcd-backup/copied-from: "true"}
+                  StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
+              # The new snapshot's ARN ends in a literal asterisk, which IAM writes as ${*}. A wildcard would also match
+              # existing snapshots, and so allow copying any of them.
+              - Sid: CreateTaggedCopies
+                Effect: Allow
+                Action: ec2:CopySnapshot
+                Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/${!*}
+                Condition:
+                  StringEquals: {aws:RequestTag/etcd-backup/copied-from: !Ref CopyFromRegion}
+                  "Null": {aws:RequestTag/etcd-backup/recovery-point: "false", aws:RequestTag/KubernetesCluster: "true"}
+                  ForAllValues:StringNotLike: {aws:TagKeys: [k8s.io/*, "*.k8s.io/*", kubernetes.io/*, etcd-backup/verified]}
+                  StringLike: {aws:RequestTag/etcd-backup/cluster: !Ref Clusters}
+              - Sid: TagCopiesOnCreation
+                Effect: Allow
+                Action: ec2:CreateTags
+                Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+                Condition: {StringEquals: {ec2:CreateAction: CopySnapshot}}
+              - Sid: DeleteUnpinnedCopies
+                Effect: Allow
+                Action: ec2:DeleteSnapshot
+                Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+                Condition:
+                  StringEquals: {aws:ResourceTag/etcd-backup/copied-from: !Ref CopyFromRegion}
+                  StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
+                  StringEqualsIfExists: {aws:ResourceTag/etcd-backup/keep: "false"}
+              # AWS Backup's own policy for copying snapshots also allows this action without conditions.
+              - !If
+                - HasKeys
+                - Sid: DescribeKeys
+                  Effect: Allow
+                  Action: kms:DescribeKey
+                  Resource: !Ref SnapshotKeyArns
+                - !Ref AWS::NoValue
+              - !If
+                - HasKeys
+                - Sid: UseKeysThroughEc2
+                  Effect: Allow
+                  Action: [kms:Decrypt, kms:GenerateDataKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
+                  Resource: !Ref SnapshotKeyArns
+                  Condition:
+                    StringEquals:
+                      kms:ViaService: [!Sub "ec2.${CopyFromRegion}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
+                - !Ref AWS::NoValue
+              - !If
+                - HasKeys
+                - Sid: CreateGrantsForEc2
+                  Effect: Allow
+                  Action: kms:CreateGrant
+                  Resource: !Ref SnapshotKeyArns
+                  Condition:
+                    StringEquals:
+                      kms:ViaService: [!Sub "ec2.${CopyFromRegion}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
+                    Bool: {kms:GrantIsForAWSResource: "true"}
+                - !Ref AWS::NoValue
+              - Sid: WriteLogs
+                Effect: Allow
+                Action: [logs:CreateLogStream, logs:PutLogEvents]
+                Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-copy:*
 
   # This role has a separate path, so it is not exempt from the service control policy.
   PlanRole:
@@ -309,7 +418,7 @@ Resources:
                 - Sid: ReadAndWriteEncryptedBlocksThroughEc2
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
-                  Resource: !Ref KmsKeyArns
+                  Resource: !Ref SnapshotKeyArns
                   Condition: {StringEquals: {kms:ViaService: !Sub "ec2.${AWS::Region}.amazonaws.com"}}
                 - !Ref AWS::NoValue
               - !If
@@ -317,7 +426,7 @@ Resources:
                 - Sid: LetEc2UseTheKeys
                   Effect: Allow
                   Action: kms:CreateGrant
-                  Resource: !Ref KmsKeyArns
+                  Resource: !Ref SnapshotKeyArns
                   Condition:
                     StringEquals: {kms:ViaService: !Sub "ec2.${AWS::Region}.amazonaws.com"}
                     Bool: {kms:GrantIsForAWSResource: "true"}
@@ -432,7 +541,7 @@ Resources:
                 - Sid: ReadEncryptedBlocksThroughEbs
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey]
-                  Resource: !Ref KmsKeyArns
+                  Resource: !Ref SnapshotKeyArns
                   Condition:
                     StringEquals:
                       kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
@@ -483,7 +592,7 @@ Resources:
                 - Sid: ReadEncryptedBlocksThroughEbs
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey]
-                  Resource: !Ref KmsKeyArns
+                  Resource: !Ref SnapshotKeyArns
                   Condition:
                     StringEquals:
                       kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
@@ -601,7 +710,7 @@ Resources:
                 - Sid: ReadEncryptedBlocksThroughEbs
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey]
-                  Resource: !Ref KmsKeyArns
+                  Resource: !Ref SnapshotKeyArns
                   Condition:
                     StringEquals:
                       kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
@@ -810,7 +919,7 @@ Resources:
             - Sid: UseTheVolumesKeys
               Effect: Allow
               Action: [kms:CreateGrant, kms:Decrypt, kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
-              Resource: !Ref KmsKeyArns
+              Resource: !Ref SnapshotKeyArns
               Condition:
                 StringEquals:
                   kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
@@ -878,6 +987,9 @@ Outputs:
     Value: !Ref ReplaceMemberPolicy
   BackupRoleArn:
     Value: !GetAtt BackupRole.Arn
+  CopyRoleArn:
+    Condition: HasCopy
+    Value: !GetAtt CopyRole.Arn
   PlanRoleArn:
     Value: !GetAtt PlanRole.Arn
   ConsoleRoleArn:

@@ -1,8 +1,10 @@
 //! An account in simulated AWS: its configurable behavior and its call log.
 
+use std::time::Duration;
+
 use aws_sdk_ec2::Client;
-use aws_sdk_ec2::config::SharedHttpClient;
 use aws_sdk_ec2::config::retry::RetryConfig;
+use aws_sdk_ec2::config::{Region, SharedHttpClient};
 use aws_smithy_http_client::Builder;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -51,6 +53,7 @@ pub(crate) use config;
 pub struct LocalAccount {
     id: String,
     url: String,
+    pub(crate) region: &'static str,
     ec2: Client,
     ebs: aws_sdk_ebs::Client,
     pub(crate) control: ControlClient,
@@ -58,6 +61,16 @@ pub struct LocalAccount {
 
 impl LocalAccount {
     pub(crate) fn new(url: &str, id: &str) -> Self {
+        Self::connect(url, id, REGION)
+    }
+
+    /// Returns the same account, with SDK calls and seeded snapshots going to `region`. Settings,
+    /// faults, the call log and the lists of resources still cover all regions.
+    pub fn in_region(&self, region: &'static str) -> Self {
+        Self::connect(&self.url, &self.id, region)
+    }
+
+    fn connect(url: &str, id: &str, region: &'static str) -> Self {
         // Setup calls must not be retried, because a retry would consume a fault meant for the
         // function.
         let ec2 = config!(aws_sdk_ec2, id, url).retry_config(RetryConfig::disabled());
@@ -65,8 +78,9 @@ impl LocalAccount {
         Self {
             id: id.to_owned(),
             url: url.to_owned(),
-            ec2: Client::from_conf(ec2.build()),
-            ebs: aws_sdk_ebs::Client::from_conf(ebs.build()),
+            region,
+            ec2: Client::from_conf(ec2.region(Region::new(region)).build()),
+            ebs: aws_sdk_ebs::Client::from_conf(ebs.region(Region::new(region)).build()),
             control: ControlClient::new(url, id),
         }
     }
@@ -118,6 +132,11 @@ impl LocalAccount {
         self.set("recorded_delays", true).await;
     }
 
+    /// Keeps each new snapshot copy `pending` for `duration`. By default, copies take no time.
+    pub async fn set_copy_duration(&self, duration: Duration) {
+        self.set("copy_seconds", duration.as_secs_f64()).await;
+    }
+
     /// Adds this many volumes and instances, which only the status calls see.
     pub async fn add_unrelated_resources(&self, count: u32) {
         self.set("unrelated_resources", count).await;
@@ -128,8 +147,8 @@ impl LocalAccount {
         self.set("disabled_key", true).await;
     }
 
-    /// Sets whether new volumes can use the KMS key. If not, EC2 deletes a volume right after
-    /// `CreateVolume` has succeeded.
+    /// Sets whether new volumes and copies can use the KMS key. If not, EC2 deletes a volume right
+    /// after `CreateVolume` has succeeded, and a copy ends in the `error` state.
     pub async fn set_key_usable(&self, is_usable: bool) {
         self.set("unusable_key", !is_usable).await;
     }

@@ -4,7 +4,7 @@ use etcd_backup_contract::notification::Notification;
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{
-    backup, export, for_each_function, objects, readiness, recover, restore, status, verify,
+    backup, copy, export, for_each_function, objects, readiness, recover, restore, status, verify,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;

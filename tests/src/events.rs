@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::REGION;
+use crate::{REGION, STANDBY_REGION};
 
 /// Wraps `detail` in an EventBridge envelope.
 pub fn envelope(
@@ -61,6 +61,27 @@ pub fn snapshot_notification(snapshot: &str, result: &str) -> Value {
         &[arn],
         &detail,
     )
+}
+
+/// Builds EC2's notification about a copy of `original` in the standby region. `result` is
+/// `succeeded` or `failed`.
+pub fn copy_notification(copy: &str, original: &str, result: &str) -> Value {
+    let arn = format!("arn:aws:ec2::{STANDBY_REGION}:snapshot/{copy}");
+    let detail = json!({
+        "event": "copySnapshot", "result": result, "cause": "", "request-id": "", "snapshot_id": arn,
+        "source": format!("arn:aws:ec2::{REGION}:snapshot/{original}"),
+        "startTime": "2026-11-23T02:15:00Z", "endTime": "2026-11-23T02:16:00Z",
+        "incremental": "false", "transferType": "standard"
+    });
+    let mut event = envelope(
+        "aws.ec2",
+        "EBS Snapshot Notification",
+        "2026-11-23T02:16:00Z",
+        &[arn],
+        &detail,
+    );
+    event["region"] = STANDBY_REGION.into();
+    event
 }
 
 /// Builds the SQS batch in which Lambda delivers `events`. Message IDs count up from `1`.

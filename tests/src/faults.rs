@@ -47,6 +47,11 @@ impl LocalAccount {
 }
 
 impl FaultRule<'_> {
+    /// Matches only calls to the given region.
+    pub fn in_region(self, region: &str) -> Self {
+        self.set("region", region)
+    }
+
     /// Matches only calls for the given volume.
     pub fn on_volume(self, id: &str) -> Self {
         self.on_param("VolumeId", id)

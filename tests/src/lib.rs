@@ -69,5 +69,7 @@ pub use patch::PatchTarget;
 pub use raw::{RawSnapshot, RawVolume};
 pub use stack::TemplateStack;
 
-/// The region of all accounts.
+/// The default region of all accounts.
 pub const REGION: &str = "eu-central-1";
+/// The region that copies recovery points from [`REGION`].
+pub const STANDBY_REGION: &str = "eu-west-1";

@@ -2,10 +2,11 @@
 
 use aws_sdk_ec2::types::{ResourceType, Tag, TagSpecification, VolumeType};
 use serde::Serialize;
+use serde_json::{Value, json};
 
+use crate::LocalAccount;
 use crate::patch::parse_ids;
 use crate::tags::{self, TagMap};
-use crate::{LocalAccount, REGION};
 
 /// Builder for a volume in simulated AWS.
 #[derive(Clone, Debug)]
@@ -110,7 +111,6 @@ pub struct RawSnapshot {
     start_time: String,
     tags: TagMap,
     description: String,
-    region: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
     owner_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -127,7 +127,6 @@ impl RawSnapshot {
             start_time: start_time.to_owned(),
             tags: TagMap::new(),
             description: String::new(),
-            region: REGION,
             owner_id: None,
             id: None,
         }
@@ -180,7 +179,12 @@ impl RawSnapshot {
 impl LocalAccount {
     /// Inserts `snapshots` into the account and returns their IDs in the same order.
     pub async fn seed_snapshots(&self, snapshots: &[RawSnapshot]) -> Vec<String> {
-        let body = serde_json::to_value(snapshots).expect("the snapshots should serialize");
+        let in_region = |snapshot: &RawSnapshot| {
+            let mut fields = json!(snapshot);
+            fields["region"] = self.region.into();
+            fields
+        };
+        let body: Value = snapshots.iter().map(in_region).collect();
         parse_ids(&self.control.post("raw_snapshots", &body).await)
     }
 }

@@ -25,6 +25,12 @@ pub struct SimulatedSnapshot {
     pub description: String,
     /// The owning account.
     pub owner: String,
+    /// The region that stores the snapshot.
+    pub region: String,
+    /// Whether the snapshot is encrypted, or will be once it is complete.
+    pub encrypted: bool,
+    /// The ARN of the KMS key, if the snapshot is encrypted.
+    pub kms_key: Option<String>,
 }
 
 /// A volume as EC2 describes it.
@@ -61,6 +67,8 @@ pub struct SimulatedVolume {
 pub struct RecordedCall {
     /// The API action, e.g. `CreateSnapshot`.
     pub action: String,
+    /// The region that received the call.
+    pub region: String,
     /// The request parameters, flattened as on the wire, e.g. `TagSpecification.1.Tag.2.Key`.
     #[serde(default)]
     pub params: BTreeMap<String, Value>,

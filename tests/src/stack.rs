@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::local_aws::repository;
 use crate::python::interpreter;
-use crate::wait;
+use crate::{REGION, STANDBY_REGION, wait};
 
 const SETUP_HINT: &str = "To install the tools, run: make stack-tools";
 
@@ -29,6 +29,12 @@ impl TemplateStack {
     /// Deploys the stack with the given parameter values, which must be strings.
     pub fn with_parameters(parameters: &Value) -> Self {
         Self::deploy(&json!({"template": null, "parameters": parameters}))
+    }
+
+    /// Deploys the stack in the standby region, copying from the default region.
+    pub fn in_standby(mut parameters: Value) -> Self {
+        parameters["CopyFromRegion"] = json!(REGION);
+        Self::deploy(&json!({"template": null, "parameters": parameters, "region": STANDBY_REGION}))
     }
 
     /// Deploys a template from `infra/guardrails`, e.g. `organization`.
@@ -64,6 +70,14 @@ impl TemplateStack {
             .iter();
         let matching = resources.filter(move |(_, resource)| resource["type"] == *kind);
         matching.map(|(name, resource)| (name.as_str(), &resource["properties"]))
+    }
+
+    /// Returns the logical IDs of all resources.
+    pub fn logical_ids(&self) -> BTreeSet<&str> {
+        let resources = self.0["resources"]
+            .as_object()
+            .expect("the stack should have resources");
+        resources.keys().map(String::as_str).collect()
     }
 
     /// Returns the stack outputs.

@@ -19,7 +19,7 @@ const SHORT_TIMEOUT: Duration = Duration::from_mins(5);
 const LONG_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Returns each function with an event that makes it call AWS, and its timeout.
-fn functions() -> [(TestFunction, Value, Duration); 7] {
+fn functions() -> [(TestFunction, Value, Duration); 8] {
     let etcd = json!({"cluster": CLUSTER, "etcd_cluster": "main"});
     let undo = json!({"mode": "undo", "cluster": CLUSTER, "etcd_cluster": "main", "volumes": {"a": "vol-01234567"}});
     [
@@ -27,6 +27,11 @@ fn functions() -> [(TestFunction, Value, Duration); 7] {
             TestFunction::named("backup"),
             events::scheduled(POINT),
             SHORT_TIMEOUT,
+        ),
+        (
+            TestFunction::named("copy").in_standby(),
+            events::scheduled(POINT),
+            LONG_TIMEOUT,
         ),
         (TestFunction::plan(), etcd.clone(), SHORT_TIMEOUT),
         (TestFunction::named("restore"), undo, LONG_TIMEOUT),

@@ -4,14 +4,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use aws_sdk_ec2::types::{Filter, Volume};
+use aws_sdk_ec2::types::{Filter, Snapshot, Volume};
 use jiff::{SignedDuration, Timestamp};
 use scenarios::cli::{LambdaApiStub, TestShell};
 use scenarios::moto::MotoServer;
 use scenarios::tags::{self, TagMap};
-use scenarios::{LocalAccount, REGION, RawVolume, RunningFunction, TestFunction, clock, events};
+use scenarios::{
+    LocalAccount, REGION, RawVolume, RunningFunction, STANDBY_REGION, TestFunction, clock, events,
+};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
+
+use crate::copy::start_copy_with;
 
 const ETCD_KEY: &str = "k8s.io/etcd/main";
 const PROTOKUBE_KEYS: [&str; 4] = ["Name", "KubernetesCluster", ETCD_KEY, "k8s.io/role/master"];
@@ -284,5 +288,42 @@ async fn cli_backs_up_prunes_restores_and_undoes() {
             shell.run_json(&format!("undo {event}")).await;
         };
         Box::pin(cluster.assert_restore_and_undo(&backups[2], restore, undo)).await;
+    }
+}
+
+#[tokio::test]
+async fn standby_copies_and_prunes() {
+    let moto = MotoServer::start().await;
+    let cluster = MotoCluster::create(&moto.account, Tagging::Kops, &["a", "b", "c"]).await;
+    let backup = cluster.start("backup").await;
+    let settings = [
+        ("COPY_RETENTION", "keep-last=1"),
+        ("SNAPSHOT_LOCKS", "ignore"),
+        ("VERIFY", "off"),
+    ];
+    let copy = start_copy_with(&moto.account, &settings).await;
+    let send = async |function: &RunningFunction, event: Value| {
+        let run = function.invoke_with_timeout(Duration::from_mins(15), event);
+        run.await.unwrap()
+    };
+
+    let now = Timestamp::now();
+    let mut newest = Value::Null;
+    for hours in [1, 0] {
+        let time = now - SignedDuration::from_hours(hours);
+        newest = send(&backup, events::scheduled(&time.to_string())).await;
+        send(&copy, json!({})).await;
+    }
+    send(&copy, json!({})).await;
+
+    let standby = moto.account.in_region(STANDBY_REGION);
+    let filter = cluster.filter("etcd-backup/cluster");
+    let call = standby.ec2().describe_snapshots().filters(filter);
+    let listed = call.send().await.unwrap();
+    assert_eq!(listed.snapshots().len(), 3);
+    for member in members(&newest) {
+        let original = text(&member["snapshot"]);
+        let mut descriptions = listed.snapshots().iter().filter_map(Snapshot::description);
+        assert!(descriptions.any(|description| description.contains(original)));
     }
 }

@@ -125,11 +125,11 @@ async fn reference_pages_have_valid_events_and_all_fields() {
         .filter(|name| *name != "console")
     {
         let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
-        let function = TestFunction::named(name)
-            .account(&account)
-            .env("STORE", store)
-            .start()
-            .await;
+        let mut function = TestFunction::named(name).env("STORE", store);
+        if name == "copy" {
+            function = function.in_standby();
+        }
+        let function = function.account(&account).start().await;
         let page =
             std::fs::read_to_string(root().join(format!("docs/reference/{name}.md"))).unwrap();
         for span in page.split('`').filter(|span| span.starts_with("{\"")) {

@@ -11,6 +11,7 @@ mod attacks;
 mod backup;
 mod cli;
 mod console;
+mod copy;
 mod credentials;
 mod demo;
 mod etcds;

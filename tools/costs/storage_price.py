@@ -16,6 +16,11 @@ EBS_BLOCK = 512 << 10
 # The list price in us-east-1. A GB on AWS's bill is a GiB.
 DOLLARS_PER_GIB = 0.05
 MEMBERS = 3
+# The price of copying from us-east-1 to most other regions.
+TRANSFER_DOLLARS_PER_GIB = 0.02
+# Block reads and Lambda time, from the verification row of docs/costs.md.
+VERIFY_DOLLARS_PER_SNAPSHOT = 2.14 / 4320
+HOURS_PER_MONTH = 720
 # The size that mkfs gives the journal of a volume of 20 GiB. Smaller volumes have a smaller one.
 JOURNAL_BYTES = 128 << 20
 
@@ -31,6 +36,7 @@ PERIOD_KEYS: dict[str, Callable[[datetime], Hashable]] = {
     "keep-monthly": lambda time: (time.year, time.month),
 }
 DEFAULT_RETENTION = {"keep-last": 3, "keep-hourly": 24, "keep-daily": 7, "keep-weekly": 4, "keep-monthly": 12}
+DEFAULT_COPY_RETENTION = {"keep-last": 4, "keep-daily": 7, "keep-weekly": 4}
 
 
 @dataclass(frozen=True)
@@ -45,17 +51,18 @@ class CostScenario:
     month: int = 13
     volume_gib: int = 20
     retention: dict[str, int] = field(default_factory=DEFAULT_RETENTION.copy)
+    interval_hours: int = 1
 
 
-def kept_points(now: datetime, retention: dict[str, int]) -> list[datetime]:
+def kept_points(now: datetime, retention: dict[str, int], interval_hours: int = 1) -> list[datetime]:
     """Returns the times of the retained points, oldest first."""
     kept: set[datetime] = set()
     for rule, count in retention.items():
         newest_by_period: dict[Hashable, datetime] = {}
-        time = now
+        time = now - now.hour % interval_hours * HOUR
         while len(newest_by_period) < count and time >= FIRST_BACKUP:
             newest_by_period.setdefault(PERIOD_KEYS[rule](time), time)
-            time -= HOUR
+            time -= interval_hours * HOUR
         kept.update(newest_by_period.values())
     return sorted(kept)
 
@@ -70,17 +77,18 @@ def measured_blocks(volume_gib: int, column: str, log_mb: float) -> float:
     return rows[-1][column]
 
 
+def snapshot_bytes(etcd: EtcdWorkload, volume_gib: int, column: str, period: timedelta) -> float:
+    """Returns the size of a snapshot that contains the writes of one period."""
+    log = measured_blocks(volume_gib, column, etcd.log_mb_per_hour * (period / HOUR)) * EBS_BLOCK
+    # Small writes change far more of the database and the journal than the measurement's large ones. Both are
+    # overwritten in place, so their size is the most that they can add.
+    return min(log + etcd.database_mb * MB + JOURNAL_BYTES, volume_gib * GIB)
+
+
 def stored_bytes(etcd: EtcdWorkload, volume_gib: int, points: list[datetime]) -> float:
     """Returns the total size of a volume's snapshots: the oldest is full, and the others are incremental."""
-
-    def snapshot(column: str, since: datetime, until: datetime) -> float:
-        log = measured_blocks(volume_gib, column, etcd.log_mb_per_hour * ((until - since) / HOUR)) * EBS_BLOCK
-        # Small writes change far more of the database and the journal than the measurement's large ones. Both are
-        # overwritten in place, so their size is the most that they can add.
-        return min(log + etcd.database_mb * MB + JOURNAL_BYTES, volume_gib * GIB)
-
-    oldest = snapshot("ever_written", FIRST_BACKUP, points[0])
-    return oldest + sum(snapshot("changed", earlier, later) for earlier, later in pairwise(points))
+    oldest = snapshot_bytes(etcd, volume_gib, "ever_written", points[0] - FIRST_BACKUP)
+    return oldest + sum(snapshot_bytes(etcd, volume_gib, "changed", later - earlier) for earlier, later in pairwise(points))
 
 
 def monthly_price(etcds: tuple[EtcdWorkload, ...], scenario: CostScenario) -> float:
@@ -89,6 +97,16 @@ def monthly_price(etcds: tuple[EtcdWorkload, ...], scenario: CostScenario) -> fl
     first_noon = FIRST_BACKUP.replace(year=FIRST_BACKUP.year + years, month=month + 1, hour=12)
     sizes = []
     for day in range(30):
-        points = kept_points(first_noon + timedelta(days=day), scenario.retention)
+        points = kept_points(first_noon + timedelta(days=day), scenario.retention, scenario.interval_hours)
         sizes.append(sum(MEMBERS * stored_bytes(etcd, scenario.volume_gib, points) for etcd in etcds))
     return statistics.mean(sizes) / GIB * DOLLARS_PER_GIB
+
+
+def monthly_copy_price(etcds: tuple[EtcdWorkload, ...], interval_hours: int) -> float:
+    """Returns the monthly price in dollars of storing, transferring and verifying a cluster's copies."""
+    scenario = CostScenario(retention=DEFAULT_COPY_RETENTION, interval_hours=interval_hours)
+    copies_per_etcd = MEMBERS * HOURS_PER_MONTH / interval_hours
+    changed = sum(snapshot_bytes(etcd, scenario.volume_gib, "changed", interval_hours * HOUR) for etcd in etcds)
+    transfer = copies_per_etcd * changed / GIB * TRANSFER_DOLLARS_PER_GIB
+    verification = copies_per_etcd * len(etcds) * VERIFY_DOLLARS_PER_SNAPSHOT
+    return monthly_price(etcds, scenario) + transfer + verification

@@ -7,11 +7,13 @@ from datetime import datetime
 from pathlib import Path
 
 from storage_price import (
+    DEFAULT_COPY_RETENTION,
     DEFAULT_RETENTION,
     MEASURED,
     EtcdWorkload,
     CostScenario,
     kept_points,
+    monthly_copy_price,
     monthly_price,
 )
 
@@ -35,6 +37,7 @@ SCENARIOS = {
     "after a year, with `keep-monthly=0`": CostScenario(retention=DEFAULT_RETENTION | {"keep-monthly": 0}),
     "after a year, with 8 GiB volumes": CostScenario(volume_gib=8),
 }
+COPY_INTERVAL_HOURS = (1, 2, 3, 4, 6, 8, 12, 24)
 
 
 def render_table(rows: list[list[str]]) -> str:
@@ -49,6 +52,13 @@ def price_table() -> str:
     return render_table(rows)
 
 
+def copy_table() -> str:
+    rows = [["copies per cluster and month", *CLUSTERS]]
+    for hours in COPY_INTERVAL_HOURS:
+        rows.append([f"`CopyInterval={hours}h`", *(f"${monthly_copy_price(etcds, hours):.0f}" for etcds in CLUSTERS.values())])
+    return render_table(rows)
+
+
 def cluster_table() -> str:
     rows = [["cluster", "`main` WAL per hour", "database", "`events` WAL per hour", "database"]]
     for name, etcds in CLUSTERS.items():
@@ -60,7 +70,7 @@ def cluster_table() -> str:
 class CostsPage(unittest.TestCase):
     def test_tables_are_up_to_date(self) -> None:
         page = PAGE.read_text()
-        for computed in (price_table(), cluster_table()):
+        for computed in (price_table(), copy_table(), cluster_table()):
             first_cell = computed.split("|")[1]
             [written] = re.findall(rf"^\|{re.escape(first_cell)}\|.*\n(?:\|.*\n)*", page, re.MULTILINE)
             page = page.replace(written, computed)
@@ -87,8 +97,17 @@ class CostsPage(unittest.TestCase):
                 self.assertLess(monthly_price(etcds, without_monthly), monthly_price(etcds, CostScenario()) / 2)
 
     def test_default_retention_matches_template(self) -> None:
-        retention = ",".join(f"{rule}={count}" for rule, count in DEFAULT_RETENTION.items())
-        self.assertIn(f"    Default: {retention}", (REPOSITORY / "template.yaml").read_text().splitlines())
+        for default in (DEFAULT_RETENTION, DEFAULT_COPY_RETENTION):
+            retention = ",".join(f"{rule}={count}" for rule, count in default.items())
+            self.assertIn(f"    Default: {retention}", (REPOSITORY / "template.yaml").read_text().splitlines())
+
+    def test_copy_intervals_match_template(self) -> None:
+        intervals = ", ".join(f"{hours}h" for hours in COPY_INTERVAL_HOURS)
+        self.assertIn(f"    AllowedValues: [{intervals}]", (REPOSITORY / "template.yaml").read_text().splitlines())
+
+    def test_keeps_only_points_on_interval(self) -> None:
+        kept = kept_points(datetime(2026, 3, 10, 12), {"keep-last": 2, "keep-daily": 2}, interval_hours=8)
+        self.assertEqual(kept, [datetime(2026, 3, 9, 16), datetime(2026, 3, 10, 0), datetime(2026, 3, 10, 8)])
 
     def test_keeps_latest_point_per_period(self) -> None:
         kept = kept_points(datetime(2026, 3, 10, 12), {"keep-hourly": 2, "keep-monthly": 2})

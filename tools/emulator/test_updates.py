@@ -14,7 +14,8 @@ from running_stack import RunningStack
 TAGS = {"owner": "platform", "cost-center": "4711"}
 TAGS_WITH_SPACE = "team=Platform Team,CostCenter=42"
 DEFAULT_FUNCTIONS = ["backup", "console", "plan", "restore", "verify"]
-OPTIONAL_FUNCTIONS = ["export", "objects", "recover"]
+OPTIONAL_FUNCTIONS = ["copy", "export", "objects", "recover"]
+SOURCE_REGION = "eu-west-1"
 
 _, SAM_ARM64, SAM_X86_64 = commands("With the SAM CLI")
 _, RELEASE_DEPLOY = commands("From a release")
@@ -50,9 +51,11 @@ class Updates(EmulatorTestCase):
 
         # These parameters also add the optional functions, and so change the nested stacks.
         store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"
-        fresh.run(f"{SAM_CHANGE.strip()} Objects=on Store={store} Export=daily")
+        fresh.run(f"{SAM_CHANGE.strip()} Objects=on Store={store} Export=daily CopyFromRegion={SOURCE_REGION}")
         self.assert_runs(fresh, "x86_64", TAGS)
         self.assertEqual(self.stack.variables("export")["STORE"], store)
+        self.assertEqual(self.stack.variables("copy")["COPY_FROM_REGION"], SOURCE_REGION)
+        self.assertEqual(self.stack.outputs()["CopyFunctionName"], "etcd-volume-backup-copy")
 
         newer = self.clone_with_tags()
         newer.run(SAM_UPDATE)

@@ -13,14 +13,20 @@ const KEY_POLICY = {
 }
 const FULL_ACCESS = {Version: '2012-10-17', Statement: [{Effect: 'Allow', Action: '*', Resource: '*'}]}
 
-const named = policies => policies.map((policy, at) => ({name: String(at), policy}))
+// The ARN of a snapshot that CopySnapshot creates ends in a literal asterisk, which a policy writes as `${*}`. The library
+// would take it for a wildcard, which `snap-*` matches too. So both sides get a placeholder that no snapshot ID equals.
+const NEW_SNAPSHOT = ':snapshot/new'
+const resourceWithPlaceholder = resource => resource.replace(/:snapshot\/\*$/, NEW_SNAPSHOT)
+const policyWithPlaceholder = policy => JSON.parse(JSON.stringify(policy).replaceAll(':snapshot/${*}', NEW_SNAPSHOT))
+
+const named = policies => policies.map((policy, at) => ({name: String(at), policy: policyWithPlaceholder(policy)}))
 
 async function judge({principal, policies, organization}, {action, resource, context}) {
   const answer = await runSimulation({
     request: {
       principal,
       action,
-      resource: {resource, accountId: ACCOUNT},
+      resource: {resource: resourceWithPlaceholder(resource), accountId: ACCOUNT},
       contextVariables: {...context, 'aws:PrincipalArn': principal},
     },
     identityPolicies: named(policies),

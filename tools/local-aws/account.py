@@ -20,6 +20,8 @@ DEFAULT_SETTINGS = {
     # Capture volume_controls. Others have reported getting the deleted volume instead.
     "rejects_spent_tokens": True,
     "recorded_delays": False,
+    # How long a copy stays pending.
+    "copy_seconds": 0,
     # How many volumes and instances of other workloads the unfiltered status calls page through.
     "unrelated_resources": 0,
     "unusable_key": False,
@@ -29,7 +31,7 @@ DEFAULT_SETTINGS = {
     "completed_uploads_last": False,
 }
 
-RULE = {"action", "where", "contains", "lacks", "skip", "times", "effect"}
+RULE = {"action", "region", "where", "contains", "lacks", "skip", "times", "effect"}
 EFFECTS = {"error", "dropped", "lost", "late", "delay_ms", "when"}
 
 
@@ -41,6 +43,7 @@ class Fault:
         if unknown := (rule.keys() - RULE) | (rule["effect"].keys() - EFFECTS):
             raise ValueError(f"unknown in a fault: {sorted(unknown)}")
         self.action: str = rule["action"]
+        self.region: str | None = rule.get("region")
         self.where: dict[str, Any] = dict(rule.get("where") or {})
         self.contains: str | None = rule.get("contains")
         self.lacks: str | None = rule.get("lacks")
@@ -49,8 +52,8 @@ class Fault:
         self.effect: dict[str, Any] = rule["effect"]
         self.applied = 0
 
-    def take(self, action: str, params: dict[str, Any], body: bytes) -> bool:
-        if self.action not in (action, "*") or self.times == self.applied:
+    def take(self, action: str, region: str, params: dict[str, Any], body: bytes) -> bool:
+        if self.action not in (action, "*") or self.region not in (region, None) or self.times == self.applied:
             return False
         # A rule's number of calls does not include dry runs.
         if self.times is not None and params.get("DryRun") == "true":
@@ -109,10 +112,10 @@ class Account:
         now = self.clock or datetime.fromtimestamp(clock.now(), UTC).replace(tzinfo=None) - self.behind
         return now.replace(microsecond=now.microsecond // 1000 * 1000)
 
-    def begin(self, action: str, params: dict[str, Any], session_token: str | None) -> dict[str, Any] | None:
+    def begin(self, action: str, region: str, params: dict[str, Any], session_token: str | None) -> dict[str, Any] | None:
         """The call's entry in the log, or None if its process was killed before the call arrived."""
         call = {"action": action, "params": params, "started": clock.now(), "done": None, "ended": None, "status": None}
-        call |= {"error": None, "performed": True, "made": None}
+        call |= {"region": region, "error": None, "performed": True, "made": None}
         with self.lock:
             if session_token in self.killed:
                 return None
@@ -130,10 +133,10 @@ class Account:
                     self.killed.add(session_token)
         return call
 
-    def take_fault(self, action: str, params: dict[str, Any], body: bytes) -> dict[str, Any]:
+    def take_fault(self, action: str, region: str, params: dict[str, Any], body: bytes) -> dict[str, Any]:
         """The effect of the first rule that matches the call, or nothing."""
         with self.lock:
-            return next((fault.effect for fault in self.faults if fault.take(action, params, body)), {})
+            return next((fault.effect for fault in self.faults if fault.take(action, region, params, body)), {})
 
     @contextmanager
     def past_shown(self, service: str, call: dict[str, Any], lag_ms: int) -> Iterator[None]:

@@ -17,7 +17,7 @@ from moto.ebs.responses import EBSResponse
 import clock
 import views
 from account import Account, account
-from ec2 import NO_VOLUME
+from copies import NO_VOLUME
 
 BLOCK_SIZE = 524_288
 MAX_PAGE = 10_000

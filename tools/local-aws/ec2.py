@@ -2,7 +2,6 @@
 
 from types import SimpleNamespace
 from typing import Any
-from uuid import uuid4
 
 from moto.core.responses import ActionResult, EmptyResult
 from moto.ec2.exceptions import EC2ClientError
@@ -12,12 +11,10 @@ from moto.ec2.utils import filter_dict_attribute_mapping, is_tag_filter
 import clock
 import recorded
 import views
+from copies import CopyCalls
 from ec2_call import is_visible
 from rules import check_count, check_key, checked_tags, invalid, select
 from status_checks import StatusCheckCalls
-
-# The volume id of a copied snapshot. Real EC2 says that it is arbitrary and not to be used.
-NO_VOLUME = "vol-ffffffff"
 
 # moto lacks the adaptive volume types (EC2's model in botocore 1.45.8, `CreateVolume`).
 elastic_block_store.IOPS_REQUIRED_VOLUME_TYPES.append("io2a")
@@ -35,7 +32,7 @@ def is_same_request(first: dict[str, list[str]], second: dict[str, list[str]]) -
     return by_tag_key(first) == by_tag_key(second)
 
 
-class LocalEC2(StatusCheckCalls):
+class LocalEC2(CopyCalls, StatusCheckCalls):
     # Reading, in pages.
 
     def describe_snapshots(self) -> str:
@@ -112,22 +109,6 @@ class LocalEC2(StatusCheckCalls):
             # Only in this answer, EC2 calls the field `state`.
             started.append(view | {"state": view["status"]})
         return views.response("CreateSnapshots", snapshotSet=started)
-
-    def copy_snapshot(self) -> str:
-        self._specified_tags("snapshot")
-        region, source_id = self._get_param("SourceRegion"), self._get_param("SourceSnapshotId")
-        source = self._found_snapshots([source_id], region)[0]
-        if source.status != "completed":
-            raise EC2ClientError("IncorrectState", f"Snapshot {source_id} is in invalid state - {source.status}")
-        copied_id = super().copy_snapshot().result["SnapshotId"]
-        copied = self.ec2_backend.snapshots[copied_id]
-        copied.description = copied.description or f"[Copied {source_id} from {region}]"
-        copied.encrypted = copied.encrypted or bool(self._get_param("Encrypted"))
-        copied.volume = SimpleNamespace(
-            id=NO_VOLUME, size=source.volume.size, kms_key_id=copied.kms_key_id or source.kms_key_id
-        )
-        view = self._started(copied)
-        return views.response("CopySnapshot", snapshotId=copied_id, tagSet=view["tagSet"])
 
     # moto has no locks.
     def lock_snapshot(self) -> str:
@@ -226,12 +207,6 @@ class LocalEC2(StatusCheckCalls):
         key = self._default_key()
         is_aws_managed = key == getattr(self.ec2_backend, "aws_managed_key", None)
         return views.response("GetEbsDefaultKmsKeyId", kmsKeyId=recorded.AWS_MANAGED_KEY if is_aws_managed else key)
-
-    def _default_key(self) -> str:
-        backend = self.ec2_backend
-        if not backend.default_kms_key_id:
-            backend.default_kms_key_id = backend.aws_managed_key = self._key_arn(str(uuid4()))
-        return backend.default_kms_key_id
 
     def _check_encryption(self, source: Any) -> None:
         # Capture volume_data_contract.

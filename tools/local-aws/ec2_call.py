@@ -86,6 +86,12 @@ class EC2Call(EC2Response):
         self.ec2_backend.do_resources_exist([each for each in ids if not each.startswith(("snap-", "vol-"))])
         return ids
 
+    def _default_key(self) -> str:
+        backend = self.ec2_backend
+        if not backend.default_kms_key_id:
+            backend.default_kms_key_id = backend.aws_managed_key = self._key_arn(str(uuid4()))
+        return backend.default_kms_key_id
+
     def _key_arn(self, key: str | None) -> str | None:
         if key is None or key.startswith("arn:"):
             return key

@@ -94,7 +94,7 @@ def handle(request: Request) -> Answer | None:
     credential = CREDENTIAL.search(request.headers.get("Authorization", ""))
     if not credential:
         return xml_error("AuthFailure", "The access key id must be a 12-digit account number.", 401)
-    owner, service = account(credential[1]), credential[3]
+    owner, region, service = account(credential[1]), credential[2], credential[3]
     if service == "lambda":
         # No stack is deployed here.
         missing = {"X-Amzn-ErrorType": "ResourceNotFoundException"}
@@ -109,10 +109,10 @@ def handle(request: Request) -> Answer | None:
             return error_answer(request, "IncompleteBody", str(error), 400)
     action, params = call_of(request, service)
     process = request.headers.get("X-Amz-Security-Token")
-    call = owner.begin(action, params, process)
+    call = owner.begin(action, region, params, process)
     if not call:
         return None
-    effect = owner.take_fault(action, params, request.body)
+    effect = owner.take_fault(action, region, params, request.body)
     if not effect and process and owner.weather:
         effect = owner.weather.effect(service, action)
     # A call whose answer is lost has still been carried out.

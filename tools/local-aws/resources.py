@@ -67,6 +67,9 @@ def get_snapshots(owner: Account, _: None) -> list[dict[str, Any]]:
             "tags": each.ec2_backend.tags.get(each.id, {}),
             "description": each.description or "",
             "owner": each.owner_id,
+            "region": each.ec2_backend.region_name,
+            "kms_key": each.kms_key_id,
+            "encrypted": bool(each.encrypted),
         }
         for each in everything(owner, "snapshots")
         if is_visible(each)

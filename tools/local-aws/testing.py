@@ -51,11 +51,13 @@ class LocalAws(unittest.TestCase):
     def logged(self, action: str) -> list[dict[str, Any]]:
         return [each for each in self.control("GET", "calls") if each["action"] == action]
 
-    def client(self, service: str, account: str | None = None, session_token: str | None = None) -> Any:
+    def client(
+        self, service: str, account: str | None = None, session_token: str | None = None, region: str = "us-east-1"
+    ) -> Any:
         return boto3.client(
             service,
             endpoint_url=self.url,
-            region_name="us-east-1",
+            region_name=region,
             aws_access_key_id=account or self.account,
             aws_secret_access_key="x",
             aws_session_token=session_token,

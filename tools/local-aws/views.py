@@ -42,7 +42,13 @@ def element(name: str, value: Any) -> str:
 def snapshot_state(snapshot: Any) -> str:
     if snapshot.status == "completed" and clock.now() < getattr(snapshot, "pending_until", 0.0):
         return "pending"
+    if snapshot.status == "completed" and getattr(snapshot, "late_failure", None):
+        return "error"
     return snapshot.status
+
+
+def is_copy(snapshot: Any) -> bool:
+    return getattr(snapshot, "is_copy", False)
 
 
 def volume_state(volume: Any) -> str:
@@ -52,7 +58,7 @@ def volume_state(volume: Any) -> str:
 def snapshot(snapshot: Any) -> dict[str, Any]:
     state = snapshot_state(snapshot)
     completed = state == "completed"
-    return {
+    view = {
         "snapshotId": snapshot.id,
         "volumeId": snapshot.volume.id,
         "volumeSize": int(snapshot.volume.size),
@@ -68,6 +74,11 @@ def snapshot(snapshot: Any) -> dict[str, Any]:
         "storageTier": snapshot.storage_tier,
         "tagSet": tags(snapshot),
     }
+    if is_copy(snapshot) and not completed:
+        # EC2 fills in these fields only later (capture copy_controls).
+        message = "Metadata not updated" if state == "pending" else view["statusMessage"] or snapshot.late_failure
+        view |= {"volumeSize": 0, "encrypted": False, "kmsKeyId": None, "statusMessage": message}
+    return view
 
 
 def volume(volume: Any) -> dict[str, Any]:

@@ -22,6 +22,7 @@ bench: check-tools local-aws stack-tools build-bench ## Measures time and memory
 	@cargo build --package etcd-backup --release --locked
 	$(call measure,backup)
 	$(call measure,fleet,$(FLEET))
+	@$(TARGET)/debug/bench copy $(abspath $(TARGET))/release/etcd-backup
 	$(call measure,console)
 	@$(TARGET)/debug/bench readiness $(abspath $(TARGET))/release/etcd-backup
 	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup $(abspath $(BESIDE))

@@ -1,5 +1,5 @@
-"""Makes stacks in the local AWS. Each line of standard input has a template's path (or null for the stack's own) and
-parameters, as JSON. The answer is a line with the result.
+"""Makes stacks in the local AWS. Each line of standard input has a template's path (or null for the stack's own),
+parameters and optionally a region, as JSON. The answer is a line with the result.
 
 moto only makes the resources that it supports, but this script resolves the properties of all.
 """
@@ -78,7 +78,7 @@ def of_stack() -> Template:
     return plain()
 
 
-def deployed(parameters: dict[str, str], template: Template | None = None) -> dict[str, Any]:
+def deployed(parameters: dict[str, str], template: Template | None = None, region: str = REGION) -> dict[str, Any]:
     template = template or of_stack()
     credentials = {"AWS_ACCESS_KEY_ID": "local", "AWS_SECRET_ACCESS_KEY": "local", "AWS_DEFAULT_REGION": REGION}
     os.environ.update(credentials)
@@ -91,8 +91,8 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
     mocked = mock_aws(config={"core": {"reset_boto3_session": False}})
     # We give moto JSON, which its parser of YAML reads ten times more slowly.
     with only_moto, mocked, patch("yaml.load", lambda text, **_: json.loads(text)):
-        put_what_is_there(parameters)
-        cloudformation = boto3.client("cloudformation")
+        put_what_is_there(parameters, region)
+        cloudformation = boto3.client("cloudformation", region)
         cloudformation.create_stack(
             StackName=NAME,
             TemplateBody=json.dumps(template),
@@ -100,7 +100,7 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
             Parameters=[{"ParameterKey": key, "ParameterValue": value} for key, value in parameters.items()],
         )
         [stack] = cloudformation.describe_stacks(StackName=NAME)["Stacks"]
-        [backend] = cloudformation_backends[DEFAULT_ACCOUNT_ID][REGION].stacks.values()
+        [backend] = cloudformation_backends[DEFAULT_ACCOUNT_ID][region].stacks.values()
         is_there = lambda resource: backend.resource_map.lazy_condition_map.get(resource.get("Condition"), True)
         return {
             "status": stack["StackStatus"],
@@ -117,11 +117,11 @@ def deployed(parameters: dict[str, str], template: Template | None = None) -> di
         }
 
 
-def put_what_is_there(parameters: dict[str, str]) -> None:
+def put_what_is_there(parameters: dict[str, str], region: str) -> None:
     bus = parameters.get("EventBus", "default")
     if bus not in ("", "default") and ":" not in bus:
-        boto3.client("events").create_event_bus(Name=bus)
-    boto3.client("s3").create_bucket(Bucket="code", CreateBucketConfiguration={"LocationConstraint": REGION})
+        boto3.client("events", region).create_event_bus(Name=bus)
+    boto3.client("s3", region).create_bucket(Bucket="code", CreateBucketConfiguration={"LocationConstraint": region})
 
 
 if __name__ == "__main__":
@@ -132,5 +132,5 @@ if __name__ == "__main__":
         if line not in answers:
             asked = json.loads(line)
             template = read(asked["template"]) if asked["template"] else None
-            answers[line] = json.dumps(deployed(asked["parameters"], template))
+            answers[line] = json.dumps(deployed(asked["parameters"], template, asked.get("region", REGION)))
         print(answers[line], flush=True)

@@ -86,6 +86,8 @@ def unjoined(value: Any) -> Any:
     match value:
         case {"Fn::Join": [",", {"Ref": _} as list_]}:
             return list_
+        case {"Fn::If": _}:
+            return {"Fn::Split": [",", value]}
     raise ValueError(f"not a list's text: {value}")
 
 

@@ -6,7 +6,12 @@ import plain
 from deployed import deployed
 
 FUNCTION = "AWS::Lambda::Function"
-ALL_FUNCTIONS = {"Objects": "on", "Recover": "on", "Store": "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"}
+ALL_FUNCTIONS = {
+    "CopyFromRegion": "eu-west-1",
+    "Objects": "on",
+    "Recover": "on",
+    "Store": "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}",
+}
 
 
 def memory_sizes(parameters: dict[str, str]) -> dict[str, int]:
@@ -23,6 +28,7 @@ class MemoryLimit(unittest.TestCase):
         expected = {
             "BackupFunction": 512,
             "ConsoleFunction": 1769,
+            "CopyFunction": 512,
             "ExportFunction": 1769,
             "ObjectsFunction": 1769,
             "PlanFunction": 512,

@@ -9,7 +9,7 @@ from unittest import mock
 import parliament
 
 import plain
-from deployed import deployed
+from deployed import REGION, deployed
 
 STORE = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"
 KEY = "arn:aws:kms:eu-central-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab"
@@ -74,6 +74,8 @@ class Plain(unittest.TestCase):
             ({"Store": STORE, "ExportStoreKmsKeyArn": "key"}, ["ExportStoreKmsKeyArn"]),
             ({"Store": STORE, "ExportStore": f"{STORE}/x", "ExportStoreKmsKeyArn": "key"}, []),
             ({"Store": STORE, "EventBus": ""}, []),
+            ({"CopyFromRegion": "eu-west-1"}, []),
+            ({"CopyFromRegion": REGION}, ["CopyFromRegion"]),
         ):
             self.assertEqual(refusals(template, given), broken, given)
 
@@ -91,7 +93,7 @@ class Plain(unittest.TestCase):
         names = via_services(plain.plain())
         self.assertGreater(len(names), 5, "are these all?")
         for name in names:
-            self.assertRegex(name, r"^\w+\.\$\{(AWS::)?Region\}\.amazonaws\.com$")
+            self.assertRegex(name, r"^\w+\.\$\{(AWS::|CopyFrom)?Region\}\.amazonaws\.com$")
 
     def test_nested_stacks_are_given_what_they_take(self) -> None:
         root = {"Resources": {"N": {"Type": plain.NESTED, "Properties": {"Parameters": {"A": 1}}}}, "Conditions": {}}
@@ -159,7 +161,8 @@ class Plain(unittest.TestCase):
 class Policies(unittest.TestCase):
     def test_no_policy_has_unknown_words(self) -> None:
         store = {"Store": STORE, "StoreKmsKeyArn": KEY, "StoreRegion": "eu-west-1"}
-        resources = deployed(store | {"KmsKeyArns": KEY, "Clusters": "a.example.com", "Recover": "on"})["resources"]
+        copies = {"CopyFromRegion": "eu-west-1", "CopyKmsKeyArn": KEY.replace("1234abcd", "ffffffff")}
+        resources = deployed(store | copies | {"KmsKeyArns": KEY, "Clusters": "a.example.com", "Recover": "on"})["resources"]
         with_policies = [each for each in resources.values() if each["type"] in ("AWS::IAM::Role", "AWS::IAM::ManagedPolicy")]
         self.assertGreater(len(with_policies), len(plain.resources(plain.read("template.yaml"), plain.FUNCTION)))
         for resource in with_policies:
@@ -172,6 +175,7 @@ class Policies(unittest.TestCase):
             analysed = parliament.analyze_policy_string(json.dumps(policy))
             findings = [finding for finding in analysed.findings if not is_one_of_two_resources(finding)]
             findings = [finding for finding in findings if not misses_express_executions(finding)]
+            findings = [finding for finding in findings if not predates_copy_source_checks(finding)]
             self.assertEqual(findings, [], policy)
 
     def test_the_organisations_policy_has_no_unknown_words(self) -> None:
@@ -188,7 +192,7 @@ class Policies(unittest.TestCase):
 def refusals(template: plain.Template, given: dict[str, Any]) -> list[str]:
     """The parameters that the template's rules refuse. moto does not support rules."""
     defaults = {name: parameter["Default"] for name, parameter in template["Parameters"].items()}
-    values = defaults | {"Clusters": [defaults["Clusters"]]} | given
+    values = defaults | {"Clusters": [defaults["Clusters"]], "AWS::Region": REGION} | given
 
     def holds(node: Any) -> Any:
         match node:
@@ -235,6 +239,11 @@ def is_one_of_two_resources(finding: Any) -> bool:
     """EC2 checks these actions for a volume and for a snapshot. parliament wants both in one statement."""
     actions = {each["action"] for each in finding.detail} if isinstance(finding.detail, list) else set()
     return finding.issue == "RESOURCE_MISMATCH" and actions <= {"ec2:CreateSnapshot", "ec2:CreateVolume"}
+
+
+def predates_copy_source_checks(finding: Any) -> bool:
+    """Since 2025, EC2 also checks CopySnapshot for the source snapshot. parliament lacks its keys, but the simulator has them."""
+    return finding.detail == "Unknown condition ec2:Owner for action ec2:CopySnapshot"
 
 
 def misses_express_executions(finding: Any) -> bool:

@@ -31,6 +31,13 @@ explained! {
         SnapshotsDoubtful = "snapshots-doubtful" => "backup",
         /// An event was undeliverable or failed all retries, and is in the failure queue.
         FailureQueueNotEmpty = "failure-queue-not-empty" => "backup",
+        /// Two consecutive runs of `copy` [failed](copy.md#problems). Requires `CopyFromRegion`.
+        CopyFailed = "copy-failed" => "copy",
+        /// `CopyAge` has grown beyond three copy intervals or, with `Schedule=on`, has been missing for
+        /// about that long.
+        CopyTooOld = "copy-too-old" => "copy",
+        /// For three copy intervals, an etcd cluster has had no verified copy at all.
+        CopyMissing = "copy-missing" => "copy",
         /// A [readiness check](readiness.md) failed. Clears without an email about 26 hours after
         /// the last failure.
         NotReady = "not-ready" => "restore",

@@ -15,7 +15,8 @@ use crate::metric::Metric;
 use crate::summary::Summary;
 use crate::warning::WarningType;
 use crate::{
-    backup, console, export, notification, objects, readiness, recover, restore, status, verify,
+    backup, console, copy, export, notification, objects, readiness, recover, restore, status,
+    verify,
 };
 
 /// Returns the schema of the event `T`, including the aliases of its fields.

@@ -18,6 +18,8 @@ explained! {
         BackupIncomplete = "BackupIncomplete" =>
             "See the error message. Lambda retries scheduled runs, taking only the missing \
              snapshots",
+        /// A copy failed, is stuck or is untrusted, or the source region could not be listed.
+        CopyIncomplete = "CopyIncomplete" => "See [problems](copy.md#problems)",
         /// `migrate` left some version 0.1 recovery points unmigrated.
         MigrationIncomplete = "MigrationIncomplete" => "Resend the event",
         /// An AWS call failed partway through a restore or undo.

@@ -8,7 +8,7 @@
 #[macro_export]
 macro_rules! for_each_function {
     ($macro:ident) => {
-        $macro! { backup restore recover verify export objects }
+        $macro! { backup copy restore recover verify export objects }
     };
 }
 
@@ -21,6 +21,7 @@ pub mod advice;
 pub mod alarm;
 pub mod backup;
 pub mod console;
+pub mod copy;
 pub mod defaults;
 pub mod diagnosis;
 #[cfg(test)]

@@ -37,6 +37,11 @@ explained! {
         PruneBacklog = "PruneBacklog" => "backup",
         /// [Untrusted](backup.md#trusted-snapshots) snapshots.
         SnapshotsDoubtful = "SnapshotsDoubtful" => "backup",
+        /// Age in seconds of the data in the latest verified [copy](copy.md), or the latest whole
+        /// one with `Verify=off`. 0 if there is none.
+        CopyAge = "CopyAge" => "copy",
+        /// etcd clusters that have no such copy.
+        CopiesMissing = "CopiesMissing" => "copy",
         /// Snapshots checked, regardless of the result.
         SnapshotsVerified = "SnapshotsVerified" => "verify",
         /// Snapshots found `corrupt`.
@@ -81,7 +86,10 @@ impl Metric {
     #[must_use]
     pub fn unit(self) -> Unit {
         match self {
-            Self::RecoveryPointAge | Self::VerifiedPointAge | Self::StoreBackupAge => Unit::Seconds,
+            Self::RecoveryPointAge
+            | Self::VerifiedPointAge
+            | Self::CopyAge
+            | Self::StoreBackupAge => Unit::Seconds,
             Self::RecoveryPointSkew => Unit::Milliseconds,
             _ => Unit::Count,
         }

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::advice::Steps;
+use crate::copy::CopyStatus;
 use crate::warning::Warning;
 
 /// The status of all etcd clusters.
@@ -14,6 +15,9 @@ pub struct Status {
     pub at: Timestamp,
     /// The etcd clusters, with the one that most urgently needs attention first.
     pub etcd_clusters: Vec<EtcdClusterStatus>,
+    /// The scheduled copies from other regions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<CopyStatus>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }

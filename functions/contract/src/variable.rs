@@ -157,6 +157,31 @@ pub const VERIFY: EnvVariable = EnvVariable {
             (`3h`), one a day (`daily`), or none (`off`)",
 };
 
+/// The region from which `copy` pulls recovery points.
+pub const COPY_FROM_REGION: EnvVariable = EnvVariable {
+    name: "COPY_FROM_REGION",
+    default: DefaultValue::Described("none"),
+    about: "The region that this one is a standby for. If set, a backup does not fail because a \
+            named cluster has nothing in this region",
+};
+/// The copy interval.
+pub const COPY_INTERVAL: EnvVariable = EnvVariable {
+    name: "COPY_INTERVAL",
+    default: DefaultValue::Value("6h"),
+    about: "One recovery point is copied per interval. It must be whole hours that divide a day",
+};
+/// The retention policy for copies.
+pub const COPY_RETENTION: EnvVariable = EnvVariable {
+    name: "COPY_RETENTION",
+    default: DefaultValue::Value("keep-last=4,keep-daily=7,keep-weekly=4"),
+    about: "Which copies to keep, in the same format as `RETENTION`",
+};
+/// The KMS key for copies.
+pub const COPY_KMS_KEY: EnvVariable = EnvVariable {
+    name: "COPY_KMS_KEY",
+    default: DefaultValue::Described("the region's default key"),
+    about: "The KMS key for the copies of encrypted snapshots",
+};
 /// The S3 location of etcd-manager's backup stores.
 pub const STORE: EnvVariable = EnvVariable {
     name: "STORE",
@@ -236,6 +261,10 @@ pub const VARIABLES: &[EnvVariable] = &[
     VOLUME_TAGS,
     FOREIGN_SNAPSHOTS,
     VERIFY,
+    COPY_FROM_REGION,
+    COPY_INTERVAL,
+    COPY_RETENTION,
+    COPY_KMS_KEY,
     STORE,
     STORE_REGION,
     STORE_KMS_KEY,

@@ -57,6 +57,10 @@ explained! {
     /// EC2 refused to write or remove custom tags, usually because of an [organization
     /// policy](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" => "Fix the tag or policy, and add missing tags manually",
+    /// A copy is encrypted although its volume was not, or has another key than `CopyKmsKeyArn`.
+    CopyDiffers = "CopyDiffers" => "See [encryption](copy.md#encryption)",
+    /// The source region has new recovery points less often than `CopyInterval`, or has none.
+    SourceBehind = "SourceBehind" => "Check the backups there, or raise `CopyInterval`",
     /// An invalid pruning or tagging parameter was [ignored](backup.md#invalid-settings).
     SettingIgnored = "SettingIgnored" => "Correct the parameter",
     /// `backup` is not deleting old recovery points, so storage costs grow.

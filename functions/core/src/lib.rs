@@ -13,6 +13,8 @@
 //! - A snapshot is **managed**, untrusted, a copy or foreign, as classified by
 //!   [`model::snapshot::provenance`]. Only managed snapshots count as backups, and only they are
 //!   ever deleted.
+//! - A **scheduled copy** is a snapshot that `copy` pulled from another region. It counts as managed
+//!   only within [that region's history](model::snapshot::scheduled_copy).
 //! - A volume **claims** a member if protokube or etcd-manager would use it for that member. To
 //!   **retire** a volume is to remove its discovery tags and its `Name`, after saving them in other
 //!   tags on the volume. The **cutover** retires the old volumes and then tags the new ones.
@@ -34,6 +36,7 @@
 
 pub mod backup;
 pub mod console;
+pub mod copy;
 pub mod export;
 #[cfg(test)]
 mod layers;

@@ -8,6 +8,7 @@ macro_rules! with_function {
         match $name {
             "backup" => with_function!(BackupService, $F, $do),
             "console" => with_function!(console::ConsoleService, $F, $do),
+            "copy" => with_function!(CopyService, $F, $do),
             "export" => with_function!(ExportService, $F, $do),
             "objects" => with_function!(ObjectsService, $F, $do),
             "plan" | "restore" => with_function!(RestoreService, $F, $do),
@@ -24,6 +25,7 @@ macro_rules! with_function {
 
 mod backup;
 mod console;
+mod copy;
 mod export;
 mod invocation;
 mod objects;
@@ -38,6 +40,7 @@ use std::env;
 
 use etcd_backup_operations::aws::config::{EnvConfig as _, InvalidConfiguration};
 use etcd_backup_operations::backup::BackupService;
+use etcd_backup_operations::copy::CopyService;
 use etcd_backup_operations::export::ExportService;
 use etcd_backup_operations::objects::ObjectsService;
 use etcd_backup_operations::recover::function::RecoverService;

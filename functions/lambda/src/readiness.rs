@@ -8,6 +8,7 @@ use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{field, text};
 use etcd_backup_core::console::{self, ViewContext};
 use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
+use etcd_backup_core::model::event_input::typed_field;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::{AllowedModes, RestoreConfig};
 use etcd_backup_operations::aws::truncate::response_json;
@@ -26,7 +27,8 @@ const ALIAS: &str = "check";
 
 /// Whether this invocation must run the check, and nothing else.
 pub(crate) fn is_requested(event: &Value, invocation: InvocationContext<'_>) -> bool {
-    invocation.qualifier() == Some(ALIAS) || event.get(field!(readiness.check).as_str()).is_some()
+    let check = |event| typed_field(event, field!(readiness.check).as_str());
+    invocation.qualifier() == Some(ALIAS) || event.as_object().and_then(check).is_some()
 }
 
 /// Runs the check. Only an invalid event is an error.

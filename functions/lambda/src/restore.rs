@@ -47,7 +47,7 @@ impl LambdaHandler for RestoreService {
             let event = event?;
             let result = respond(self, event.clone(), invocation).await?;
             let mut summary = summary::restore::summarize(&result, &event, time::now());
-            if matches!(&result, Response::List(list) if list.etcd_clusters.is_empty() && list.recovery_points.is_empty())
+            if matches!(&result, Response::List(list) if list.etcd_clusters.is_empty() && list.recovery_points.is_empty() && list.copies.is_empty())
             {
                 summary = summary::with_searched_region(summary, self.ec2.region());
             }

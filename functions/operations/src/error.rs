@@ -2,7 +2,7 @@
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{FailureKind, Refusal, RefusalKind};
-use etcd_backup_contract::{backup, export, restore, verify};
+use etcd_backup_contract::{backup, copy, export, restore, verify};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -41,6 +41,8 @@ pub enum PartialResult {
     Backup(backup::BackupResult),
     /// The partial result of a migration.
     Migration(backup::MigrationResponse),
+    /// The partial result of a `copy` run.
+    Copy(copy::Response),
     /// The partial result of an apply or an undo.
     Restore(restore::RestoreResult),
     /// The partial result of a `verify` run.

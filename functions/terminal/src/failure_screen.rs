@@ -22,7 +22,12 @@ pub(super) fn render(error: &OperationError, current: &CommandLine) -> Screen {
         Some(PartialResult::Verify(response)) => {
             return verify::render_failure(response, message, current);
         }
-        Some(PartialResult::Migration(_) | PartialResult::Watch(_) | PartialResult::Other(_))
+        Some(
+            PartialResult::Migration(_)
+            | PartialResult::Watch(_)
+            | PartialResult::Copy(_)
+            | PartialResult::Other(_),
+        )
         | None => {}
     }
     let refusal = match error.cause {

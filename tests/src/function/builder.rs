@@ -9,7 +9,7 @@ use super::process::FunctionProcess;
 use super::runtime_api::RuntimeApi;
 use super::{RunningFunction, binary};
 use crate::local_aws::repository;
-use crate::{LocalAccount, REGION, clock, wait};
+use crate::{LocalAccount, REGION, STANDBY_REGION, clock, wait};
 
 /// The environment variable that names the root certificate file.
 pub(crate) const CERT_FILE_VAR: &str = "SSL_CERT_FILE";
@@ -88,6 +88,13 @@ impl TestFunction {
         Self::named("restore")
             .env("AWS_LAMBDA_FUNCTION_NAME", "plan")
             .env("_HANDLER", "plan")
+    }
+
+    /// Runs the function in the standby region, in a stack that copies from the default region.
+    pub fn in_standby(self) -> Self {
+        self.env("AWS_REGION", STANDBY_REGION)
+            .env("AWS_DEFAULT_REGION", STANDBY_REGION)
+            .env("COPY_FROM_REGION", REGION)
     }
 
     /// Returns the function's name. The `plan` function reports `restore`.

@@ -40,14 +40,21 @@ async fn every_function_accepts_typed_fields() {
     for (name, event) in [
         ("backup", json!({"cluster": cluster, "dryRun": "true"})),
         ("console", json!({"cluster": cluster, "status": "true"})),
+        ("copy", json!({"cluster": cluster, "dryRun": "true"})),
         ("export", json!({"limit": 50})),
         ("export", json!({"snapshotId": arn})),
         ("objects", json!({"snapshotId": arn})),
         ("restore", json!({"limit": 50})),
+        ("restore", json!({"mode": "List"})),
+        ("restore", json!({"Check": true})),
         ("restore", json!({"snapshotId": arn})),
         ("verify", json!({"snapshotId": arn})),
     ] {
-        let function = TestFunction::named(name)
+        let mut function = TestFunction::named(name);
+        if name == "copy" {
+            function = function.in_standby();
+        }
+        let function = function
             .account(&account)
             .env("STORE", "s3://state/{cluster}/{etcd_cluster}")
             .start()

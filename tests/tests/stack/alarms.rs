@@ -8,7 +8,7 @@ use scenarios::TemplateStack;
 use serde_json::{Value, json};
 
 use super::dashboard::graphed_metrics;
-use super::{stack_with_recover, stack_with_store};
+use super::{stack_with_copy, stack_with_store};
 
 const TOPIC: &str = "arn:aws:sns:eu-central-1:123456789012:oncall";
 
@@ -17,7 +17,7 @@ const TOPIC: &str = "arn:aws:sns:eu-central-1:123456789012:oncall";
 /// metrics.
 #[test]
 fn every_alarm_watches_emitted_metric() {
-    let stack = stack_with_recover(json!({}));
+    let stack = stack_with_copy(json!({}));
     let (metrics, _) = graphed_metrics(&stack);
     let queue = stack.outputs()["FailureQueue"]
         .as_str()
@@ -29,6 +29,7 @@ fn every_alarm_watches_emitted_metric() {
     // alarm.
     let functions = [
         "BackupFunction",
+        "CopyFunction",
         "ExportFunction",
         "RecoverFunction",
         "RestoreFunction",
@@ -59,7 +60,7 @@ fn every_alarm_watches_emitted_metric() {
 
 #[test]
 fn alarm_names_match_contract() {
-    let stack = stack_with_recover(json!({}));
+    let stack = stack_with_copy(json!({}));
     let names = stack
         .resources_of_type("AWS::CloudWatch::Alarm")
         .map(|(_, alarm)| alarm["AlarmName"].as_str().unwrap().to_owned());
@@ -101,8 +102,8 @@ fn watched_metric(alarm: &Value) -> Value {
 #[test]
 fn alarms_are_valid_documented_and_notify_topic() {
     let (by_default, with_topic) = (
-        stack_with_recover(json!({})),
-        stack_with_recover(json!({"AlarmTopicArn": TOPIC})),
+        stack_with_copy(json!({})),
+        stack_with_copy(json!({"AlarmTopicArn": TOPIC})),
     );
     for (stack, topic) in [
         (&by_default, &by_default.outputs()["AlarmTopic"]),
@@ -145,7 +146,7 @@ fn alarms_are_valid_documented_and_notify_topic() {
 
 #[test]
 fn descriptions_link_dashboard_early_and_omit_json() {
-    let stack = stack_with_recover(json!({}));
+    let stack = stack_with_copy(json!({}));
     let url = stack.outputs()["DashboardUrl"].as_str().unwrap();
     for (alarm, properties) in stack.resources_of_type("AWS::CloudWatch::Alarm") {
         let description = properties["AlarmDescription"].as_str().unwrap();
@@ -161,9 +162,11 @@ fn descriptions_link_dashboard_early_and_omit_json() {
 fn alarms_use_full_docs_urls_when_configured() {
     let longest = format!("https://{}/", "x".repeat(200));
     for docs in ["", &longest] {
-        let stack =
-            TemplateStack::with_parameters(&json!({"Docs": docs, "NamePrefix": "x".repeat(50)}));
+        let stack = stack_with_copy(json!({"Docs": docs, "NamePrefix": "x".repeat(50)}));
         for (alarm, page) in [
+            ("CopyFailed", "reference/copy.md"),
+            ("CopyMissing", "reference/copy.md"),
+            ("CopyTooOld", "reference/copy.md"),
             ("MembersMissing", "status.md#find-your-case"),
             ("DataReplaced", "restore.md#etcd-is-empty-or-has-old-data"),
             (
@@ -277,6 +280,35 @@ fn age_alarm_settings_follow_parameters() {
     assert!(
         alarms.all(|(alarm, _)| !["VerifiedPointTooOld", "StoreBackupTooOld"].contains(&alarm))
     );
+}
+
+#[test]
+fn copy_alarms_follow_interval_and_schedule() {
+    for (parameters, interval, missing) in [
+        (json!({}), 21_600, "breaching"),
+        (
+            json!({"CopyInterval": "24h", "Schedule": "off"}),
+            86_400,
+            "notBreaching",
+        ),
+    ] {
+        let stack = stack_with_copy(parameters);
+        let settings = |alarm: &str| {
+            let properties = stack.properties(alarm);
+            let limits = ["Period", "EvaluationPeriods", "Threshold"].map(|name| &properties[name]);
+            json!([limits, properties["TreatMissingData"]])
+        };
+        assert_eq!(
+            settings("CopyTooOld"),
+            json!([[interval, 1, 2 * interval], missing])
+        );
+        // A new stack has no earlier data, which must not count as missing copies.
+        assert_eq!(
+            settings("CopyMissing"),
+            json!([[interval, 4, 1], "notBreaching"])
+        );
+        assert_eq!(settings("CopyFailed"), json!([[900, 2, 1], "notBreaching"]));
+    }
 }
 
 #[test]

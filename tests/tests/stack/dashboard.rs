@@ -8,11 +8,12 @@ use scenarios::{
 };
 use serde_json::{Value, json};
 
-use super::{CLUSTER, STORE, stack_with_recover, stack_with_store};
+use super::{CLUSTER, STORE, stack_with_copy};
+use crate::copy::{FIRST_RUN, run_at, start_copy_with};
 
-/// Runs a failed backup, a restore and its undo, verifications, the console and a refused export.
-/// The functions log JSON, as they do in the stack.
-async fn exercise_functions() -> [RunningFunction; 5] {
+/// Runs a failed backup, a restore and its undo, verifications, the console, a refused export and
+/// a failed copy. The functions log JSON, as they do in the stack.
+async fn exercise_functions() -> [RunningFunction; 6] {
     let account = LocalAws::account();
     let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
     cluster.verified_point("main", "2026-11-20T01:00:00Z").await;
@@ -64,7 +65,26 @@ async fn exercise_functions() -> [RunningFunction; 5] {
     ] {
         console.invoke(event).await.unwrap();
     }
-    [backup, restore, verify, console, exercise_export().await]
+    let (export, copy) = (exercise_export().await, exercise_copy().await);
+    [backup, restore, verify, console, export, copy]
+}
+
+async fn exercise_copy() -> RunningFunction {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .etcd(["main"])
+        .single_node()
+        .create(&account)
+        .await;
+    cluster.past_point("main", "2026-11-23T02:00:00Z").await;
+    let copy = start_copy_with(&account, &[("AWS_LAMBDA_LOG_FORMAT", "JSON")]).await;
+    account
+        .fail_next("CopySnapshot")
+        .with_error("UnauthorizedOperation", 403)
+        .always()
+        .await;
+    run_at(&account, &copy, FIRST_RUN).await.unwrap_err();
+    copy
 }
 
 async fn exercise_export() -> RunningFunction {
@@ -149,7 +169,7 @@ pub(super) fn graphed_metrics(stack: &TemplateStack) -> (BTreeSet<String>, BTree
 
 #[tokio::test]
 async fn widgets_match_existing_metrics_and_resources() {
-    let stack = &stack_with_recover(json!({}));
+    let stack = &stack_with_copy(json!({}));
     let (metrics, functions) = graphed_metrics(stack);
     let runs = exercise_functions().await;
     let is_emitted = |name: &str, dimensions: &[(&str, &str)]| {
@@ -178,7 +198,7 @@ async fn widgets_match_existing_metrics_and_resources() {
     assert_shows_all_alarms(&TemplateStack::with_parameters(
         &json!({"Verify": "off", "Schedule": "off"}),
     ));
-    assert_shows_all_alarms(&stack_with_recover(
+    assert_shows_all_alarms(&stack_with_copy(
         json!({"Verify": "off", "StoreBackupMaxAgeMinutes": "0"}),
     ));
 
@@ -231,7 +251,7 @@ fn assert_shows_all_alarms(stack: &TemplateStack) {
 
 #[test]
 fn log_widgets_show_all_groups_with_console_separate() {
-    let stack = &stack_with_recover(json!({}));
+    let stack = &stack_with_copy(json!({}));
     let mut tables: Vec<BTreeSet<String>> = Vec::new();
     for log in widget_properties(&widgets(stack), "log") {
         let query = log["query"].as_str().unwrap();
@@ -269,7 +289,7 @@ fn dashboard_omits_store_when_not_configured() {
 #[test]
 fn widgets_do_not_overlap() {
     let mut occupied = BTreeSet::new();
-    for widget in widgets(&stack_with_store(json!({}))) {
+    for widget in widgets(&stack_with_copy(json!({}))) {
         let [x, y, width, height] =
             ["x", "y", "width", "height"].map(|name| widget[name].as_u64().unwrap());
         assert!(x + width <= 24, "{widget}");

@@ -11,7 +11,9 @@ use regex_lite::Regex;
 use scenarios::TemplateStack;
 use serde_json::{Value, json};
 
-use super::{CLUSTER, STORE, STORE_KMS_KEY, stack_with_recover, stack_with_store};
+use super::{
+    CLUSTER, KMS_KEY, SOURCE_REGION, STORE, STORE_KMS_KEY, stack_with_copy, stack_with_store,
+};
 
 const CODE_SIGNING_ARN: &str =
     "arn:aws:lambda:eu-central-1:123456789012:code-signing-config:csc-0123456789abcdef0";
@@ -46,6 +48,7 @@ fn configuration(
 /// `value`.
 fn config_with_variable(variable: &str, value: &str) -> Result<String, InvalidConfiguration> {
     let function = match variable {
+        "COPY_FROM_REGION" | "COPY_INTERVAL" | "COPY_KMS_KEY" => "CopyFunction",
         "EXPORT" | "STORE" | "STORE_REGION" => "ExportFunction",
         "FOREIGN_SNAPSHOTS" => "RestoreFunction",
         "VERIFY" => "VerifyFunction",
@@ -60,10 +63,13 @@ fn config_with_variable(variable: &str, value: &str) -> Result<String, InvalidCo
     })
 }
 
-/// Looks up a variable in an environment that sets only `STORE`, the one variable without a
-/// default.
+/// Looks up a variable in an environment that sets only the variables without a default.
 fn minimal_env(name: &str) -> Option<String> {
-    (name == "STORE").then(|| STORE.to_owned())
+    match name {
+        "COPY_FROM_REGION" => Some(SOURCE_REGION.to_owned()),
+        "STORE" => Some(STORE.to_owned()),
+        _ => None,
+    }
 }
 
 /// Whether the template accepts this value of a parameter.
@@ -77,7 +83,7 @@ fn accepts(parameter: &str, value: &str) -> bool {
 
 #[test]
 fn template_variables_match_those_read_by_code() {
-    let stack = &stack_with_store(json!({"Objects": "on"}));
+    let stack = &stack_with_store(json!({"Objects": "on", "CopyFromRegion": SOURCE_REGION}));
     for (function, _) in stack.resources_of_type("AWS::Lambda::Function") {
         // All functions also read this variable, in the library that they share.
         let read = RefCell::new(BTreeSet::from(["DOCS".to_owned()]));
@@ -88,6 +94,8 @@ fn template_variables_match_those_read_by_code() {
         configuration(function, &record_read).unwrap();
         // Only emulators lack snapshot locks, so the stack must never set this.
         read.borrow_mut().remove("SNAPSHOT_LOCKS");
+        // Lambda sets this variable itself.
+        read.borrow_mut().remove("AWS_REGION");
         assert_eq!(
             environment(stack, function)
                 .into_keys()
@@ -123,15 +131,16 @@ fn recover_gets_declared_variables_and_needs_no_store() {
 
 #[test]
 fn template_defaults_match_code_defaults() {
-    let stack = &stack_with_store(json!({}));
+    let stack = &stack_with_copy(json!({}));
     for function in [
         "BackupFunction",
+        "CopyFunction",
         "ExportFunction",
         "RestoreFunction",
         "VerifyFunction",
     ] {
         let mut env = environment(stack, function);
-        if function == "ExportFunction" {
+        if matches!(function, "CopyFunction" | "ExportFunction") {
             assert_eq!(
                 env.remove("EVENT_BUS").as_deref(),
                 Some(""),
@@ -196,6 +205,7 @@ fn parameters_are_passed_to_functions() {
         "CLUSTERS": "a.example.com,b.example.com", "SLOT": "30m", "RETENTION": "keep-daily=3", "PRUNE": "off",
         "MAX_PRUNE": "7", "MAX_SKEW": "1m", "CONCURRENCY": "3", "SNAPSHOT_RATE": "400/20", "EVENT_BUS": "ops",
         "SNAPSHOT_TAGS": "CostCenter=42,team=x", "COPY_LABELS": "off", "DOCS": DOCS_URL,
+        "COPY_FROM_REGION": "",
     });
     assert_eq!(json!(environment(&stack, "BackupFunction")), backup_env);
     let export_env = json!({
@@ -222,13 +232,43 @@ fn parameters_are_passed_to_functions() {
     }
 }
 
+#[test]
+fn copy_parameters_are_passed_to_functions() {
+    let stack = stack_with_copy(json!({
+        "CopyInterval": "2h", "CopyRetention": "keep-daily=3", "CopyKmsKeyArn": KMS_KEY, "Prune": "off",
+        "MaxPrune": "7", "SnapshotRate": "400/20", "SnapshotTags": "team=x", "Verify": "daily",
+    }));
+    let expected = json!({
+        "CLUSTERS": "*", "CONCURRENCY": "16", "DOCS": "", "EVENT_BUS": "", "COPY_FROM_REGION": SOURCE_REGION,
+        "COPY_INTERVAL": "2h", "COPY_RETENTION": "keep-daily=3", "COPY_KMS_KEY": KMS_KEY, "PRUNE": "off",
+        "MAX_PRUNE": "7", "SNAPSHOT_RATE": "400/20", "SNAPSHOT_TAGS": "team=x", "VERIFY": "daily",
+    });
+    assert_eq!(json!(environment(&stack, "CopyFunction")), expected);
+    for function in ["BackupFunction", "ConsoleFunction"] {
+        let env = environment(&stack, function);
+        assert_eq!(env["COPY_FROM_REGION"], SOURCE_REGION, "{function}");
+    }
+}
+
 /// A template parameter, its environment variable, values that both the template and the code
 /// accept, and values that the template rejects before anything is deployed.
 type ParameterCase<'a> = (&'a str, &'a str, &'a [&'a str], &'a [&'a str]);
 
 /// Valid and invalid values for each parameter. For `Store`, the template also rejects some values
 /// that the code would accept, because the role needs each placeholder exactly once.
-const PARAMETER_CASES: [ParameterCase<'static>; 8] = [
+const PARAMETER_CASES: [ParameterCase<'static>; 10] = [
+    (
+        "CopyFromRegion",
+        "COPY_FROM_REGION",
+        &["eu-west-1", "us-gov-east-1"],
+        &["Frankfurt", "eu-west-1a", "eu-west"],
+    ),
+    (
+        "CopyKmsKeyArn",
+        "COPY_KMS_KEY",
+        &["", KMS_KEY],
+        &["alias/etcd"],
+    ),
     (
         "Clusters",
         "CLUSTERS",
@@ -345,7 +385,12 @@ fn code_accepts_all_values_that_template_accepts() {
         parameters["VolumeTags"]["AllowedPattern"],
         parameters["SnapshotTags"]["AllowedPattern"]
     );
+    assert_eq!(
+        parameters["CopyRetention"]["AllowedPattern"],
+        parameters["Retention"]["AllowedPattern"]
+    );
     for (parameter, variable) in [
+        ("CopyInterval", "COPY_INTERVAL"),
         ("CopyLabels", "COPY_LABELS"),
         ("Export", "EXPORT"),
         ("ForeignSnapshots", "FOREIGN_SNAPSHOTS"),
@@ -394,10 +439,10 @@ fn template_accepts_every_retention_rule() {
 
 #[test]
 fn code_signing_applies_to_all_functions_when_configured() {
-    let signed = stack_with_recover(json!({"CodeSigningConfigArn": CODE_SIGNING_ARN}));
+    let signed = stack_with_copy(json!({"CodeSigningConfigArn": CODE_SIGNING_ARN}));
     for (stack, expected) in [
         (&signed, json!(CODE_SIGNING_ARN)),
-        (&stack_with_recover(json!({})), Value::Null),
+        (&stack_with_copy(json!({})), Value::Null),
     ] {
         for (function, properties) in stack.resources_of_type("AWS::Lambda::Function") {
             assert_eq!(properties["CodeSigningConfigArn"], expected, "{function}");

@@ -4,6 +4,7 @@ mod alarms;
 mod backup_role;
 mod console;
 mod console_role;
+mod copy_policy;
 mod dashboard;
 mod environment;
 mod events;
@@ -33,6 +34,8 @@ use serde_json::{Value, json};
 
 const CLUSTER: &str = "k8s.example.com";
 const OTHER_CLUSTER: &str = "other.example.com";
+/// The region from which a stack in the default region copies.
+const SOURCE_REGION: &str = "us-east-2";
 const STORE: &str = "s3://state-store/pre/{cluster}/backups/etcd/{etcd_cluster}";
 const KMS_KEY: &str =
     "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab";
@@ -49,6 +52,12 @@ fn stack_with_store(mut parameters: Value) -> TemplateStack {
 fn stack_with_recover(mut parameters: Value) -> TemplateStack {
     parameters["Recover"] = json!("on");
     stack_with_store(parameters)
+}
+
+/// Builds a stack that includes the `copy`, `export` and `recover` functions.
+fn stack_with_copy(mut parameters: Value) -> TemplateStack {
+    parameters["CopyFromRegion"] = json!(SOURCE_REGION);
+    stack_with_recover(parameters)
 }
 
 /// Actions that every role allows although no recorded call needs them. These actions write

@@ -6,6 +6,7 @@ use scenarios::{TemplateStack, events};
 use serde_json::{Value, json};
 
 use super::iam_requests::iam_request;
+use super::stack_with_copy;
 
 fn number(value: &Value) -> u64 {
     value
@@ -54,6 +55,19 @@ fn only_snapshot_creation_events_are_queued() {
         stack.properties("Notifications")["SqsManagedSseEnabled"],
         true
     );
+}
+
+#[test]
+fn standby_also_queues_copy_events() {
+    let stack = stack_with_copy(json!({}));
+    let pattern = &stack.properties("SnapshotNotifications")["EventPattern"];
+    let events = [
+        events::snapshot_notification("snap-1", "succeeded"),
+        events::copy_notification("snap-2", "snap-1", "succeeded"),
+        events::copy_notification("snap-2", "snap-1", "failed"),
+    ];
+    let pairs: Vec<(&Value, &Value)> = events.iter().map(|event| (pattern, event)).collect();
+    assert_eq!(scenarios::stack::matches(&pairs), [true; 3]);
 }
 
 #[test]

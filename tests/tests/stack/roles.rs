@@ -6,7 +6,7 @@ use scenarios::{KopsCluster, LocalAws, TemplateStack, TestFunction};
 use serde_json::json;
 
 use super::iam_requests::{iam_request, put_events, with_condition};
-use super::{CLUSTER, KMS_KEY, STORE_KMS_KEY, stack_with_store};
+use super::{CLUSTER, KMS_KEY, SOURCE_REGION, STORE_KMS_KEY, stack_with_store};
 use crate::backup::hours_ago;
 
 #[test]
@@ -247,9 +247,10 @@ fn policies_fit_25_cluster_names() {
     assert_eq!(names[0].len(), 36);
     let store = "s3://state-store/{cluster}/{etcd_cluster}";
     let keys = [KMS_KEY; 3].join(",");
-    let stack = TemplateStack::with_parameters(
-        &json!({"Clusters": names.join(","), "Store": store, "KmsKeyArns": keys, "Recover": "on"}),
-    );
+    let stack = TemplateStack::with_parameters(&json!({
+        "Clusters": names.join(","), "Store": store, "KmsKeyArns": keys, "Recover": "on",
+        "CopyFromRegion": SOURCE_REGION, "CopyKmsKeyArn": KMS_KEY,
+    }));
     for (name, role) in stack.resources_of_type("AWS::IAM::Role") {
         let policies = role["Policies"].as_array().into_iter().flatten();
         let characters: usize = policies

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::advice::Text;
+use crate::copy::CopyStatus;
 use crate::point::{PointState, SetReport, Verdict};
 use crate::status::{EtcdClusterStatus, Need};
 use crate::warning::Warning;
@@ -30,6 +31,9 @@ pub struct ListResult {
     /// listed.
     #[serde(default)]
     pub etcd_clusters: Vec<EtcdClusterStatus>,
+    /// The scheduled copies from other regions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<CopyStatus>,
     /// How to start a manual restore of the first etcd cluster, unless it needs a repair instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,

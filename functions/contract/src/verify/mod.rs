@@ -71,6 +71,7 @@ names! {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
+#[expect(clippy::large_enum_variant, reason = "a run has only one response")]
 pub enum Response {
     /// The response to an event that was sent manually.
     Point(VerifyResult),
@@ -119,6 +120,9 @@ pub struct VerifyResult {
     pub etcd_cluster: String,
     /// The recovery point's time.
     pub recovery_point: Timestamp,
+    /// The region of the originals, if these are scheduled copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_region: Option<String>,
     /// The members that were examined.
     pub members: Vec<MemberReport>,
     /// The members' safe start order, or why it is unknown.

@@ -8,12 +8,13 @@ use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::FindingKind;
 use jiff::{SignedDuration, Timestamp};
 
-use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberBackupOutcome};
+use super::outcomes::{EtcdClusterOutcome, MemberBackupOutcome};
 use super::plan::{EtcdClusterBackupPlan, MemberBackupPlan, SnapshotAction};
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::problem::MemberProblem;
+use crate::model::inventory::prune::DeletionOutcome;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, diagnose};
 

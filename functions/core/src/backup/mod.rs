@@ -35,7 +35,7 @@ pub use etcd_backup_contract::backup::{
 };
 pub use failure::failure_cause;
 pub use metrics::EtcdClusterMetrics;
-pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberBackupOutcome};
+pub use outcomes::{EtcdClusterOutcome, MemberBackupOutcome};
 pub use plan::{
     BackupPlan, EtcdClusterBackupPlan, MemberBackupPlan, PreviousBackup, SlotSnapshot,
     SnapshotAction,
@@ -48,5 +48,5 @@ pub use token_bucket::{CallRate, PendingLimit, TokenBucket};
 pub use crate::model::inventory::new_snapshot::BackupTrigger;
 pub use crate::model::inventory::problem::MemberProblem;
 pub use crate::model::inventory::prune::{
-    PointRetention, PrunePlan, PruneReason, SnapshotDeletion,
+    DeletionOutcome, PointRetention, PrunePlan, PruneReason, SnapshotDeletion,
 };

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use super::plan::{EtcdClusterBackupPlan, MemberBackupPlan, SlotSnapshot, SnapshotAction};
 use crate::model::inventory::new_snapshot::PlannedSnapshot;
 use crate::model::inventory::problem::MemberProblem;
+use crate::model::inventory::prune::DeletionOutcome;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 /// The outcome for one member.
@@ -29,18 +30,6 @@ impl MemberBackupOutcome {
             Self::Planned | Self::Failed(_) => None,
         }
     }
-}
-
-/// The outcome of one deletion.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DeletionOutcome {
-    /// The snapshot is gone.
-    Deleted,
-    /// The deletion failed, for the given reason.
-    Refused(String),
-    /// The deletion was skipped because a member failed, the deadline was near, or this is a dry
-    /// run.
-    Skipped,
 }
 
 /// The outcomes of one etcd cluster's plan: one for each member and each deletion, in the plan's

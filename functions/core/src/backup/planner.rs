@@ -52,7 +52,14 @@ pub fn plan(
     let untrusted = inventory.untrusted.in_scope.len();
     let existing = inventory.hints.clone();
     let states = inventory.into_states(slot);
-    let not_found = warnings::not_found(&states, &existing, &request.scope);
+    let mut not_found = warnings::not_found(&states, &existing, &request.scope);
+    if settings.is_standby {
+        // These clusters may run in the source region. `copy` reports a name that neither has.
+        let excused = std::mem::take(&mut not_found);
+        if request.trigger == BackupTrigger::Manual {
+            warnings.extend(excused);
+        }
+    }
 
     let planner = BackupPlanner {
         slot,
@@ -75,7 +82,7 @@ pub fn plan(
         let message = "PRUNE=off pauses all pruning: nothing was pruned";
         warnings.push(Warning::new(WarningType::PruningPaused, message));
     }
-    if etcd_clusters.is_empty() && not_found.is_empty() {
+    if etcd_clusters.is_empty() && not_found.is_empty() && !settings.is_standby {
         warnings.push(warnings::nothing_to_back_up());
     }
     BackupPlan {

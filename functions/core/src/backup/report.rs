@@ -2,7 +2,7 @@
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::backup::{
-    Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
+    Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport,
 };
 use etcd_backup_contract::notification::Notice;
 use etcd_backup_contract::text;
@@ -11,11 +11,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::failure::summarize_failure;
 use super::metrics::EtcdClusterMetrics;
-use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberBackupOutcome};
+use super::outcomes::{EtcdClusterOutcome, MemberBackupOutcome};
 use super::plan::{BackupPlan, EtcdClusterBackupPlan, MemberBackupPlan, SlotSnapshot};
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::slot::Slot;
+use crate::model::inventory::prune::DeletionOutcome;
 use crate::model::inventory::prune::{PointRetention, PruneReason, SnapshotDeletion};
 use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::point::recovery_point::{PointState, skew, to_millis};
@@ -218,14 +219,7 @@ fn add_prune_results(
         result.kept += 1;
     }
     for deletion in deletions {
-        result.pruned.push(PrunedReport {
-            snapshot: deletion.snapshot.to_string(),
-            recovery_point: deletion.slot.time(),
-            cluster: etcd_cluster.cluster.to_string(),
-            etcd_cluster: etcd_cluster.name.to_string(),
-            member: deletion.member.to_string(),
-            reason: deletion.reason.to_string(),
-        });
+        result.pruned.push(deletion.report(etcd_cluster));
     }
 }
 

@@ -15,6 +15,7 @@ mod action;
 mod advice;
 mod badge;
 mod confirmation;
+mod copies;
 mod etcd_cluster;
 mod formatting;
 mod functions;

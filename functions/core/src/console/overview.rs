@@ -1,9 +1,11 @@
 //! The view of all etcd clusters, the most urgent first.
 
+use etcd_backup_contract::copy::{self, CopyStatus};
 use etcd_backup_contract::field;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, etcd_cluster_event};
+use super::copies;
 use super::formatting::{count, format_age, sanitize};
 use super::functions::ViewFunction;
 use super::need::render_diagnosis;
@@ -33,25 +35,36 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
         .iter()
         .filter(|details| is_match(&details.health.etcd_cluster))
         .collect();
+    let mut copied: Vec<CopyStatus> = assessment.copies.clone();
+    copied.retain(|row| {
+        let name = format!("{} of {}", row.etcd_cluster, row.cluster);
+        name.to_lowercase().contains(&query)
+    });
+    copied.sort_by_key(|row| !row.stale);
+    let total = assessment.etcd_clusters.len() + assessment.copies.len();
     let only_cluster = viewer.home[field!(console.cluster).as_str()].as_str();
     let actions =
         html! { (viewer.refresh_button(&viewer.home)) (readiness::button(viewer, only_cluster)) };
     let body = html! {
-        @if assessment.etcd_clusters.len() > SEARCH_THRESHOLD && viewer.functions.is_some() { (render_search_form(viewer)) }
-        @if matching.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
+        @if total > SEARCH_THRESHOLD && viewer.functions.is_some() { (render_search_form(viewer)) }
+        @if matching.is_empty() && copied.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
         ul class="rows" { @for details in matching.iter().take(MAX_ROWS) { (render_row(viewer, details)) } }
         @if matching.len() > MAX_ROWS {
             p { (count(matching.len() - MAX_ROWS, "more etcd cluster")) " not shown: those that need the least attention. Find one by its name." }
         }
+        @if !copied.is_empty() {
+            ul class="rows" { @for row in copied.iter().take(MAX_ROWS) { (copies::render_row(row, viewer.now)) } }
+        }
+        @if copied.len() > MAX_ROWS {
+            p { "The copies of " (count(copied.len() - MAX_ROWS, "more etcd cluster")) " are not shown. Find one by its name." }
+        }
         (render_warnings(viewer, &assessment.warnings))
     };
-    render_page(
-        viewer,
-        &viewer.home,
-        &html! { (summary(&matching)) },
-        &actions,
-        &body,
-    )
+    let title = match copy::headline(&copied) {
+        Some(headline) if matching.is_empty() => headline,
+        _ => summary(&matching),
+    };
+    render_page(viewer, &viewer.home, &html! { (title) }, &actions, &body)
 }
 
 /// Summarizes in one sentence how many etcd clusters need attention.

@@ -3,7 +3,9 @@
 use etcd_backup_contract::advice::join;
 use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::fields::{EventField, FieldKind, FieldName, SNAPSHOT_ALIASES};
-use etcd_backup_contract::{backup, export, field, objects, printable, recover, restore, verify};
+use etcd_backup_contract::{
+    backup, copy, export, field, objects, printable, recover, restore, verify,
+};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Map, Value};
@@ -15,8 +17,9 @@ const MAX_FIELD_BYTES: usize = 4096;
 /// A mistyped field name may have one wrong letter in this many.
 const LETTERS_PER_TYPO: usize = 3;
 /// The events that operators write, by the function that takes them.
-const EVENTS: [(&str, &[EventField]); 7] = [
+const EVENTS: [(&str, &[EventField]); 8] = [
     ("backup", backup::Event::FIELDS),
+    ("copy", copy::Event::FIELDS),
     ("plan", restore::Event::FIELDS),
     ("restore", restore::Event::FIELDS),
     ("recover", recover::Event::FIELDS),
@@ -37,6 +40,8 @@ const VERBATIM_FIELDS: [FieldName; 8] = [
     field!(recover.known),
     field!(recover.step),
 ];
+/// The fields that hold one of a few lowercase words.
+const KEYWORD_FIELDS: [FieldName; 2] = [field!(restore.mode), field!(restore.volume_type)];
 /// The fields that hold an RFC 3339 time. `at` is parsed later, because it can be relative.
 const TIME_FIELDS: [FieldName; 7] = [
     field!(restore.recovery_point),
@@ -86,9 +91,21 @@ pub fn normalize_text(text: &str) -> &str {
     id.unwrap_or(text)
 }
 
-/// Finds a field by its name or an alias, in any of snake, camel or kebab case.
+/// Returns the value of a field whose name has not been normalized yet.
+#[must_use]
+pub fn typed_field<'a>(event: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+    let mut fields = event.iter();
+    let (_, value) = fields.find(|(typed, _)| letters(typed) == letters(name))?;
+    Some(value)
+}
+
+/// Reduces a name to what snake, camel and kebab case have in common.
+fn letters(name: &str) -> String {
+    name.trim().replace(['_', '-'], "").to_ascii_lowercase()
+}
+
+/// Finds a field by its name or an alias.
 fn find_field<'a>(fields: &'a [EventField], typed: &str) -> Option<&'a EventField> {
-    let letters = |name: &str| name.trim().replace(['_', '-'], "").to_ascii_lowercase();
     let mut wanted = letters(typed);
     if SNAPSHOT_ALIASES
         .iter()
@@ -132,6 +149,9 @@ fn normalize_value(value: &mut Value, field: &EventField) -> Result<(), InvalidI
             }
         }
         FieldKind::Text => normalize_texts(value)?,
+    }
+    if KEYWORD_FIELDS.contains(&field.name) && value.is_string() {
+        *value = typed.to_ascii_lowercase().into();
     }
     if TIME_FIELDS.contains(&field.name)
         && typed.parse::<Timestamp>().is_err()

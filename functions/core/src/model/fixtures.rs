@@ -203,6 +203,7 @@ impl BackupSettings {
             max_skew: SignedDuration::from_secs(5),
             required_tags: Tags::new(),
             copy_custom_tags: true,
+            is_standby: false,
         }
     }
 
@@ -287,6 +288,7 @@ impl ManagedSnapshot {
             kms_key: self.volume.kms_key.clone(),
             archived: self.archived,
             tags,
+            copied_from: None,
         }
     }
 }

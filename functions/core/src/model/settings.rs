@@ -73,4 +73,6 @@ pub struct BackupSettings {
     pub required_tags: Tags,
     /// `COPY_LABELS`: whether a volume's custom tags are copied to its snapshots.
     pub copy_custom_tags: bool,
+    /// Whether `COPY_FROM_REGION` is set, so that the clusters may run in another region.
+    pub is_standby: bool,
 }

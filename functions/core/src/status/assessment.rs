@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::copy::CopyStatus;
 use etcd_backup_contract::restore::ListedPoint;
 use etcd_backup_contract::status::Status;
 use etcd_backup_contract::text;
@@ -17,6 +18,7 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
+use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::ignored::NotFoundHints;
 use crate::model::inventory::list::listed_point;
 use crate::model::inventory::listing::Ec2Listing;
@@ -33,6 +35,8 @@ use crate::model::trial;
 pub struct Assessment {
     /// The etcd clusters, most urgent first.
     pub etcd_clusters: Vec<EtcdClusterDetails>,
+    /// The scheduled copies from other regions.
+    pub copies: Vec<CopyStatus>,
     /// Other warnings for the operator, as `plan` reports them.
     pub warnings: Vec<Warning>,
 }
@@ -108,7 +112,8 @@ pub fn assess(
         });
     }
     etcd_clusters.sort_by(|a, b| a.health.urgency.cmp(&b.health.urgency));
-    let mut warnings = warnings(listing, scope, &states);
+    let copies = CopyInventory::new(&listing.snapshots.copies, scope);
+    let mut warnings = warnings(listing, scope, &states, &copies);
     let seems_healthy = etcd_clusters
         .iter()
         .all(|details| !details.health.need.requires_action());
@@ -122,8 +127,10 @@ pub fn assess(
                 .find_map(|state| missing_group_warning(listing, state)),
         );
     }
+    let histories = copies.histories.iter();
     Assessment {
         etcd_clusters,
+        copies: histories.map(|history| history.status(now)).collect(),
         warnings,
     }
 }
@@ -144,6 +151,7 @@ impl Assessment {
         Status {
             at: now,
             etcd_clusters: statuses(healths),
+            copies: self.copies,
             warnings: self.warnings,
         }
     }
@@ -151,11 +159,17 @@ impl Assessment {
 
 /// Returns the same warnings as a list request, followed by warnings about unavailable AWS data.
 /// Restores are omitted, because each is shown with its etcd cluster.
-fn warnings(listing: &Ec2Listing, scope: &Scope, states: &[EtcdClusterState<'_>]) -> Vec<Warning> {
+fn warnings(
+    listing: &Ec2Listing,
+    scope: &Scope,
+    states: &[EtcdClusterState<'_>],
+    copies: &CopyInventory<'_>,
+) -> Vec<Warning> {
     let with_points: BTreeSet<&EtcdClusterId> = states
         .iter()
         .filter(|state| !state.points.is_empty())
         .map(|state| &state.etcd_cluster)
+        .chain(copies.etcd_clusters())
         .collect();
     let snapshots = &listing.snapshots;
     let mut warnings = listing.parse_warnings.clone();

@@ -1,5 +1,6 @@
 //! Summarizes etcd cluster status and recovery point listings.
 
+use etcd_backup_contract::copy;
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{ListResult, Mode};
@@ -11,16 +12,23 @@ use super::events::{suggested_restore, with_suggestion};
 /// Summarizes the status of all etcd clusters.
 #[must_use]
 pub fn summarize(status: &Status) -> Summary {
-    match status.etcd_clusters.split_first() {
-        Some((most_urgent, others)) => Summary::from_status(most_urgent, others),
-        None => Summary::new("No matching etcd cluster was found in this account and region."),
+    let copies = copy::headline(&status.copies);
+    let Some((most_urgent, others)) = status.etcd_clusters.split_first() else {
+        let nothing = "No matching etcd cluster was found in this account and region.";
+        return Summary::new(copies.as_deref().unwrap_or(nothing));
+    };
+    let summary = Summary::from_status(most_urgent, others);
+    match copies {
+        Some(copies) => summary.with_sentence(&copies),
+        None => summary,
     }
 }
 
 pub(super) fn summarize_list(list: &ListResult) -> Summary {
     let Some((most_urgent, others)) = list.etcd_clusters.split_first() else {
         let points = count(list.recovery_points.len(), "recovery point");
-        return Summary::new(format!("Listed {points}."));
+        let copies = copy::headline(&list.copies);
+        return Summary::new(copies.unwrap_or_else(|| format!("Listed {points}.")));
     };
     let summary = Summary::from_status(most_urgent, others);
     let details = most_urgent.next_steps.iter().map(|step| &step.details);

@@ -9,17 +9,17 @@ use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::notice::{QueueMessage, SnapshotNotice};
-use super::notified::{BatchContext, PointToRead, managed_snapshots};
+use super::notified::{BatchContext, PointToRead};
 use super::outcome::InspectionOutcome;
 use super::plan::{InspectionPlan, ObservedSnapshots, SnapshotInspection};
-use super::planner::sort_inspections;
+use super::planner::{set_source_region, sort_inspections};
 use super::request::{SnapshotQuery, VerifyPolicy, VerifySettings};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::failed_backup::BackupFailedDetail;
-use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
+use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
 
 /// A batch of queue messages, in no particular order. Several may refer to the same snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,14 +76,16 @@ impl MessageBatch {
         observed: &ObservedSnapshots,
         settings: &VerifySettings,
     ) -> SnapshotQuery {
-        let managed = managed_snapshots(observed, settings);
-        if managed.is_empty() {
+        let clusters: BTreeSet<_> = observed
+            .snapshots
+            .iter()
+            .filter_map(Snapshot::to_managed_or_copy)
+            .map(|snapshot| snapshot.member_ref.etcd_cluster.cluster.clone())
+            .filter(|cluster| settings.clusters.contains(cluster))
+            .collect();
+        if clusters.is_empty() {
             return SnapshotQuery::Nothing;
         }
-        let clusters = managed
-            .values()
-            .map(|snapshot| snapshot.member_ref.etcd_cluster.cluster.clone())
-            .collect();
         let scope = Scope {
             clusters: ClusterSet::Named(clusters),
             etcd_cluster: None,
@@ -95,6 +97,25 @@ impl MessageBatch {
     /// ignored.
     #[must_use]
     pub fn plan(
+        &self,
+        observed: &ObservedSnapshots,
+        settings: &VerifySettings,
+        now: Timestamp,
+    ) -> BatchPlan {
+        let mut plan = self.plan_in_history(observed, settings, now);
+        for (region, copies) in observed.copied_histories() {
+            // Failed copies are left out, because `copy` reports and retries them.
+            let copied = self.plan_in_history(&copies, &settings.for_copies(), now);
+            for mut point in copied.points {
+                set_source_region(&mut point.list, &region);
+                plan.points.push(point);
+            }
+            plan.skipped.extend(copied.skipped);
+        }
+        plan
+    }
+
+    fn plan_in_history(
         &self,
         observed: &ObservedSnapshots,
         settings: &VerifySettings,

@@ -3,12 +3,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::notification::DataReplaced;
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::outcome::InspectionOutcome;
 use super::plan::{ObservedSnapshots, SnapshotInspection};
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -22,11 +26,41 @@ pub struct NewReplacement {
     pub etcd_cluster: EtcdClusterId,
     /// The recovery points before and after the replacement.
     pub replacement: DataReplacement,
+    /// The region of the originals, if scheduled copies show the replacement.
+    source_region: Option<Region>,
+}
+
+impl NewReplacement {
+    /// Returns the `DataReplaced` warning.
+    #[must_use]
+    pub fn warning(&self) -> Warning {
+        let mut warning = self.replacement.warning(&self.etcd_cluster);
+        warning.message = self.locate(warning.message);
+        warning
+    }
+
+    /// Builds the detail of the `Etcd Data Replaced` event.
+    #[must_use]
+    pub fn notification(&self) -> DataReplaced {
+        let mut detail = self.replacement.notification(&self.etcd_cluster);
+        detail.message = self.locate(detail.message);
+        detail
+    }
+
+    fn locate(&self, message: Text) -> Text {
+        match &self.source_region {
+            Some(region) => text![
+                "the copies from {region} show this, so send any event in that region: ",
+                message
+            ],
+            None => message,
+        }
+    }
 }
 
 /// The recovery points of each etcd cluster being verified, updated with the findings so far.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KnownPoints(BTreeMap<EtcdClusterId, Vec<RecoveryPoint>>);
+pub struct KnownPoints(BTreeMap<(Option<Region>, EtcdClusterId), Vec<RecoveryPoint>>);
 
 impl KnownPoints {
     /// Collects the recovery points of the etcd clusters that these inspections belong to.
@@ -39,13 +73,23 @@ impl KnownPoints {
         if etcd_clusters.is_empty() {
             return Self(BTreeMap::new());
         }
-        let snapshots = observed
-            .snapshots
-            .iter()
-            .filter_map(Snapshot::to_managed)
-            .filter(|managed| etcd_clusters.contains(&managed.member_ref.etcd_cluster))
-            .collect();
-        Self(group_points(snapshots))
+        let mut known = BTreeMap::new();
+        let mut add = |region: Option<Region>, history: &ObservedSnapshots| {
+            let snapshots = history
+                .snapshots
+                .iter()
+                .filter_map(Snapshot::to_managed)
+                .filter(|managed| etcd_clusters.contains(&managed.member_ref.etcd_cluster))
+                .collect();
+            for (etcd_cluster, points) in group_points(snapshots) {
+                known.insert((region.clone(), etcd_cluster), points);
+            }
+        };
+        add(None, observed);
+        for (region, copies) in observed.copied_histories() {
+            add(Some(region), &copies);
+        }
+        Self(known)
     }
 
     /// Adds the findings for one recovery point, and returns any newly detected data replacements.
@@ -60,7 +104,7 @@ impl KnownPoints {
             return Vec::new();
         };
         let etcd_cluster = &first.member_ref.etcd_cluster;
-        let Some(points) = self.0.get_mut(etcd_cluster) else {
+        let Some(points) = self.0.get_mut(&first.history()) else {
             return Vec::new();
         };
         let known_before = find_replacements(points);
@@ -81,6 +125,7 @@ impl KnownPoints {
                 new.push(NewReplacement {
                     etcd_cluster: etcd_cluster.clone(),
                     replacement,
+                    source_region: first.source_region.clone(),
                 });
             }
         }

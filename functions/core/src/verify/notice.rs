@@ -33,8 +33,10 @@ impl SnapshotNotice {
     pub fn parse(notification: &Notification) -> Result<Self, InvalidInput> {
         let detail = &notification.detail;
         match (detail.event.as_str(), detail.result.as_str()) {
-            ("createSnapshot", "succeeded") => Ok(Self::Completed(snapshot_id(detail)?)),
-            ("createSnapshot", "failed") => Ok(Self::Failed {
+            ("createSnapshot" | "copySnapshot", "succeeded") => {
+                Ok(Self::Completed(snapshot_id(detail)?))
+            }
+            ("createSnapshot" | "copySnapshot", "failed") => Ok(Self::Failed {
                 id: snapshot_id(detail)?,
                 cause: cause(detail),
             }),

@@ -75,7 +75,7 @@ pub(super) struct BatchContext<'a> {
 }
 
 /// Returns the managed snapshots of the clusters in scope, by ID.
-pub(super) fn managed_snapshots(
+fn managed_snapshots(
     observed: &ObservedSnapshots,
     settings: &VerifySettings,
 ) -> BTreeMap<SnapshotId, ManagedSnapshot> {

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::warning::Warning;
 
-use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, Region, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::RaftPosition;
 use crate::model::raft::startup::PositionUnknown;
 use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::scheduled_copy::copies_by_region;
 use crate::model::snapshot::{CorruptVolumes, Snapshot};
 
 /// The snapshots that EC2 listed for a `verify` run.
@@ -23,6 +24,18 @@ pub struct ObservedSnapshots {
 impl ObservedSnapshots {
     pub(super) fn find(&self, id: &SnapshotId) -> Option<&Snapshot> {
         self.snapshots.iter().find(|snapshot| snapshot.id == *id)
+    }
+
+    /// Returns the history of each region that scheduled copies came from.
+    pub(super) fn copied_histories(&self) -> BTreeMap<Region, Self> {
+        let history = |snapshots| Self {
+            snapshots,
+            unreadable: Vec::new(),
+        };
+        let by_region = copies_by_region(&self.snapshots).into_iter();
+        by_region
+            .map(|(region, copies)| (region, history(copies)))
+            .collect()
     }
 
     /// Makes these inspections deep where the volume's last verdict is `corrupt`.
@@ -92,6 +105,8 @@ pub struct SnapshotInspection {
     pub member_ref: MemberRef,
     /// The slot of the snapshot's recovery point.
     pub slot: Slot,
+    /// The region of the original, if the snapshot is a scheduled copy.
+    pub source_region: Option<Region>,
     /// The source volume's size in GiB.
     pub size_gib: u32,
     /// Whether every page and every record is read, and not only what etcd needs to start.
@@ -118,6 +133,14 @@ impl SnapshotInspection {
     /// Returns whether both snapshots belong to the same recovery point.
     #[must_use]
     pub fn is_same_point(&self, other: &Self) -> bool {
-        self.slot == other.slot && self.member_ref.etcd_cluster == other.member_ref.etcd_cluster
+        self.slot == other.slot && self.history() == other.history()
+    }
+
+    /// Returns what identifies the series of points that the snapshot belongs to.
+    pub(super) fn history(&self) -> (Option<Region>, EtcdClusterId) {
+        (
+            self.source_region.clone(),
+            self.member_ref.etcd_cluster.clone(),
+        )
     }
 }

@@ -13,7 +13,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::plan::{InspectionPlan, ObservedSnapshots, SnapshotInspection, VerifyPlan};
 use super::request::{VerifyPolicy, VerifyRequest, VerifySettings};
 use crate::model::ec2::fields::PointSelector;
-use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, Region, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
@@ -44,6 +44,44 @@ pub fn plan(
     settings: &VerifySettings,
     now: Timestamp,
 ) -> Result<VerifyPlan, Refusal> {
+    if *request == VerifyRequest::Sweep && settings.policy == VerifyPolicy::Off {
+        return Ok(VerifyPlan::Skip(DISABLED_MESSAGE.to_owned()));
+    }
+    let copied = observed.copied_histories();
+    if let VerifyRequest::Snapshot { id, .. } = request
+        && let Some((region, copies)) = copied.iter().find(|(_, copies)| copies.find(id).is_some())
+    {
+        let mut plan = plan_in_history(copies, request, settings, now)?;
+        set_source_region(&mut plan.list, region);
+        return Ok(VerifyPlan::Inspect(plan));
+    }
+    let mut plan = plan_in_history(observed, request, settings, now)?;
+    if *request == VerifyRequest::Sweep {
+        for (region, copies) in &copied {
+            let mut sweep = plan_in_history(copies, request, &settings.for_copies(), now)?;
+            set_source_region(&mut sweep.list, region);
+            plan.list.extend(sweep.list);
+            plan.warnings.extend(sweep.warnings);
+        }
+        plan.list = sort_inspections(plan.list);
+    }
+    Ok(VerifyPlan::Inspect(plan))
+}
+
+/// Marks the inspections that were planned within the history of a region's copies.
+pub(super) fn set_source_region(inspections: &mut [SnapshotInspection], region: &Region) {
+    for inspection in inspections {
+        inspection.source_region = Some(region.clone());
+    }
+}
+
+/// Plans within one history: this region's snapshots, or the copies from one other region.
+fn plan_in_history(
+    observed: &ObservedSnapshots,
+    request: &VerifyRequest,
+    settings: &VerifySettings,
+    now: Timestamp,
+) -> Result<InspectionPlan, Refusal> {
     let mut inspections = match request {
         VerifyRequest::Snapshot { id, deep } => {
             plan_snapshot(observed, id, *deep, &settings.clusters)?
@@ -58,13 +96,10 @@ pub fn plan(
             plan.warnings.extend(future_time_warning(*at, now));
             plan
         }
-        VerifyRequest::Sweep if settings.policy == VerifyPolicy::Off => {
-            return Ok(VerifyPlan::Skip(DISABLED_MESSAGE.to_owned()));
-        }
         VerifyRequest::Sweep => plan_sweep(observed, settings, now),
     };
     observed.deepen_after_damage(&mut inspections.list);
-    Ok(VerifyPlan::Inspect(inspections))
+    Ok(inspections)
 }
 
 /// Plans the inspection of a single snapshot, which must be managed, in scope and readable.
@@ -132,6 +167,7 @@ pub(super) fn plan_inspection(
         snapshot: snapshot.id.clone(),
         member_ref: (*snapshot.member_ref).clone(),
         slot: snapshot.slot,
+        source_region: None,
         size_gib: snapshot.volume.size_gib,
         // Only a deep inspection can replace a `corrupt` verdict.
         deep: snapshot.has_outdated_verdict() && snapshot.verdict() == Some(Verdict::Corrupt),
@@ -217,6 +253,7 @@ pub(super) fn sort_inspections(mut list: Vec<SnapshotInspection>) -> Vec<Snapsho
             inspection.earlier_verdict.is_some(),
             inspection.is_retry,
             Reverse(inspection.slot),
+            inspection.source_region.clone(),
             inspection.member_ref.clone(),
             inspection.surplus,
             inspection.snapshot.clone(),

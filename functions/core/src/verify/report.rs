@@ -38,13 +38,13 @@ pub struct VerifyReport {
 }
 
 /// Returns the event type to publish for a point, or `None` if no member was found restorable or
-/// corrupt.
+/// corrupt. A good copy is not announced, because the event starts an export of a local point.
 #[must_use]
 pub fn detail_type(point: &VerifyResult) -> Option<DetailType> {
     let verdicts = || point.members.iter().map(|member| member.found.verdict);
     if verdicts().any(|verdict| verdict == Verdict::Corrupt) {
         Some(DetailType::SnapshotCorrupt)
-    } else if verdicts().any(Verdict::is_restorable) {
+    } else if point.source_region.is_none() && verdicts().any(Verdict::is_restorable) {
         Some(DetailType::SnapshotVerified)
     } else {
         None
@@ -170,7 +170,7 @@ fn last_resort(attempts: &[InspectionAttempt<'_>]) -> Option<Text> {
         .iter()
         .filter(|attempt| attempt.may_stay_unverified())
         .map(|attempt| attempt.examination)
-        .find(|inspection| !is_corrupt(inspection))?;
+        .find(|inspection| inspection.source_region.is_none() && !is_corrupt(inspection))?;
     Some(unreadable_point_advice(
         &unreadable.member_ref.etcd_cluster,
         unreadable.slot,
@@ -237,6 +237,7 @@ fn point_result(attempts: &[InspectionAttempt<'_>], plan: &InspectionPlan) -> Op
         cluster: first.member_ref.etcd_cluster.cluster.to_string(),
         etcd_cluster: first.member_ref.etcd_cluster.name.to_string(),
         recovery_point: first.slot.time(),
+        source_region: first.source_region.as_ref().map(ToString::to_string),
         members,
         set: SetReport::from(&set),
         spread: comparison.spread,

@@ -121,7 +121,7 @@ impl VerifyRequest {
         let Self::Snapshot { id, .. } = self else {
             return SnapshotQuery::Nothing;
         };
-        match observed.find(id).and_then(Snapshot::to_managed) {
+        match observed.find(id).and_then(Snapshot::to_managed_or_copy) {
             Some(managed) => SnapshotQuery::Tagged(Scope::from(&managed.member_ref.etcd_cluster)),
             None => SnapshotQuery::Nothing,
         }
@@ -135,6 +135,21 @@ pub struct VerifySettings {
     pub clusters: ClusterSet,
     /// The automatic verification policy, from the `VERIFY` variable.
     pub policy: VerifyPolicy,
+}
+
+impl VerifySettings {
+    /// Returns the settings for scheduled copies. They are few, and only reading one proves that
+    /// its key works, so all are read.
+    pub(super) fn for_copies(&self) -> Self {
+        let policy = match self.policy {
+            VerifyPolicy::All | VerifyPolicy::Periodic(_) => VerifyPolicy::All,
+            VerifyPolicy::Off => VerifyPolicy::Off,
+        };
+        Self {
+            clusters: self.clusters.clone(),
+            policy,
+        }
+    }
 }
 
 /// The policy for automatically verifying recovery points.

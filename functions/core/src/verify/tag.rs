@@ -94,7 +94,7 @@ impl SnapshotInspection {
         let Some(snapshot) = observed.find(&self.snapshot) else {
             return Err(UntaggableSnapshot::Gone(self.snapshot.clone()));
         };
-        let Some(managed) = snapshot.to_managed() else {
+        let Some(managed) = snapshot.to_managed_or_copy() else {
             return Err(UntaggableSnapshot::Unmanaged(self.snapshot.clone()));
         };
         self.earlier_verdict = managed.verdict();

@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::EventField;
+use etcd_backup_core::model::event_input::typed_field;
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
@@ -67,7 +68,7 @@ impl ManualEventParser {
         if fields.len() != 1 {
             return None;
         }
-        let value = self.keys.iter().find_map(|key| fields.get(*key));
+        let value = self.keys.iter().find_map(|key| typed_field(fields, key));
         value.filter(|value| value.is_object())
     }
 }

@@ -2,6 +2,7 @@
 //! response.
 
 pub(super) mod backup;
+pub(super) mod copy;
 pub(super) mod email;
 pub(super) mod export;
 pub(super) mod objects;

@@ -5,7 +5,7 @@
 use etcd_backup_contract::metric::Metric;
 use etcd_backup_contract::warning::Warning;
 use etcd_backup_core::backup::{BackupReport, EtcdClusterMetrics};
-use etcd_backup_core::model::ec2::slot::SlotInterval;
+use etcd_backup_core::model::settings::BackupSettings;
 
 use crate::sink::{MetricRecord, MetricValue, Sink, aggregate};
 
@@ -18,7 +18,7 @@ use crate::sink::{MetricRecord, MetricValue, Sink, aggregate};
 pub(crate) fn emit(
     report: &BackupReport,
     covers_all: bool,
-    period: SlotInterval,
+    settings: &BackupSettings,
     sink: &dyn Sink,
 ) -> Result<(), Warning> {
     let metrics = &report.metrics;
@@ -28,12 +28,18 @@ pub(crate) fn emit(
     };
     let mut records: Vec<MetricRecord> = metrics
         .iter()
-        .filter(|metrics| !metrics.is_healthy(period))
+        .filter(|metrics| !metrics.is_healthy(settings.interval))
         .map(to_record)
         .collect();
     if covers_all && !metrics.is_empty() {
         records.push(MetricRecord {
             values: totals(metrics, report.untrusted),
+            etcd_cluster: None,
+        });
+    } else if covers_all && settings.is_standby && report.failure.is_none() {
+        // Nothing runs here, but the alarm must still notice if this function stops.
+        records.push(MetricRecord {
+            values: vec![(Metric::RecoveryPointAge, 0.0)],
             etcd_cluster: None,
         });
     }

@@ -12,7 +12,7 @@ use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use tokio::time::{Instant, timeout_at};
 
 use super::acceptance::record_acceptance;
-use super::execute::{self, early_retry_deadline, ec2_backoff, sleep_before_retry};
+use super::execute;
 use super::migrate::migrate;
 use super::{log, metrics, truncated_backup_json};
 use crate::aws::clients::SdkConfig;
@@ -21,6 +21,7 @@ use crate::aws::ec2::Ec2Client;
 use crate::aws::events::{EventPublisher, MAX_DETAIL_BYTES};
 use crate::aws::time;
 use crate::aws::truncate::event_detail;
+use crate::pacing::{early_retry_deadline, ec2_backoff, sleep_before_retry};
 use crate::sink::ProgressUpdate;
 use crate::{Operation, OperationError, PartialResult, RunContext};
 
@@ -216,11 +217,11 @@ impl BackupService {
         run: RunContext<'_>,
     ) {
         let covers_all = request.scope.covers_all(&self.config.shared.clusters);
-        let period = self.config.settings.interval;
-        let written = metrics::emit(report, covers_all, period, run.sink);
+        let written = metrics::emit(report, covers_all, &self.config.settings, run.sink);
         report.result.warnings.extend(written.err());
-        // A run that only prunes is not announced as a backup.
-        if request.only_prune && report.failure.is_none() {
+        // A run that only prunes, or finds nothing in a standby, is not announced as a backup.
+        let is_idle = self.config.settings.is_standby && report.result.recovery_points.is_empty();
+        if (request.only_prune || is_idle) && report.failure.is_none() {
             return;
         }
         let detail_type = if report.failure.is_none() {

@@ -169,7 +169,7 @@ impl VerifyRunner<'_> {
             warnings.push(warning);
         }
         for new in replaced {
-            warnings.push(new.replacement.warning(&new.etcd_cluster));
+            warnings.push(new.warning());
         }
         for point in report.response.points() {
             if let Some(detail_type) = verify::detail_type(point)
@@ -179,7 +179,7 @@ impl VerifyRunner<'_> {
             }
         }
         for new in replaced {
-            let detail = new.replacement.notification(&new.etcd_cluster);
+            let detail = new.notification();
             if let Err(warning) = self.publish(DetailType::DataReplaced, &detail).await {
                 warnings.push(warning);
             }

@@ -100,11 +100,14 @@ fn render_list(result: &ListResult, session: &CliSession) -> Screen {
     let ListResult {
         recovery_points,
         etcd_clusters,
+        copies,
         warnings,
         ..
     } = result;
-    let now = recovery_points.first().map_or_else(time::now, listing_time);
-    let mut screen = match status::render_headline(etcd_clusters, warnings) {
+    let copied = copies.iter().flat_map(|copies| &copies.recovery_points);
+    let any_point = recovery_points.iter().chain(copied).next();
+    let now = any_point.map_or_else(time::now, listing_time);
+    let mut screen = match status::render_headline(etcd_clusters, copies, warnings) {
         Some(screen) => screen,
         None if recovery_points.is_empty() => {
             let mut screen = status::render_not_found(warnings);
@@ -131,11 +134,22 @@ fn render_list(result: &ListResult, session: &CliSession) -> Screen {
         let state = etcd_clusters.iter().find(|state| {
             state.cluster == points[0].cluster && state.etcd_cluster == points[0].etcd_cluster
         });
-        render_points(&mut screen, points, state, now);
+        render_points(&mut screen, title(points, state), points, now);
         if let Some(state) = state
             && state.points > points.len()
         {
             limit_for_all = limit_for_all.max(Some(state.points));
+        }
+    }
+    for copied in copies {
+        let (etcd_cluster, cluster) = (&copied.etcd_cluster, &copied.cluster);
+        let title = format!(
+            "{etcd_cluster} of {cluster}: copied from {}",
+            copied.source_region
+        );
+        render_points(&mut screen, title, &copied.recovery_points, now);
+        if copied.points > copied.recovery_points.len() {
+            limit_for_all = limit_for_all.max(Some(copied.points));
         }
     }
     if limit_for_all.is_some() {
@@ -150,19 +164,14 @@ fn render_list(result: &ListResult, session: &CliSession) -> Screen {
     screen
 }
 
-/// Renders one etcd cluster's recovery points and their defects. `points` must not be empty.
-fn render_points(
-    screen: &mut Screen,
-    points: &[ListedPoint],
-    state: Option<&EtcdClusterStatus>,
-    now: Timestamp,
-) {
+/// Returns the title for one etcd cluster's recovery points. `points` must not be empty.
+fn title(points: &[ListedPoint], state: Option<&EtcdClusterStatus>) -> String {
     let ListedPoint {
         cluster,
         etcd_cluster,
         ..
     } = &points[0];
-    let title = match state {
+    match state {
         None => format!("{etcd_cluster} of {cluster}"),
         Some(state) => {
             let volumes = status::format_volume_count(state);
@@ -172,7 +181,11 @@ fn render_points(
             }
             format!("{etcd_cluster} of {cluster}: volumes {volumes}, {shown}")
         }
-    };
+    }
+}
+
+/// Renders one etcd cluster's recovery points and their defects.
+fn render_points(screen: &mut Screen, title: String, points: &[ListedPoint], now: Timestamp) {
     let rows = points.iter().map(|point| {
         let verified = point
             .verified

@@ -3,6 +3,7 @@
 mod apply;
 pub(super) mod backup;
 mod completions;
+mod copies;
 mod export;
 mod list;
 mod objects;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use etcd_backup_contract::advice::{Text, fields};
 use etcd_backup_contract::console::Event;
+use etcd_backup_contract::copy::CopyStatus;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::status::{self, EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
@@ -17,6 +18,7 @@ use etcd_backup_operations::status::{StatusService, list_stores, observe};
 use etcd_backup_operations::{Operation, OperationError};
 use jiff::Timestamp;
 
+use super::copies;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::deployed::parse_response;
@@ -74,7 +76,8 @@ impl CliCommand for StatusCommand {
             .etcd_clusters
             .iter()
             .filter(|state| !state.deletion_accepted);
-        let has_problem = response.etcd_clusters.is_empty()
+        let has_problem = (response.etcd_clusters.is_empty() && response.copies.is_empty())
+            || copies::are_stale(&response.copies, &response.etcd_clusters)
             || expected
                 .next()
                 .is_some_and(|first| first.need.requires_action() || first.need == Need::Deleted)
@@ -147,19 +150,23 @@ async fn fetch_status(
 }
 
 fn render_status(status: &status::Status, session: &CliSession) -> Screen {
-    let Some(mut screen) = render_headline(&status.etcd_clusters, &status.warnings) else {
+    let headline = render_headline(&status.etcd_clusters, &status.copies, &status.warnings);
+    let Some(mut screen) = headline else {
         return render_not_found(&status.warnings);
     };
-    screen.table(
-        None,
-        [
-            "CLUSTER", "ETCD", "VOLUMES", "NEWEST", "VERIFIED", "PROBLEM",
-        ],
-        status
-            .etcd_clusters
-            .iter()
-            .map(|state| status_row(state, status.at)),
-    );
+    if !status.etcd_clusters.is_empty() {
+        screen.table(
+            None,
+            [
+                "CLUSTER", "ETCD", "VOLUMES", "NEWEST", "VERIFIED", "PROBLEM",
+            ],
+            status
+                .etcd_clusters
+                .iter()
+                .map(|state| status_row(state, status.at)),
+        );
+    }
+    copies::add_table(&mut screen, &status.copies, status.at);
     if session.options.verbose {
         add_all_steps(&mut screen, status, &session.related.current);
     } else {
@@ -269,14 +276,20 @@ pub(super) fn render_not_found(warnings: &[Warning]) -> Screen {
 }
 
 /// Creates a screen headed by the most urgent finding. Returns `None` if there is no etcd cluster.
-pub(super) fn render_headline(all: &[EtcdClusterStatus], warnings: &[Warning]) -> Option<Screen> {
-    let most_urgent = all.first()?;
-    if !most_urgent.need.requires_action() {
+pub(super) fn render_headline(
+    all: &[EtcdClusterStatus],
+    copied: &[CopyStatus],
+    warnings: &[Warning],
+) -> Option<Screen> {
+    if all.is_empty() && copied.is_empty() {
+        return None;
+    }
+    let Some(most_urgent) = all.first().filter(|first| first.need.requires_action()) else {
         if not_found_warning(warnings).is_some() {
             return Some(render_not_found(warnings));
         }
-        return Some(render_no_action_needed(all));
-    }
+        return copies::render_headline(copied, all).or_else(|| Some(render_no_action_needed(all)));
+    };
     let more = match clusters_with_need(all, Need::requires_action).len() - 1 {
         0 => String::new(),
         1 => " 1 more cluster needs attention.".to_owned(),

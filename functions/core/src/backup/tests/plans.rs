@@ -127,7 +127,13 @@ pub(super) fn prune_with_protections(
     this_run: Slot,
     settings: &BackupSettings,
 ) -> PruneResult {
-    let plan = plan_prune(points, this_run, settings, protections);
+    let plan = plan_prune(
+        points,
+        this_run,
+        &settings.policy,
+        settings.max_prune,
+        protections,
+    );
     let deleted: BTreeSet<SnapshotId> = plan
         .deletions
         .iter()

@@ -80,6 +80,7 @@ fn verify_result(assessed: &EtcdClusterDetails) -> VerifyResult {
         seconds: 0.1,
     };
     VerifyResult {
+        source_region: None,
         outcome: Outcome::Incomplete,
         cluster: assessed.health.etcd_cluster.cluster.to_string(),
         etcd_cluster: assessed.health.etcd_cluster.name.to_string(),

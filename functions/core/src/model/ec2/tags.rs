@@ -62,6 +62,8 @@ pub const MIGRATED: &str = "etcd-backup/migrated";
 pub const VOLUME: &str = "etcd-backup/volume";
 /// Snapshot tag that records what started the backup: `schedule` or `manual`.
 pub const TRIGGER: &str = "etcd-backup/trigger";
+/// Tag that holds the source region of a scheduled copy. IAM tells copies from originals by it.
+pub const COPIED_FROM: &str = "etcd-backup/copied-from";
 /// Snapshot tag that pins the recovery point.
 pub const KEEP: &str = "etcd-backup/keep";
 /// Snapshot tag that holds the `verify` result.

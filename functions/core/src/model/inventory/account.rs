@@ -55,10 +55,11 @@ pub(crate) struct AccountInventory<'a> {
 impl<'a> AccountInventory<'a> {
     pub(crate) fn new(
         signals: HealthSignals<'a>,
-        snapshots: ClassifiedSnapshots,
+        mut snapshots: ClassifiedSnapshots,
         scope: &'a Scope,
         now: Timestamp,
     ) -> Self {
+        snapshots.remove_scheduled_copies();
         let volumes = signals.volumes;
         let discovery = discover(volumes, scope);
 

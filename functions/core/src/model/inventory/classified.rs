@@ -28,6 +28,8 @@ pub struct ClassifiedSnapshots {
     pub untrusted: Vec<UntrustedSnapshot>,
     /// Copies and other tools' snapshots whose tags identify an etcd cluster.
     pub foreign: Vec<ForeignSnapshot>,
+    /// The scheduled copies, as EC2 lists them. They are in `foreign` too.
+    pub copies: Vec<Snapshot>,
     /// The recovery records stored in the trusted snapshots' tags.
     pub recoveries: Vec<RecoveryRecord>,
     interner: SnapshotInterner,
@@ -70,6 +72,9 @@ impl ClassifiedSnapshots {
         self.foreign
             .sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
         self.foreign.dedup_by(|a, b| a.snapshot == b.snapshot);
+        self.copies.extend(other.copies);
+        self.copies.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        self.copies.dedup_by(|a, b| a.id == b.id);
         self.recoveries.extend(other.recoveries);
         self.interner.member_refs.extend(other.interner.member_refs);
     }
@@ -120,7 +125,17 @@ impl ClassifiedSnapshots {
         warnings
     }
 
+    /// Drops the scheduled copies, which say nothing about this region's clusters.
+    pub(crate) fn remove_scheduled_copies(&mut self) {
+        let copies: BTreeSet<SnapshotId> = self.copies.drain(..).map(|copy| copy.id).collect();
+        self.foreign
+            .retain(|foreign| !copies.contains(&foreign.snapshot));
+    }
+
     fn add(&mut self, snapshot: &Snapshot) {
+        if snapshot.copy_description().is_some() {
+            self.copies.push(snapshot.clone());
+        }
         match provenance(snapshot) {
             Provenance::Managed(mut trusted) => {
                 self.interner.intern(&mut trusted);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::copy::CopyStatus;
 use etcd_backup_contract::point::SetReport;
 use etcd_backup_contract::restore::{
     ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
@@ -9,6 +10,7 @@ use etcd_backup_contract::restore::{
 use etcd_backup_contract::warning::Warning;
 use jiff::{SignedDuration, Timestamp};
 
+use super::copies::CopyInventory;
 use super::ignored::NotFoundHints;
 use super::listing::Ec2Listing;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
@@ -41,12 +43,14 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         max_skew,
     } = options;
     let Ec2Listing {
-        snapshots,
+        mut snapshots,
         volumes,
         parse_warnings: mut warnings,
         ..
     } = listing;
     let hints = NotFoundHints::from_snapshots(&snapshots);
+    let scheduled_copies = std::mem::take(&mut snapshots.copies);
+    let standby = CopyInventory::new(&scheduled_copies, scope);
     let recoveries = unfinished_recoveries(&snapshots.recoveries, &volumes);
     let (trusted, untrusted_warnings) =
         snapshots.into_trusted(|etcd_cluster| scope.contains(etcd_cluster));
@@ -57,7 +61,8 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
     }
 
     let points: BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> = group_points(trusted);
-    warnings.extend(hints.warnings(scope, &points.keys().collect()));
+    let found = points.keys().chain(standby.etcd_clusters()).collect();
+    warnings.extend(hints.warnings(scope, &found));
     let mut recovery_points = Vec::new();
     for (etcd_cluster, points) in &points {
         warnings.extend(replaced_data_warning(etcd_cluster, points));
@@ -65,12 +70,21 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
             recovery_points.push(listed_point(etcd_cluster, point, max_skew, now));
         }
     }
+    let mut copies = Vec::new();
+    for history in &standby.histories {
+        let list = |point| listed_point(&history.etcd_cluster, point, max_skew, now);
+        copies.push(CopyStatus {
+            recovery_points: history.points.iter().take(limit).map(list).collect(),
+            ..history.status(now)
+        });
+    }
     // The warnings about untrusted snapshots come last, because there may be thousands.
     warnings.extend(untrusted_warnings);
     ListResult {
         outcome: ListOutcome::Listed,
         recovery_points,
         etcd_clusters: Vec::new(),
+        copies,
         suggestion: None,
         warnings,
     }

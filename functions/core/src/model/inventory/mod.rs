@@ -28,6 +28,7 @@ pub(crate) mod slot_snapshots;
 pub(crate) mod state;
 
 // Recovery point listing and pruning.
+pub mod copies;
 pub mod list;
 pub mod prune;
 

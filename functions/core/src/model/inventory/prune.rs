@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use etcd_backup_contract::backup::PrunedReport;
 use jiff::SignedDuration;
 
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
@@ -13,8 +15,8 @@ use crate::model::point::grouping::exclude_leftovers;
 use crate::model::point::last_good;
 use crate::model::point::recovery_point::{MEMBER_REMOVAL_GRACE_PERIOD, PointState, RecoveryPoint};
 use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
+use crate::model::point::retention::RetentionPolicy;
 use crate::model::point::retention::{KeepReason, apply_retention};
-use crate::model::settings::BackupSettings;
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
 /// A partial point is deleted once it is this much older than the latest valid point.
@@ -66,6 +68,32 @@ pub struct SnapshotDeletion {
     pub is_unconditional: bool,
 }
 
+impl SnapshotDeletion {
+    /// Returns the deletion's entry in a response.
+    pub(crate) fn report(&self, etcd_cluster: &EtcdClusterId) -> PrunedReport {
+        PrunedReport {
+            snapshot: self.snapshot.to_string(),
+            recovery_point: self.slot.time(),
+            cluster: etcd_cluster.cluster.to_string(),
+            etcd_cluster: etcd_cluster.name.to_string(),
+            member: self.member.to_string(),
+            reason: self.reason.to_string(),
+        }
+    }
+}
+
+/// The outcome of one deletion.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DeletionOutcome {
+    /// The snapshot is gone.
+    Deleted,
+    /// The deletion failed, for the given reason.
+    Refused(String),
+    /// The deletion was skipped because a member failed, the deadline was near, or this is a dry
+    /// run.
+    Skipped,
+}
+
 /// One recovery point, and why its remaining snapshots are kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PointRetention {
@@ -102,6 +130,8 @@ pub(crate) struct PruneProtections<'a> {
     pub recovered: BTreeSet<Slot>,
     /// The points that show whether a member has diverged.
     pub evidence: BTreeSet<Slot>,
+    /// Further points that the caller needs, with the reason.
+    pub needed: BTreeMap<Slot, KeepReason>,
     /// Locked snapshots. Their points are kept in full.
     pub locked: BTreeSet<&'a SnapshotId>,
 }
@@ -111,7 +141,8 @@ pub(crate) struct PruneProtections<'a> {
 pub(crate) fn plan_prune(
     points: &[RecoveryPoint],
     current_slot: Slot,
-    settings: &BackupSettings,
+    policy: &RetentionPolicy,
+    max_prune: usize,
     protections: &PruneProtections<'_>,
 ) -> PrunePlan {
     let complete = complete_points(points);
@@ -119,9 +150,9 @@ pub(crate) fn plan_prune(
         .iter()
         .find(|point| point.is_valid())
         .map(|point| point.slot);
-    let decisions = apply_retention(&complete, &settings.policy);
+    let decisions = apply_retention(&complete, policy);
     let for_history = history_slots(points);
-    let mut for_restores = restore_keep_reasons(points, settings);
+    let mut for_restores = restore_keep_reasons(points, policy);
     let latest_failures = latest_failures(points);
 
     let mut plan = PrunePlan::default();
@@ -181,8 +212,8 @@ pub(crate) fn plan_prune(
         };
         candidates.push(PruneCandidate { point, expired });
     }
-    plan.delete_unconditional(&mut candidates, settings.max_prune);
-    plan.delete_oldest_first(&mut candidates, settings.max_prune);
+    plan.delete_unconditional(&mut candidates, max_prune);
+    plan.delete_oldest_first(&mut candidates, max_prune);
     plan.deletions.sort_by_key(|deletion| deletion.slot);
     plan.points = candidates
         .into_iter()
@@ -196,12 +227,12 @@ pub(crate) fn plan_prune(
 /// never causes a deletion.
 fn restore_keep_reasons(
     raw_points: &[RecoveryPoint],
-    settings: &BackupSettings,
+    policy: &RetentionPolicy,
 ) -> BTreeMap<Slot, BTreeSet<KeepReason>> {
     let corrected = exclude_leftovers(raw_points);
     let mut kept: BTreeMap<Slot, BTreeSet<KeepReason>> = BTreeMap::new();
     if let Some(points) = &corrected {
-        for decision in apply_retention(&complete_points(points), &settings.policy) {
+        for decision in apply_retention(&complete_points(points), policy) {
             kept.insert(decision.slot, decision.reasons);
         }
     }
@@ -287,6 +318,7 @@ impl PruneProtections<'_> {
         if point.is_pinned() {
             reasons.insert(KeepReason::Pinned);
         }
+        reasons.extend(self.needed.get(&point.slot));
         if self.evidence.contains(&point.slot) {
             reasons.insert(KeepReason::ShowsDamage);
         }

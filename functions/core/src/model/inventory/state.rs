@@ -396,7 +396,15 @@ impl<'a> EtcdClusterState<'a> {
                     .map(|(_, volume)| *volume),
             ),
             locked: locked.iter().collect(),
+            ..PruneProtections::default()
         };
-        plan_prune(self.raw_points(), self.slot, settings, &protections)
+        let (policy, max_prune) = (&settings.policy, settings.max_prune);
+        plan_prune(
+            self.raw_points(),
+            self.slot,
+            policy,
+            max_prune,
+            &protections,
+        )
     }
 }

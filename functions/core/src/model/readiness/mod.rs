@@ -19,6 +19,7 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::AccountInventory;
+use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::HealthSignals;
@@ -130,7 +131,9 @@ pub fn select(
             Err(not_planned) => report.merge(not_planned.into_report(id)),
         }
     }
-    for missing in scope.missing_scopes(&states.iter().map(|state| &state.etcd_cluster).collect()) {
+    let copies = CopyInventory::new(&listing.snapshots.copies, scope);
+    let local = states.iter().map(|state| &state.etcd_cluster);
+    for missing in scope.missing_scopes(&local.chain(copies.etcd_clusters()).collect()) {
         report.problems.push(Problem {
             kind: ProblemKind::Warning(WarningType::NotFound),
             cluster: Some(missing.to_string()),

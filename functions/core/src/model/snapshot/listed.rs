@@ -4,7 +4,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::printable;
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::ids::{Region, SnapshotId, VolumeId};
 use crate::model::ec2::tags::Tags;
 
 /// An EBS snapshot's state.
@@ -59,6 +59,9 @@ pub struct Snapshot {
     pub owner: String,
     /// All of the snapshot's tags.
     pub tags: Tags,
+    /// The source region, if this is a scheduled copy [in its original's
+    /// place](crate::model::snapshot::scheduled_copy). Always `None` in EC2's listing.
+    pub copied_from: Option<Region>,
 }
 
 impl Snapshot {

@@ -5,6 +5,7 @@ mod corrupt_volumes;
 mod listed;
 mod managed;
 pub mod provenance;
+pub mod scheduled_copy;
 pub(crate) mod source_details;
 pub(crate) mod verdict_warnings;
 

@@ -18,14 +18,16 @@ use super::backup_tags::{
 };
 use super::listed::Snapshot;
 use super::managed::ManagedSnapshot;
+use super::scheduled_copy::CopyDescription;
 use super::source_details::SourceDetails;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 use crate::model::ec2::tags;
 use crate::model::ec2::tags::Membership;
 
-/// The volume ID that EC2 reports for copied snapshots.
-const COPY_VOLUME_ID: &str = "vol-ffffffff";
+/// The volume IDs that EC2 reports for copied snapshots (EBS User Guide, "Copy an Amazon EBS
+/// snapshot").
+const COPY_VOLUME_IDS: [&str; 2] = ["vol-ffffffff", "vol-ffff"];
 /// The maximum age of a scheduled event when EventBridge delivers it, as configured in the stack.
 const MAX_EVENT_AGE: SignedDuration = SignedDuration::from_hours(6);
 /// Lambda's maximum run time, which bounds how long after its start a run can take snapshots.
@@ -41,8 +43,8 @@ pub enum Provenance {
     Managed(Box<ManagedSnapshot>),
     /// Looks like this tool's snapshot, but fails a check. Never counted as a backup or deleted.
     Untrusted(UntrustedSnapshot),
-    /// A copy of one of this tool's snapshots. Restorable, but never counted as a backup or
-    /// deleted.
+    /// A copy of one of this tool's snapshots. Restorable, but never counted as a backup of this
+    /// region. Only [scheduled copies](super::scheduled_copy) are ever deleted.
     Copy,
     /// Taken by another tool, or owned by another account.
     Foreign,
@@ -170,8 +172,10 @@ impl UntrustedSnapshot {
 pub fn provenance(snapshot: &Snapshot) -> Provenance {
     let description = SnapshotDescription::parse_with_tags(&snapshot.description, &snapshot.tags);
     let is_legacy = SnapshotDescription::legacy_request_id(&snapshot.description).is_some();
-    let looks_managed =
-        description.is_some() || is_legacy || snapshot.tags.contains_key(tags::RECOVERY_POINT);
+    let looks_managed = description.is_some()
+        || is_legacy
+        || CopyDescription::parse(&snapshot.description).is_some()
+        || snapshot.tags.contains_key(tags::RECOVERY_POINT);
     if !snapshot.is_owned_by_account || !looks_managed {
         return Provenance::Foreign;
     }
@@ -252,7 +256,8 @@ fn max_slot_delay(manual: bool) -> SignedDuration {
 impl Snapshot {
     /// Returns whether the snapshot is a copy, possibly from another region.
     pub(crate) fn is_copy(&self) -> bool {
-        self.volume.as_str() == COPY_VOLUME_ID
+        let has_no_volume = COPY_VOLUME_IDS.contains(&self.volume.as_str());
+        self.copied_from.is_none() && (has_no_volume || self.copy_description().is_some())
     }
 
     /// Returns the parsed snapshot if this tool took it and it is trusted.
@@ -275,7 +280,8 @@ fn parse_managed(
     let recorded = &backup_tags.volume;
     let matches_volume = recorded.id == snapshot.volume
         && recorded.size_gib == snapshot.size_gib
-        && recorded.encrypted == snapshot.encrypted;
+        // A region can force encryption on copies.
+        && (recorded.encrypted == snapshot.encrypted || snapshot.copied_from.is_some());
     if !matches_volume {
         return Err(TrustIssue::VolumeMismatch);
     }
@@ -283,7 +289,11 @@ fn parse_managed(
         return Err(TrustIssue::TimeMismatch);
     }
     let description = description.ok_or(TrustIssue::ForeignDescription)?;
-    if description.tags_digest != digest(&snapshot.tags) {
+    let lacks_copy_tag = snapshot
+        .copied_from
+        .as_ref()
+        .is_some_and(|region| !tags::has_value(&snapshot.tags, tags::COPIED_FROM, region.as_str()));
+    if lacks_copy_tag || description.tags_digest != digest(&snapshot.tags) {
         return Err(TrustIssue::DigestMismatch);
     }
     Ok(ManagedSnapshot {

@@ -160,7 +160,7 @@ fn notification_snapshot_id_is_parsed_from_arn() {
 #[test]
 fn unrelated_notification_is_rejected() {
     for (event, result) in [
-        ("copySnapshot", "succeeded"),
+        ("shareSnapshot", "succeeded"),
         ("createSnapshots", "succeeded"),
         ("createSnapshot", "deleted"),
     ] {

@@ -24,6 +24,7 @@ fn inspection(earlier_verdict: Option<Verdict>, deep: bool) -> SnapshotInspectio
         snapshots(),
     );
     SnapshotInspection {
+        source_region: None,
         earlier_verdict,
         ..plan.list.swap_remove(0)
     }

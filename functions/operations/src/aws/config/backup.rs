@@ -23,8 +23,8 @@ const MAX_REFILL_RATE: u32 = 1000;
 pub struct BackupConfig {
     /// Settings from `CLUSTERS`, `CONCURRENCY` and `EVENT_BUS`.
     pub shared: SharedConfig,
-    /// Settings from `RETENTION`, `PRUNE`, `SLOT`, `MAX_PRUNE`, `MAX_SKEW`, `SNAPSHOT_TAGS` and
-    /// `COPY_LABELS`.
+    /// Settings from `RETENTION`, `PRUNE`, `SLOT`, `MAX_PRUNE`, `MAX_SKEW`, `SNAPSHOT_TAGS`,
+    /// `COPY_LABELS` and `COPY_FROM_REGION`.
     pub settings: BackupSettings,
     /// The rate limit for snapshot calls, from `SNAPSHOT_RATE`.
     pub snapshot_rate: CallRate,
@@ -42,7 +42,8 @@ pub enum SnapshotLocks {
 }
 
 impl SnapshotLocks {
-    const KEYWORDS: &[(&str, Self)] = &[("check", Self::Check), ("ignore", Self::Ignore)];
+    pub(super) const KEYWORDS: &[(&str, Self)] =
+        &[("check", Self::Check), ("ignore", Self::Ignore)];
 }
 
 impl EnvConfig for BackupConfig {
@@ -56,6 +57,7 @@ impl EnvConfig for BackupConfig {
         variable::SNAPSHOT_TAGS,
         variable::COPY_LABELS,
         variable::SNAPSHOT_RATE,
+        variable::COPY_FROM_REGION,
     ];
 
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
@@ -69,19 +71,19 @@ impl BackupConfig {
         reader: &mut ConfigReader<impl Fn(&str) -> Option<String>>,
     ) -> Option<Self> {
         let shared = reader.shared();
-        let policy = reader.value(variable::RETENTION, |text| {
-            RetentionPolicy::parse(text).map_err(|error| error.to_string().into())
-        });
+        let policy = reader.value(variable::RETENTION, parse_retention);
         let prune = reader.keyword(variable::PRUNE, ON_OFF);
         let period = reader.value(variable::SLOT, parse_period);
-        let max_prune = reader.value(variable::MAX_PRUNE, |text| {
-            parse_positive_int(text, MAX_PRUNE_LIMIT)
-        });
+        let max_prune = reader.value(variable::MAX_PRUNE, parse_max_prune);
         let max_skew = reader.max_skew();
         let tagging = reader.tag_config(variable::SNAPSHOT_TAGS);
         let snapshot_rate = reader.value(variable::SNAPSHOT_RATE, parse_call_rate);
         let locks = reader.keyword(variable::SNAPSHOT_LOCKS, SnapshotLocks::KEYWORDS);
 
+        let is_standby = !reader
+            .raw_value(variable::COPY_FROM_REGION)
+            .trim()
+            .is_empty();
         // Return early only after reading every variable, so that all errors are recorded.
         let TagConfig {
             required_tags,
@@ -91,10 +93,11 @@ impl BackupConfig {
             policy: policy?,
             prune: prune?,
             interval: period?,
-            max_prune: max_prune? as usize,
+            max_prune: max_prune?,
             max_skew: max_skew?,
             required_tags,
             copy_custom_tags: copy_labels,
+            is_standby,
         };
         Some(Self {
             shared: shared?,
@@ -105,9 +108,17 @@ impl BackupConfig {
     }
 }
 
+pub(super) fn parse_retention(text: &str) -> Result<RetentionPolicy, InvalidInput> {
+    RetentionPolicy::parse(text).map_err(|error| error.to_string().into())
+}
+
+pub(super) fn parse_max_prune(text: &str) -> Result<usize, InvalidInput> {
+    Ok(parse_positive_int(text, MAX_PRUNE_LIMIT)? as usize)
+}
+
 /// Parses EC2's rate limit for `CreateSnapshot` and `DeleteSnapshot`: the token bucket size and the
 /// refill rate per second.
-fn parse_call_rate(text: &str) -> Result<CallRate, InvalidInput> {
+pub(super) fn parse_call_rate(text: &str) -> Result<CallRate, InvalidInput> {
     if let Some((bucket, refill)) = text.split_once('/')
         && let Ok(bucket) = parse_positive_int(bucket, MAX_BURST)
         && let Ok(refill) = parse_positive_int(refill, MAX_REFILL_RATE)

@@ -54,11 +54,7 @@ impl EnvConfig for ExportConfig {
             |c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-',
         );
         let [kms_key, export_kms_key] = [variable::STORE_KMS_KEY, variable::EXPORT_STORE_KMS_KEY]
-            .map(|key| {
-                reader.optional(key, "the ARN or the id of a KMS key", |c| {
-                    c.is_ascii_alphanumeric() || "-_:/".contains(c)
-                })
-            });
+            .map(|key| reader.kms_key(key));
         let export_store = match reader.raw_value(variable::EXPORT_STORE).trim() {
             "" => None,
             location => reader.check(variable::EXPORT_STORE.name, StoreTemplate::parse(location)),

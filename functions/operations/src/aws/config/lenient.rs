@@ -2,7 +2,8 @@
 //! stack parameter does not block backups or restores.
 
 use etcd_backup_contract::variable::{
-    COPY_LABELS, MAX_PRUNE, PRUNE, RETENTION, SNAPSHOT_LOCKS, SNAPSHOT_TAGS, VOLUME_TAGS,
+    COPY_LABELS, COPY_RETENTION, MAX_PRUNE, PRUNE, RETENTION, SNAPSHOT_LOCKS, SNAPSHOT_TAGS,
+    VOLUME_TAGS,
 };
 use etcd_backup_core::model::ec2::required_tags;
 
@@ -13,6 +14,7 @@ use super::reader::{EnvConfig, InvalidConfiguration};
 pub fn is_non_essential(name: &str) -> bool {
     let variables = [
         RETENTION,
+        COPY_RETENTION,
         PRUNE,
         MAX_PRUNE,
         SNAPSHOT_LOCKS,

@@ -5,6 +5,7 @@
 
 mod backup;
 mod console;
+mod copy;
 mod export;
 mod lenient;
 mod reader;
@@ -15,6 +16,7 @@ mod verify;
 
 pub use backup::{BackupConfig, SnapshotLocks};
 pub use console::ConsoleConfig;
+pub use copy::CopyConfig;
 pub use export::ExportConfig;
 pub use lenient::{LenientConfig, is_non_essential};
 pub use reader::{EnvConfig, InvalidConfiguration, SharedConfig, from_env};

@@ -174,6 +174,13 @@ impl<F: Fn(&str) -> Option<String>> ConfigReader<F> {
         self.check(variable.name, checked)
     }
 
+    /// Reads an [optional](Self::optional) KMS key.
+    pub(super) fn kms_key(&mut self, variable: EnvVariable) -> Option<String> {
+        self.optional(variable, "the ARN or the id of a KMS key", |c| {
+            c.is_ascii_alphanumeric() || "-_:/".contains(c)
+        })
+    }
+
     /// Reads and parses a value that must not be empty.
     pub(super) fn value<T>(
         &mut self,

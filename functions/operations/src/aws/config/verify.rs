@@ -39,7 +39,7 @@ impl EnvConfig for VerifyConfig {
 /// Builds the verification schedule for a `VERIFY` value from the backup interval (`SLOT`).
 type ScheduleFn = fn(SlotInterval) -> VerifyPolicy;
 
-const VERIFY_MODES: &[(&str, ScheduleFn)] = &[
+pub(super) const VERIFY_MODES: &[(&str, ScheduleFn)] = &[
     ("all", |_| VerifyPolicy::All),
     ("3h", |slot| {
         VerifyPolicy::Periodic(VerifySchedule {

@@ -193,6 +193,7 @@ pub(super) fn snapshot(
             .ok_or_else(|| missing("an owner"))?
             .to_owned(),
         tags: tags(snapshot.tags()),
+        copied_from: None,
     })
 }
 

@@ -3,6 +3,7 @@
 mod client;
 mod clock;
 mod convert;
+mod copies;
 mod encryption;
 mod instances;
 mod list;

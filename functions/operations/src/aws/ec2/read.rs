@@ -423,7 +423,7 @@ impl Ec2Client {
         Ok(snapshots)
     }
 
-    async fn describe_snapshots(
+    pub(super) async fn describe_snapshots(
         &self,
         filters: Vec<Filter>,
     ) -> Result<WithWarnings<Vec<Snapshot>>, AwsError> {

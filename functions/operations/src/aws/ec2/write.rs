@@ -372,7 +372,7 @@ impl Ec2Client {
     }
 }
 
-fn no_retry_config() -> Builder {
+pub(super) fn no_retry_config() -> Builder {
     Builder::new().retry_config(RetryConfig::disabled())
 }
 
@@ -394,7 +394,7 @@ fn saturating_i32(number: u32) -> i32 {
     number.try_into().unwrap_or(i32::MAX)
 }
 
-fn sdk_tags(tags: &Tags) -> Vec<Tag> {
+pub(super) fn sdk_tags(tags: &Tags) -> Vec<Tag> {
     tags.iter()
         .map(|(key, value)| Tag::builder().key(key).value(value).build())
         .collect()

@@ -13,11 +13,11 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::BackupContext;
 use super::pending::{self, WaiterGuard};
-use super::wait::{early_retry_deadline, ec2_backoff, sleep_before_retry};
 use crate::Deadline;
 use crate::aws::ec2::{Ec2Client, Permit};
 use crate::aws::error::{AwsError, AwsErrorKind};
 use crate::backoff::Backoff;
+use crate::pacing::{early_retry_deadline, ec2_backoff, sleep_before_retry};
 
 /// How long to look for a snapshot after a lost response. EC2's listings are eventually consistent.
 const RECONCILE_TIMEOUT: Duration = Duration::from_secs(30);

@@ -2,14 +2,10 @@
 
 mod attempts;
 mod custom_tags;
-mod delete;
 mod pending;
-mod rate_limiter;
 mod snapshot;
-mod wait;
 
 use custom_tags::DeniedCustomTags;
-use delete::delete;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::backup::{
     BackupPlan, CallRate, EtcdClusterBackupPlan, EtcdClusterOutcome, MemberBackupOutcome,
@@ -17,13 +13,12 @@ use etcd_backup_core::backup::{
 use etcd_backup_core::model::ec2::ids::MemberRef;
 use futures::future::{join, join_all};
 use pending::PendingLimiter;
-use rate_limiter::RateLimiter;
 use tokio::time::timeout_at;
-pub(crate) use wait::{early_retry_deadline, ec2_backoff, sleep_before_retry};
 
 use crate::Deadline;
 use crate::aws::ec2::{Ec2Client, Permit};
 use crate::aws::error::AwsError;
+use crate::pacing::{RateLimiter, delete};
 
 /// The EC2 client and the limiters shared by one backup run. Each kind of call has its own rate
 /// limit.

@@ -12,6 +12,7 @@
 
 mod backup;
 mod console;
+mod copy;
 mod export;
 mod fleet;
 mod history;
@@ -35,6 +36,7 @@ async fn main() -> ExitCode {
     let targets_met = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["backup", binary] => backup::bench(binary).await,
         ["console", binary] => console::bench(binary).await,
+        ["copy", binary] => Box::pin(copy::bench(binary)).await,
         ["fleet", binary, clusters] => match clusters.parse() {
             Ok(clusters) if clusters > 16 => fleet::bench(binary, clusters).await,
             _ => Err("fleet: expected more than 16 clusters, to reach EC2's limits".to_owned()),
@@ -68,8 +70,8 @@ async fn main() -> ExitCode {
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
         _ => Err(
-            "usage: bench backup|console|objects|readiness|rto|survivor|undelete|verify|export \
-             PROGRAM, bench fleet PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench \
+            "usage: bench backup|console|copy|objects|readiness|rto|survivor|undelete|verify|\
+             export PROGRAM, bench fleet PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench \
              many|recover PROGRAM [OTHER], bench large-survivor PROGRAM [MB], or bench export \
              PROGRAM DISK, with a larger disk"
                 .to_owned(),

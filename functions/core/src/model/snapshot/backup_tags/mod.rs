@@ -101,12 +101,15 @@ pub fn etcd_cluster_digest(etcd_cluster: &EtcdClusterId) -> String {
     digest.finish()
 }
 
+/// Returns whether the [digest] covers this tag.
+pub(crate) fn is_backup_tag(key: &str) -> bool {
+    BACKUP_TAG_KEYS.contains(&key) || key.starts_with(tags::ORIGINAL_TAGS_PREFIX)
+}
+
 /// Returns a digest of the backup tags. Tags that an operator or `verify` adds later are not
 /// covered.
 #[must_use]
 pub fn digest(tags: &Tags) -> String {
-    let is_backup_tag =
-        |key: &str| BACKUP_TAG_KEYS.contains(&key) || key.starts_with(tags::ORIGINAL_TAGS_PREFIX);
     let mut digest = DigestBuilder::new();
     for (key, value) in tags.iter().filter(|(key, _)| is_backup_tag(key)) {
         digest.write_text(key);

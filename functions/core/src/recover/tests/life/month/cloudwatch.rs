@@ -22,8 +22,13 @@ pub(super) type MetricSeries = BTreeMap<String, BTreeMap<i64, f64>>;
 #[derive(Clone)]
 pub(super) struct AlarmDefinition(Value);
 
-/// The alarms of a stack with `Schedule=on`, `Recover=on` and a store.
-pub(super) fn alarms(slot: &str, verify: &str) -> Vec<AlarmDefinition> {
+/// The alarms of a stack with `Schedule=on`, `Recover=on` and a store. It is a standby if it has
+/// a copy interval.
+pub(super) fn alarms(
+    slot: &str,
+    verify: &str,
+    copy_interval: Option<&str>,
+) -> Vec<AlarmDefinition> {
     // The parser drops CloudFormation's tags, so `!Ref` leaves a name and `!If` a list.
     let parse = |yaml| serde_saphyr::from_str::<Value>(yaml).unwrap();
     let stack = parse(include_str!(concat!(
@@ -35,7 +40,10 @@ pub(super) fn alarms(slot: &str, verify: &str) -> Vec<AlarmDefinition> {
         "/../../infra/alerts.yaml"
     )));
     let mappings = &stack["Mappings"];
+    let copy_slots = &mappings["Slots"][copy_interval.unwrap_or_default()];
     let parameters = json!({
+        "CopyIntervalSeconds": copy_slots["Seconds"],
+        "TwoCopyIntervals": copy_slots["TwoSlots"],
         "SlotSeconds": mappings["Slots"][slot]["Seconds"],
         "ThreeSlots": mappings["Slots"][slot]["ThreeSlots"],
         "VerifiedAge": mappings["VerifiedAges"][slot][verify],
@@ -44,7 +52,8 @@ pub(super) fn alarms(slot: &str, verify: &str) -> Vec<AlarmDefinition> {
 
     let mut alarms = Vec::new();
     for resource in alerts["Resources"].as_object().unwrap().values() {
-        let is_omitted = resource["Condition"] == "ExpectsVerified" && verify == "off";
+        let is_omitted = (resource["Condition"] == "ExpectsVerified" && verify == "off")
+            || (resource["Condition"] == "HasCopy" && copy_interval.is_none());
         if resource["Type"] != "AWS::CloudWatch::Alarm" || is_omitted {
             continue;
         }

@@ -2,6 +2,7 @@
 
 mod cloudwatch;
 mod stack;
+mod standby;
 
 use std::collections::BTreeMap;
 

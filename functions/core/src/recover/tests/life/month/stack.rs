@@ -54,7 +54,7 @@ impl SimulatedStack {
         Self {
             lifecycle,
             faults: BTreeSet::new(),
-            alarms: cloudwatch::alarms(slot, verify),
+            alarms: cloudwatch::alarms(slot, verify, None),
             verify,
             metrics: MetricSeries::new(),
         }

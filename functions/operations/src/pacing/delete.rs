@@ -14,7 +14,7 @@ const MAX_ATTEMPTS: usize = 3;
 
 /// Deletes a snapshot. Idempotent. A snapshot that is in use, locked or otherwise undeletable is
 /// left for the next run.
-pub(super) async fn delete(
+pub(crate) async fn delete(
     deletion: &SnapshotDeletion,
     ec2: &Ec2Client,
     limiter: &RateLimiter,

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use crate::aws::ec2::{Ec2Client, Permit};
 
 /// Limits the rate of one kind of EC2 call during a run.
-pub(super) struct RateLimiter {
+pub(crate) struct RateLimiter {
     bucket: Mutex<TokenBucket>,
     start_time: Instant,
     /// Admits callers one at a time in FIFO order. Only the admitted caller waits for EC2 permits,
@@ -19,7 +19,7 @@ pub(super) struct RateLimiter {
 }
 
 impl RateLimiter {
-    pub(super) fn new(limit: CallRate) -> Self {
+    pub(crate) fn new(limit: CallRate) -> Self {
         Self {
             bucket: Mutex::new(TokenBucket::new(limit)),
             start_time: Instant::now(),
@@ -29,13 +29,13 @@ impl RateLimiter {
 
     /// Waits until all earlier callers have started. Later callers wait until the returned guard is
     /// dropped.
-    pub(super) async fn wait_for_turn(&self) -> Option<SemaphorePermit<'_>> {
+    pub(crate) async fn wait_for_turn(&self) -> Option<SemaphorePermit<'_>> {
         self.queue.acquire().await.ok()
     }
 
     /// Waits until this many calls can start simultaneously. Returns a permit for each, up to the
     /// concurrency limit. The caller must be at the front of the queue.
-    pub(super) async fn acquire(&self, calls: usize, ec2: &Ec2Client) -> Vec<Permit> {
+    pub(crate) async fn acquire(&self, calls: usize, ec2: &Ec2Client) -> Vec<Permit> {
         let permits = ec2.reserve(calls).await;
         self.acquire_tokens(calls).await;
         permits
@@ -43,15 +43,15 @@ impl RateLimiter {
 
     /// Waits until a rejected call can be retried. A retry needs only one token, so it goes ahead
     /// of callers that need several.
-    pub(super) async fn acquire_retry(&self) {
+    pub(crate) async fn acquire_retry(&self) {
         self.acquire_tokens(1).await;
     }
 
-    pub(super) fn record_success(&self) {
+    pub(crate) fn record_success(&self) {
         self.with_bucket(|bucket, _| bucket.record_success());
     }
 
-    pub(super) fn record_throttled(&self) {
+    pub(crate) fn record_throttled(&self) {
         self.with_bucket(TokenBucket::record_throttle);
     }
 

@@ -1,0 +1,8 @@
+//! Tests the rules of `copy` on two simulated regions.
+
+mod bounds;
+mod regions;
+mod retention;
+mod trust;
+
+pub(crate) use regions::{Fate, Regions};
