@@ -261,7 +261,7 @@ Resources:
     Type: AWS::IAM::Role
     Properties:
       Path: /etcd-volume-backup-plan/
-      Description: Lets the function plan list snapshots, volumes and instances, without changing them
+      Description: Lets the function plan list snapshots, volumes, instances and zones, without changing them
       ManagedPolicyArns: [!Ref EveryFunction]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
@@ -278,7 +278,13 @@ Resources:
               # These actions support no resource-level permissions.
               - Sid: Look
                 Effect: Allow
-                Action: [ec2:DescribeInstances, ec2:DescribeSnapshots, ec2:DescribeVolumes, ec2:GetEbsDefaultKmsKeyId, ec2:GetEbsEncryptionByDefault]
+                Action:
+                  - ec2:DescribeAvailabilityZones
+                  - ec2:DescribeInstances
+                  - ec2:DescribeSnapshots
+                  - ec2:DescribeVolumes
+                  - ec2:GetEbsDefaultKmsKeyId
+                  - ec2:GetEbsEncryptionByDefault
                 Resource: "*"
               - Sid: Log
                 Effect: Allow
@@ -349,7 +355,13 @@ Resources:
               # These actions support no resource-level permissions.
               - Sid: Look
                 Effect: Allow
-                Action: [ec2:DescribeInstances, ec2:DescribeSnapshots, ec2:DescribeVolumes, ec2:GetEbsDefaultKmsKeyId, ec2:GetEbsEncryptionByDefault]
+                Action:
+                  - ec2:DescribeAvailabilityZones
+                  - ec2:DescribeInstances
+                  - ec2:DescribeSnapshots
+                  - ec2:DescribeVolumes
+                  - ec2:GetEbsDefaultKmsKeyId
+                  - ec2:GetEbsEncryptionByDefault
                 Resource: "*"
               # The new volume may get copied custom tags and VolumeTags, because policies may require them. It must not
               # get the tags that kops components use to discover volumes.
