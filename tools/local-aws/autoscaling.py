@@ -1,6 +1,7 @@
 """The Auto Scaling API, and control routes that let tests change groups directly."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 from uuid import uuid4
 from xml.sax.saxutils import escape
@@ -169,6 +170,14 @@ def put_members(owner: Account, request: dict[str, Any]) -> None:
     owner.groups = Groups(owner, ec2_backends[owner.id][request["region"]], members)
 
 
+def put_groups_region(owner: Account, region: str) -> None:
+    """Stops all members, as if their region were lost. The groups then exist in `region`, scaled to zero."""
+    lost = owner.groups
+    lost.members.run([])
+    owner.groups = Groups(owner, ec2_backends[owner.id][region], lost.members)
+    owner.groups.all = {name: replace(group, min=0, desired=0, nodes=[]) for name, group in lost.all.items()}
+
+
 def put_joining(owner: Account, joining: str) -> None:
     groups = owner.groups
     if isinstance(groups.members, Etcds):
@@ -243,6 +252,7 @@ def post_lost(owner: Account, volume_id: str) -> None:
 
 ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("PUT", "members"): put_members,
+    ("PUT", "groups_region"): put_groups_region,
     ("PUT", "joining"): put_joining,
     ("POST", "groups"): post_groups,
     ("PATCH", "groups"): patch_groups,

@@ -104,6 +104,22 @@ class Copies(LocalAws):
         self.refused("Unavailable", self.snapshots)
         self.assertEqual([call["region"] for call in self.logged("DescribeSnapshots")], [DESTINATION, SOURCE])
 
+    def test_zones_are_listed_by_region_and_can_be_denied(self) -> None:
+        tokyo = self.client("ec2", region="ap-northeast-1")
+        self.addCleanup(tokyo.close)
+        filters = [{"Name": "zone-type", "Values": ["availability-zone"]}, {"Name": "state", "Values": ["available"]}]
+        for client, letters in ((self.destination, "abc"), (tokyo, "acd")):
+            zones = client.describe_availability_zones(Filters=filters)["AvailabilityZones"]
+            self.assertEqual([zone["ZoneName"] for zone in zones], [client.meta.region_name + letter for letter in letters])
+        self.fault("DescribeAvailabilityZones", {"error": {"code": "UnauthorizedOperation", "status": 403}})
+        self.refused("UnauthorizedOperation", tokyo.describe_availability_zones)
+
+    def test_groups_move_to_another_region_without_nodes(self) -> None:
+        self.control("PUT", "members", {"region": SOURCE})
+        self.control("POST", "groups", {"name": "nodes", "tags": {}, "zones": [SOURCE + "a"]})
+        self.control("PUT", "groups_region", DESTINATION)
+        self.assertEqual(self.control("GET", "groups")["groups"]["nodes"]["nodes"], [])
+
 
 if __name__ == "__main__":
     unittest.main()
