@@ -14,7 +14,7 @@ include tools/make/release.mk
 include tools/make/benchmarks.mk
 include tools/make/fixtures.mk
 
-demo: check-build-tools ## Runs backups, pruning, a restore and the optional recoveries on simulated AWS
+demo: check-build-tools ## Runs backups, pruning, a restore, the optional recoveries and a failover on simulated AWS
 	@echo "Building the demo. The first build also compiles the AWS SDK, which takes several minutes."
 	@$(TOGETHER) local-aws build-demo
 	@$(TARGET)/debug/demo

@@ -90,6 +90,11 @@ impl LocalAccount {
         &self.id
     }
 
+    /// Returns the region that SDK calls and seeded snapshots go to.
+    pub fn region(&self) -> &'static str {
+        self.region
+    }
+
     /// Returns the endpoint URL shared by all services.
     pub fn url(&self) -> &str {
         &self.url

@@ -220,6 +220,15 @@ impl ControlPlane<'_> {
             .await;
     }
 
+    /// Stops all members, as if their region were lost. The groups then exist in `region`, scaled
+    /// to zero, and need new zones.
+    pub async fn move_groups_to(&self, region: &str) {
+        self.account
+            .control
+            .put("groups_region", &json!(region))
+            .await;
+    }
+
     /// Returns the state and history of the Auto Scaling groups.
     pub async fn groups(&self) -> GroupHistory {
         serde_json::from_value(self.account.control.get("groups").await)

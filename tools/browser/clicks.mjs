@@ -1,7 +1,7 @@
 // Restores lost volumes and undoes the restore through the dashboard. Usage: `clicks.mjs URL FOLDER`
 import assert from 'node:assert/strict'
 import { launch, open, settled } from './browser.mjs'
-import { click, looker, shows } from './person.mjs'
+import { click, confirm, looker, shows } from './person.mjs'
 
 const [url, folder] = process.argv.slice(2)
 const browser = await launch()
@@ -17,16 +17,6 @@ async function type(page, label) {
     if (focused === label) return page.keyboard.press('Enter')
   }
   assert.fail(`Tab does not lead to ${label}`)
-}
-
-/** Checks the text of the confirmation dialog, and accepts it. */
-async function confirm(page, ...words) {
-  const asked = await page.locator('dialog[open] p').textContent()
-  for (const word of words) assert.ok(asked.includes(word), asked)
-  // Cancel has the focus.
-  await page.keyboard.press('Tab')
-  await page.keyboard.press('Enter')
-  await page.waitForSelector('dialog:not([open])', { state: 'attached' })
 }
 
 /** Starts or stops the control-plane nodes, as an operator would. */

@@ -38,3 +38,13 @@ export async function shows(page, ...words) {
 export async function click(page, label) {
   await page.locator('#widget button', { hasText: new RegExp(`^${label}$`) }).first().click()
 }
+
+/** Checks the text of the confirmation dialog, and accepts it. */
+export async function confirm(page, ...words) {
+  const asked = await page.locator('dialog[open] p').textContent()
+  for (const word of words) assert.ok(asked.includes(word), asked)
+  // Cancel has the focus.
+  await page.keyboard.press('Tab')
+  await page.keyboard.press('Enter')
+  await page.waitForSelector('dialog:not([open])', { state: 'attached' })
+}

@@ -100,14 +100,14 @@ WITH_ETCDS = ETCD=$(ETCD) ETCD_3_1=$(ETCD_3_1) ETCD_3_2=$(ETCD_3_2) ETCD_3_3=$(E
 test-etcd: check-tools check-clock local-aws $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) ## Tests verdicts, recoveries and replays against real etcd
 	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test etcds -- --ignored
 	$(WITH_ETCDS) RUST_TEST_THREADS=3 $(CARGO_TEST) --test scenarios -- --ignored recover::etcds recover::old_etcds recover::real_ \
-		lambda_console::real_
+		lambda_console::real_ copy::real_
 
 # Needs Linux, e2fsprogs, openssl and micromamba.
 test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## Tests undelete against a real control plane and Helm
 	$(WITH_KUBERNETES) RUST_TEST_THREADS=6 $(CARGO_TEST) --test scenarios -- --ignored undelete:: --skip released::record
 
 # Needs Linux, e2fsprogs, and micromamba or etcd. Saves screenshots in target/console.
-test-console: dashboard ## Tests the dashboard in a browser: recovery of real etcd, restore and undo
+test-console: dashboard ## Tests the dashboard in a browser: recovery of real etcd, restore, undo and failover
 	@ETCD=$(ETCD) $(TARGET)/debug/dashboard clicks $(TARGET)/console
 
 dashboard: check-tools local-aws browser build-dashboard $(ETCD)

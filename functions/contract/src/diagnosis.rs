@@ -34,6 +34,7 @@ impl Diagnosis {
                 FindingKind::UnreadVolumes => {
                     ("Volumes unverified", "has new volumes that may be blank")
                 }
+                FindingKind::CopiesNotRestored => ("Not restored", "has only blank volumes"),
             };
         }
         match self.need {

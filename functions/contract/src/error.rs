@@ -47,6 +47,11 @@ explained! {
         /// [usable](backup.md#trusted-snapshots) point.
         NoSuchRecoveryPoint = "NoSuchRecoveryPoint" =>
             "Choose one from `list` mode or `etcd-backup list`",
+        /// This region's recovery points and the copies from another region are both usable, and
+        /// may hold different data.
+        AmbiguousHistory = "AmbiguousHistory" =>
+            "[Choose](../standby.md#fail-back) with `source_region`, or delete the outdated \
+             snapshots",
         /// A snapshot's or volume's tags do not identify its cluster and member, or contradict the
         /// event.
         NotOurs = "NotOurs" =>

@@ -2,7 +2,7 @@
 //! by a caller that knows the documentation URL.
 
 /// The pages that messages link to.
-const PAGES: [DocLink; 10] = [
+const PAGES: [DocLink; 11] = [
     DocLink("docs/deploy.md"),
     DocLink("docs/recover.md"),
     DocLink("docs/reference/backup.md"),
@@ -11,6 +11,7 @@ const PAGES: [DocLink; 10] = [
     DocLink("docs/repairs.md"),
     DocLink("docs/restore.md"),
     DocLink("docs/security.md"),
+    DocLink("docs/standby.md"),
     DocLink("docs/undelete.md"),
     DocLink("docs/upgrade.md"),
 ];
@@ -92,6 +93,8 @@ pub const RENAMED_CLUSTER: DocLink = DocLink("docs/restore.md#the-cluster-has-a-
 /// `docs/restore.md#the-only-member-was-in-that-zone`
 pub const SINGLE_MEMBER_ZONE_LOST: DocLink =
     DocLink("docs/restore.md#the-only-member-was-in-that-zone");
+/// `docs/standby.md#fail-over`
+pub const FAIL_OVER: DocLink = DocLink("docs/standby.md#fail-over");
 /// `docs/restore.md#the-steps`
 pub const RESTORE_STEPS: DocLink = DocLink("docs/restore.md#the-steps");
 /// `docs/restore.md#what-destroys-a-healthy-etcd-cluster`

@@ -93,6 +93,9 @@ pub struct Checked {
     pub etcd_cluster: String,
     /// The etcd cluster's latest restorable point.
     pub recovery_point: Timestamp,
+    /// The region of the originals, if the point consists of scheduled copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_region: Option<String>,
 }
 
 /// An etcd cluster that was not checked.

@@ -77,6 +77,8 @@ names! {
         NoProgress = "no-progress",
         /// New, attached volumes count as blank only because `verify` has not read them.
         UnreadVolumes = "unread-volumes",
+        /// The volumes are blank, and the data is in the copies from another region.
+        CopiesNotRestored = "copies-not-restored",
     }
 }
 

@@ -135,6 +135,9 @@ explained! {
     /// The selected recovery point or member may not have the latest data.
     NewerPointPassedOver = "NewerPointPassedOver" =>
         "To use a newer point, send the suggested event or specify the point's time",
+    /// The etcd cluster has both its own recovery points and copies from another region.
+    OtherHistory = "OtherHistory" =>
+        "[Compare them](../standby.md#fail-back), and choose with `source_region`",
     /// An `allow_…` field overrode a [refusal](errors.md).
     RefusalOverridden = "RefusalOverridden" => "Review the risk before applying",
     /// EC2 would reject a call in this plan.

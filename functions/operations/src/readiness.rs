@@ -25,6 +25,9 @@ const CLUSTER_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// An operation that can run its own preflight checks without changing anything.
 pub trait Preflight {
+    /// Whether the operation restores scheduled copies.
+    const RESTORES_COPIES: bool = false;
+
     /// Returns the operation's restore settings.
     fn restore_config(&self) -> &RestoreConfig;
 
@@ -41,12 +44,13 @@ pub trait Preflight {
 }
 
 /// Checks every etcd cluster in the scope. A failure is reported as a problem.
-pub async fn check(operation: &impl Preflight, scope: &Scope, run: RunContext<'_>) -> Response {
+pub async fn check<P: Preflight>(operation: &P, scope: &Scope, run: RunContext<'_>) -> Response {
     let ec2 = operation.ec2();
     let end = run.deadline.stop_starting;
     let listed = timeout_at(end, Box::pin(list(&ec2))).await;
     let ReadinessSelection {
-        to_check,
+        mut to_check,
+        standby,
         mut report,
     } = match listed.unwrap_or_else(|_| Err(AwsError::no_response("EC2"))) {
         Ok(listing) => select(
@@ -58,6 +62,12 @@ pub async fn check(operation: &impl Preflight, scope: &Scope, run: RunContext<'_
         ),
         Err(error) => return Report::failed(None, error.message).into(),
     };
+
+    if P::RESTORES_COPIES {
+        for id in standby {
+            to_check.entry(id.cluster.clone()).or_default().push(id);
+        }
+    }
 
     let staggered = stream::iter(to_check.iter().enumerate()).then(async |(index, cluster)| {
         if index > 0 {

@@ -87,6 +87,7 @@ pub(super) fn suggest_next_step(screen: &mut Screen, kind: RefusalKind, current:
             }
         }
         Kind::NothingToUndo
+        | Kind::AmbiguousHistory
         | Kind::MemberRollback
         | Kind::PlanChanged
         | Kind::RestoreInProgress

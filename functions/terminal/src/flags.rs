@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 use etcd_backup_contract::defaults;
 use etcd_backup_contract::error::InvalidInput;
-use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member, Region};
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::event_input::normalize_text;
 use etcd_backup_core::model::time_input::parse_absolute_time;
@@ -55,6 +55,19 @@ impl RecoveryPointFlags {
     pub(super) fn recovery_point(&self) -> Option<String> {
         self.recovery_point.map(format_point)
     }
+}
+
+/// The region whose data a command uses.
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct SourceRegionFlag {
+    /// In a standby region: uses the scheduled copies from this region
+    #[arg(long, value_name = "REGION", value_parser = trimmed(parse_region), hide_short_help = true)]
+    pub(super) source_region: Option<Region>,
+}
+
+fn parse_region(text: &str) -> Result<Region, InvalidInput> {
+    Region::parse(&text.to_ascii_lowercase()).map_err(|reason| reason.to_string().into())
 }
 
 /// A request from a file.

@@ -187,7 +187,12 @@ impl CliSession {
     /// never shown or saved as the command's result.
     async fn list_internal(&self, event: Event) -> Result<ListResult, OperationError> {
         match self.list(event).await {
-            Ok(listed) => Ok(listed.response),
+            Ok(ResponseWithJson { mut response, .. }) => {
+                if let Some(region) = &self.source_region {
+                    response.select_copies(region);
+                }
+                Ok(response)
+            }
             Err(error) => Err(OperationError {
                 partial_result: None,
                 ..error

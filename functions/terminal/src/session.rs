@@ -36,6 +36,8 @@ pub(super) struct CliSession {
     pub(super) definition: CliDefinition,
     pub(super) related: RelatedCommands,
     pub(super) spinner: Spinner,
+    /// The region whose data the command selects its cluster and recovery point from.
+    pub(super) source_region: Option<String>,
     /// Whether the exit code depends on the response's contents, so that an unparseable response is
     /// a failure.
     pub(super) needs_parsed_response: bool,
@@ -85,6 +87,7 @@ impl CliSession {
             spinner: Spinner::new(options.verbose),
             options,
             definition,
+            source_region: None,
             needs_parsed_response: false,
             is_read_only: Cell::new(false),
             related: CommandLine::new(command).into(),

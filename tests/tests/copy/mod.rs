@@ -4,11 +4,16 @@
 mod bad_input;
 mod effectively_once;
 mod encryption;
+mod failback;
+mod failover;
 mod failures;
 mod main_job;
 mod prune;
 mod quota;
+mod real_etcd;
+pub(crate) mod regions;
 mod released;
+mod source_region;
 mod standby;
 mod tagging;
 

@@ -321,6 +321,23 @@ async fn node_roles_can_do_no_more_to_copy_than_to_original() {
 }
 
 #[test]
+fn reading_and_restoring_roles_can_use_copies() {
+    let stack = TemplateStack::in_standby(
+        json!({"Clusters": CLUSTER, "Objects": "on", "Store": super::STORE}),
+    );
+    let on_copy = |action: &str| {
+        let request = snapshot_request(STANDBY_REGION, action, &copy_tags(CLUSTER), &TagMap::new());
+        with_condition(request, "ec2:Owner", ACCOUNT_ID)
+    };
+    let reads = ["ebs:GetSnapshotBlock", "ebs:ListSnapshotBlocks"].map(on_copy);
+    for role in ["ExportRole", "ObjectsRole", "VerifyRole"] {
+        assert_eq!(stack.role(role).allows(&reads), [true; 2], "{role}");
+    }
+    let restore = stack.role("RestoreRole");
+    assert_eq!(restore.allows(&[on_copy("ec2:CreateVolume")]), [true]);
+}
+
+#[test]
 fn reading_and_restoring_roles_can_use_copy_key() {
     for volume_keys in ["", KMS_KEY] {
         let stack = TemplateStack::in_standby(json!({

@@ -29,8 +29,10 @@ use std::collections::BTreeSet;
 use scenarios::resources::RecordedCall;
 use scenarios::stack::{IamRequest, IamRole};
 use scenarios::tags::TagMap;
-use scenarios::{KopsCluster, LocalAccount, TemplateStack};
+use scenarios::{KopsCluster, LocalAccount, LocalAws, STANDBY_REGION, TemplateStack, TestFunction};
 use serde_json::{Value, json};
+
+use crate::copy::regions;
 
 const CLUSTER: &str = "k8s.example.com";
 const OTHER_CLUSTER: &str = "other.example.com";
@@ -110,6 +112,22 @@ async fn read_only_requests(account: &LocalAccount, tags: &TagMap) -> Vec<IamReq
         .iter()
         .flat_map(|call| iam_requests::requests_for_call(call, |_| tags.clone()))
         .collect()
+}
+
+/// Returns the IAM requests that `function` makes to plan a restore from scheduled copies, in a
+/// region where the cluster has never run.
+async fn standby_plan_requests(function: TestFunction) -> Vec<IamRequest> {
+    let account = LocalAws::account();
+    let source = account.in_region(STANDBY_REGION);
+    let cluster = KopsCluster::builder(CLUSTER).zones(["eu-west-1a"]);
+    regions::seed_standby(&source, &account, cluster).await;
+    let copy = regions::snapshots(&account).await.remove(0);
+    let function = function.account(&account).start().await;
+    account.clear_calls().await;
+    let listed = function.invoke(json!({})).await.unwrap();
+    let planned = function.invoke(listed["plan"].clone()).await.unwrap();
+    assert!(planned["apply"].is_object(), "{planned:#}");
+    read_only_requests(&account, &copy.tags).await
 }
 
 /// Creates a cluster that predates default encryption, so that restores look up its settings.

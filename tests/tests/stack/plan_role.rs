@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{
     CLUSTER, KMS_KEY, STORE_KMS_KEY, assert_least_privilege, read_only_requests, stack_with_store,
-    unencrypted_cluster,
+    standby_plan_requests, unencrypted_cluster,
 };
 
 #[tokio::test]
@@ -32,7 +32,8 @@ async fn plan_role_has_least_privilege() {
             .unwrap_or_else(|error| panic!("{event}: {error}"));
     }
 
-    let requests = read_only_requests(&account, &TagMap::new()).await;
+    let mut requests = read_only_requests(&account, &TagMap::new()).await;
+    requests.extend(standby_plan_requests(TestFunction::plan()).await);
     let full_stack = stack_with_store(
         json!({"KmsKeyArns": KMS_KEY, "StoreKmsKeyArn": STORE_KMS_KEY, "ForeignSnapshots": "any"}),
     );

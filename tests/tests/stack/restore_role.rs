@@ -13,7 +13,10 @@ use super::iam_requests::{
     merge_tags, requests_for_call, use_snapshot_request, with_condition,
 };
 use super::node_role::allow_all_policy;
-use super::{CLUSTER, KMS_KEY, OTHER_CLUSTER, assert_least_privilege, unencrypted_cluster};
+use super::{
+    CLUSTER, KMS_KEY, OTHER_CLUSTER, assert_least_privilege, standby_plan_requests,
+    unencrypted_cluster,
+};
 
 /// EC2 [uses the KMS
 /// key](https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html) with the
@@ -89,7 +92,7 @@ async fn restore_role_has_least_privilege() {
     let snapshots: BTreeMap<String, TagMap> = snapshots.collect();
     let mut ledger = VolumeTagState::from_volumes(&initial_volumes);
     let mut states = ledger.clone().replay(&calls).into_iter();
-    let mut requests: Vec<IamRequest> = Vec::new();
+    let mut requests = standby_plan_requests(TestFunction::named("restore")).await;
     for call in &calls {
         requests.extend(requests_for_call(call, |id| {
             ledger.tags(id).unwrap_or_else(|| &snapshots[id]).clone()

@@ -19,8 +19,8 @@ event! {
         /// The member to export. Defaults to the member with the latest data. If its database is
         /// damaged, the next best member is used, with a warning.
         member: String = Described("the best member"),
-        /// A snapshot to export instead of a recovery point. `backup` must have taken it in this
-        /// account.
+        /// A snapshot to export instead of a recovery point. `backup` or `copy` must have
+        /// created it in this account.
         snapshot: String,
         /// Exports a snapshot even if its verdict is `degraded`.
         allow_degraded: bool = Switch(false),

@@ -14,8 +14,8 @@ event! {
         etcd_cluster: String = Value(defaults::ETCD_CLUSTER),
         /// The recovery point time, or `latest` for the latest readable point.
         recovery_point: String = Value(defaults::LATEST),
-        /// A snapshot to read instead of a recovery point. `backup` must have taken it in this
-        /// account.
+        /// A snapshot to read instead of a recovery point. `backup` or `copy` must have
+        /// created it in this account.
         snapshot: String,
         /// Reads the objects as of this time in [the history](undelete.md#revision-history), to the
         /// second. Use instead of `recovery_point`.

@@ -14,6 +14,9 @@ event! {
         cluster: String = Described("required, unless in the snapshot's tags"),
         /// The etcd cluster, such as `main`, `events` or `cilium`.
         etcd_cluster: String = Described("`main`, or from the snapshot's tags; all in `list` mode"),
+        /// Selects the [scheduled copies](../standby.md#fail-over) from this region. The function's
+        /// own region selects its own recovery points.
+        source_region: String = Described("the function's region, or that of a copy's original"),
         /// The recovery point's time, or `latest` for the latest complete point that `verify` has
         /// checked and not found corrupt.
         recovery_point: String = Value(defaults::LATEST),
@@ -88,9 +91,10 @@ event! {
         /// Accepts copies, including those from another region, and other tools' snapshots. In
         /// `apply` mode: the planned snapshots.
         snapshots: BTreeMap<String, String>,
-        /// Each member's Availability Zone: `"zones": {"a": "us-east-1a"}`. Required with
-        /// `snapshots` if their tags do not specify a zone in this region.
-        zones: BTreeMap<String, String> = Described("from the snapshot's tags"),
+        /// Each member's Availability Zone: `"zones": {"a": "us-east-1a"}`. Required if the
+        /// snapshots' tags do not specify a zone in this region.
+        zones: BTreeMap<String, String> = Described("from the snapshot's tags; for a scheduled \
+                                                     copy, from the member's current volume"),
         /// In `apply` mode: the volumes to retire.
         retire: Vec<String>,
         /// In `apply` mode: the members of each [stage](../restore.md#two-stages).

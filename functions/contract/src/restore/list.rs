@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::advice::Text;
+use crate::advice::{Request, Text};
 use crate::copy::CopyStatus;
 use crate::point::{PointState, SetReport, Verdict};
 use crate::status::{EtcdClusterStatus, Need};
@@ -34,7 +34,7 @@ pub struct ListResult {
     /// The scheduled copies from other regions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyStatus>,
-    /// How to start a manual restore of the first etcd cluster, unless it needs a repair instead.
+    /// How to start a manual restore of the most urgent etcd cluster, unless it needs a repair instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,
     /// Warnings for the operator.
@@ -117,7 +117,33 @@ names! {
 }
 
 impl ListResult {
-    /// Returns the sorted names of the clusters that have volumes or recovery points.
+    /// Returns the suggestion, if it is to verify or restore scheduled copies.
+    #[must_use]
+    pub fn copies_suggestion(&self) -> Option<&Text> {
+        let advice = self.suggestion.as_ref()?;
+        let region = match advice.requests().next()? {
+            Request::Restore(event) => event.source_region.as_ref()?,
+            Request::Verify(event) => event.source_region.as_ref()?,
+            _ => return None,
+        };
+        let mut copies = self.copies.iter();
+        copies
+            .any(|copies| copies.source_region == *region)
+            .then_some(advice)
+    }
+
+    /// Puts the copies from `region` in the place of this region's etcd clusters, if it has any.
+    pub fn select_copies(&mut self, region: &str) {
+        self.copies.retain(|copies| copies.source_region == region);
+        if !self.copies.is_empty() {
+            let copies = self.copies.iter();
+            let points = copies.flat_map(|copies| &copies.recovery_points);
+            self.recovery_points = points.cloned().collect();
+            self.etcd_clusters.clear();
+        }
+    }
+
+    /// Returns the sorted names of the clusters that have volumes, recovery points or copies.
     #[must_use]
     pub fn clusters(&self) -> Vec<String> {
         let statuses = self.etcd_clusters.iter();
@@ -125,10 +151,11 @@ impl ListResult {
             .clone()
             .filter(|status| status.need != Need::Deleted);
         let mut names: BTreeSet<&String> = alive.map(|status| &status.cluster).collect();
-        // Include deleted clusters only if there are no other clusters.
+        // Include deleted and copied clusters only if there are no other clusters.
         if names.is_empty() {
             names.extend(self.recovery_points.iter().map(|point| &point.cluster));
             names.extend(statuses.map(|status| &status.cluster));
+            names.extend(self.copies.iter().map(|copies| &copies.cluster));
         }
         names.into_iter().cloned().collect()
     }

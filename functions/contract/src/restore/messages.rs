@@ -77,6 +77,13 @@ impl RestoreResult {
                 .is_some_and(|point| point.parse().ok() != own)
     }
 
+    /// Returns whether the operator has yet to choose between this region's data and the copies.
+    #[must_use]
+    pub fn has_ambiguous_history(&self) -> bool {
+        let mut refusals = self.refusals.iter();
+        refusals.any(|refusal| refusal.kind == RefusalKind::AmbiguousHistory)
+    }
+
     /// Returns the request that the steps lead up to, if any.
     #[must_use]
     pub fn next_request(&self) -> Option<Remedy> {
@@ -95,10 +102,13 @@ impl RestoreResult {
     #[must_use]
     pub fn headline(&self, now: Timestamp) -> Headline {
         let etcd = format!("{} of {}", self.etcd_cluster, self.cluster);
-        let source = match self.recovery_point.or(self.data_time) {
+        let mut source = match self.recovery_point.or(self.data_time) {
             Some(point) => time_with_age(point, now),
             None => "the named snapshots".into(),
         };
+        if let Some(region) = &self.source_region {
+            source.push(text![" from {region}"]);
+        }
         let (tone, text) = match self.outcome {
             Outcome::Interrupted => (
                 Tone::Bad,
@@ -157,6 +167,7 @@ impl RestoreResult {
                 RefusalKind::MemberClaimed => "while its members have volumes",
                 RefusalKind::RestoreInProgress => "while another restore is unfinished",
                 RefusalKind::PositionUnknown => "without a safe start order",
+                RefusalKind::AmbiguousHistory => "until you choose a region",
                 _ => "as requested",
             };
             let text = text![

@@ -34,13 +34,12 @@ impl ResolvedRequest {
     /// open.
     #[must_use]
     pub fn from_plan(event: Event, result: &RestoreResult) -> Self {
+        let is_open = result.suggests_other_data() || result.has_ambiguous_history();
         Self::new(
             event,
             &result.cluster,
             &result.etcd_cluster,
-            result
-                .recovery_point
-                .filter(|_| !result.suggests_other_data()),
+            result.recovery_point.filter(|_| !is_open),
         )
     }
 
@@ -48,7 +47,8 @@ impl ResolvedRequest {
     /// names another.
     #[must_use]
     pub fn from_verification(plan: Option<&Event>, result: &VerifyResult) -> Self {
-        let event = plan.cloned().unwrap_or_default();
+        let mut event = plan.cloned().unwrap_or_default();
+        event.source_region = result.source_region.clone().or(event.source_region);
         let named = event
             .recovery_point
             .as_ref()
@@ -91,7 +91,6 @@ impl ResolvedRequest {
             snapshot: None,
             member: None,
             snapshots: None,
-            zones: None,
             id: None,
             ..self.event.clone()
         };
@@ -142,6 +141,7 @@ impl ResolvedRequest {
                 }
                 Some(
                     verify::Event {
+                        source_region: plan.source_region.clone(),
                         plan: Some(Box::new(plan)),
                         ..verify.clone()
                     }
@@ -154,15 +154,6 @@ impl ResolvedRequest {
                 let mut event = decision
                     .clone()
                     .or(self.plan_point(decision.recovery_point.as_ref()?));
-                // Keep a list of snapshots, because a point cannot be combined with `zones`.
-                if self.event.zones.is_some()
-                    && decision.recovery_point == self.point
-                    && decision.members.is_none()
-                {
-                    event.recovery_point = None;
-                    event.members = None;
-                    event = event.or(self.plan());
-                }
                 if event.cut_over == Some(false) {
                     // Inspection volumes replace nothing.
                     event.replace = None;

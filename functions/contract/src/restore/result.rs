@@ -38,6 +38,9 @@ pub struct RestoreResult {
     pub etcd_cluster: String,
     /// The recovery point; `null` for a foreign snapshot, and for an undo.
     pub recovery_point: Option<Timestamp>,
+    /// The region of the originals, if the snapshots are scheduled copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source_region: Option<String>,
     /// When the restored data was captured. Absent for an undo, and for copies without backup tags.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_time: Option<Timestamp>,
@@ -98,6 +101,8 @@ pub struct Highlights {
     pub state: Option<String>,
     /// The newest data that the restore skips.
     pub skipped: Option<String>,
+    /// How this region's data compares with the scheduled copies, if both are candidates.
+    pub other_history: Option<String>,
 }
 
 /// A member in the response.

@@ -11,6 +11,8 @@ event! {
         cluster: String = Described("required, unless you give a `snapshot`"),
         /// The etcd cluster name, such as `main`.
         etcd_cluster: String = Value(defaults::ETCD_CLUSTER),
+        /// Selects the [scheduled copies](../standby.md#rehearse) from this region.
+        source_region: String = Described("the function's region"),
         /// The time of the recovery point, or `latest`.
         recovery_point: String = Value(defaults::LATEST),
         /// Selects the latest recovery point with no data from after this time, such as

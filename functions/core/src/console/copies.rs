@@ -1,14 +1,25 @@
 //! The scheduled copies from other regions, in the overview.
 
 use etcd_backup_contract::copy::CopyStatus;
+use etcd_backup_contract::restore::{Event, Mode};
 use jiff::Timestamp;
 use maud::{Markup, html};
 
+use super::action::{ButtonStyle, to_payload};
 use super::formatting::format_age;
+use super::functions::ViewFunction;
+use super::view::ViewContext;
 use crate::model::ec2::slot::Slot;
 
-pub(super) fn render_row(copies: &CopyStatus, now: Timestamp) -> Markup {
-    let age = |time: Option<Timestamp>| format_age(time.map(Slot::at), now);
+pub(super) fn render_row(viewer: &ViewContext, copies: &CopyStatus) -> Markup {
+    let age = |time: Option<Timestamp>| format_age(time.map(Slot::at), viewer.now);
+    let plan = to_payload(&Event {
+        mode: Some(Mode::Plan),
+        cluster: Some(copies.cluster.clone()),
+        etcd_cluster: Some(copies.etcd_cluster.clone()),
+        source_region: Some(copies.source_region.clone()),
+        ..Event::default()
+    });
     html! {
         li {
             div {
@@ -23,6 +34,7 @@ pub(super) fn render_row(copies: &CopyStatus, now: Timestamp) -> Markup {
                 div { dt { "Last verified" } dd { (age(copies.verified)) } }
                 div { dt { "Recovery points" } dd { (copies.points) } }
             }
+            div class="actions" { (viewer.call_button(ViewFunction::Plan, &plan, ButtonStyle::Normal, "Plan a restore")) }
         }
     }
 }

@@ -53,7 +53,7 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
             p { (count(matching.len() - MAX_ROWS, "more etcd cluster")) " not shown: those that need the least attention. Find one by its name." }
         }
         @if !copied.is_empty() {
-            ul class="rows" { @for row in copied.iter().take(MAX_ROWS) { (copies::render_row(row, viewer.now)) } }
+            ul class="rows" { @for row in copied.iter().take(MAX_ROWS) { (copies::render_row(viewer, row)) } }
         }
         @if copied.len() > MAX_ROWS {
             p { "The copies of " (count(copied.len() - MAX_ROWS, "more etcd cluster")) " are not shown. Find one by its name." }

@@ -64,8 +64,14 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
     let title = html! {
         (title(result)) " etcd " (result.etcd_cluster) " of " (result.cluster)
         @if let Some(point) = result.recovery_point { " to " (format_time(point)) }
+        @if let Some(region) = &result.source_region { " from " (region) }
     };
-    let back = html! { (viewer.open_button(&view_event, ButtonStyle::Normal, &format!("Back to etcd {}", result.etcd_cluster))) (viewer.home_button()) };
+    // An etcd cluster that has only copies has no view of its own.
+    let may_lack_view = result.source_region.is_some() && result.outcome == Outcome::Planned;
+    let back = html! {
+        @if !may_lack_view { (viewer.open_button(&view_event, ButtonStyle::Normal, &format!("Back to etcd {}", result.etcd_cluster))) }
+        (viewer.home_button())
+    };
     let body = html! {
         (banner)
         (render_state(viewer, result))

@@ -41,7 +41,11 @@ const VERBATIM_FIELDS: [FieldName; 8] = [
     field!(recover.step),
 ];
 /// The fields that hold one of a few lowercase words.
-const KEYWORD_FIELDS: [FieldName; 2] = [field!(restore.mode), field!(restore.volume_type)];
+const KEYWORD_FIELDS: [FieldName; 3] = [
+    field!(restore.mode),
+    field!(restore.volume_type),
+    field!(restore.source_region),
+];
 /// The fields that hold an RFC 3339 time. `at` is parsed later, because it can be relative.
 const TIME_FIELDS: [FieldName; 7] = [
     field!(restore.recovery_point),

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use jiff::SignedDuration;
 
+use crate::model::ec2::ids::Region;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone,
 };
@@ -23,6 +24,7 @@ use crate::model::settings::BackupSettings;
 use crate::model::snapshot::backup_tags::{
     BackupTags, SnapshotDescription, digest, encode_volume_tags, etcd_cluster_digest,
 };
+use crate::model::snapshot::scheduled_copy::{Acceptances, CopyDescription};
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
 
 pub(crate) const MEMBERS: [&str; 3] = ["a", "b", "c"];
@@ -56,6 +58,7 @@ pub(crate) fn managed_snapshot(slot: &str, member: &str, state: SnapshotState) -
         slot,
         volume: Arc::new(RecordedVolume {
             created_blank: false,
+            source: None,
             ..Volume::for_member(member).to_recorded()
         }),
         state,
@@ -332,6 +335,30 @@ impl Snapshot {
         self.id = SnapshotId::parse(id).expect("an id");
         self.volume = VolumeId::parse("vol-ffffffff").expect("an id");
         self
+    }
+
+    /// Returns the scheduled copy from `us-east-1`, as EC2 lists it. Its ID ends with `-copy`.
+    pub(crate) fn into_scheduled_copy(self) -> Self {
+        let digests = SnapshotDescription::parse_with_tags(&self.description, &self.tags)
+            .expect("a managed snapshot");
+        let description = CopyDescription {
+            account: self.owner.clone(),
+            region: Region::parse("us-east-1").expect("a region"),
+            // A local snapshot of the same hour may have the ID without a suffix.
+            original: SnapshotId::parse(&format!("{}-original", self.id)).expect("an id"),
+            taken: self.started,
+            etcd_cluster: digests.etcd_cluster,
+            tags_digest: digests.tags_digest,
+            interval: SlotInterval::new(SignedDuration::from_hours(1)).expect("an interval"),
+            acceptances: Acceptances::default(),
+        };
+        let id = format!("{}-copy", self.id);
+        let copy = self.into_copy_with_id(&id);
+        Self {
+            description: description.to_string(),
+            started: description.taken + SignedDuration::from_mins(15),
+            ..copy.with_tag(tags::COPIED_FROM, description.region.as_str())
+        }
     }
 
     /// Sets the request ID of the invocation that created the snapshot.

@@ -1,10 +1,11 @@
 //! The recovery points of one etcd cluster.
 
+use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::observed::ObservedCluster;
-use crate::model::catalog::DataCatalog;
 use crate::model::catalog::timeline::DataTimeline;
+use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -65,6 +66,24 @@ impl<'a> PointCatalog<'a> {
             &self.observed.volumes,
             now,
         )
+    }
+
+    /// Warns if a manual restore would consider scheduled copies, which a recovery never uses.
+    pub(super) fn copies_warning(
+        &self,
+        limit: Option<Timestamp>,
+        now: Timestamp,
+    ) -> Option<Warning> {
+        let wanted = DataRequest {
+            limit,
+            ..DataRequest::default()
+        };
+        match self.data(now).choose_history(&wanted) {
+            HistoryChoice::Local => None,
+            HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => {
+                Some(copies.skipped_warning(&self.etcd_cluster, limit))
+            }
+        }
     }
 
     /// Returns the usable recovery points with no data from after `at`, newest first.

@@ -377,7 +377,11 @@ impl RecoveryVolumePlanner<'_> {
         } = plans;
         let mut all = warnings::custom_tag_warnings(self.etcd_cluster, restored);
         all.extend(warnings::encryption_warnings(restored, sources, overrides));
-        all.extend(warnings::volume_difference_warnings(sources, overrides));
+        all.extend(warnings::volume_difference_warnings(
+            sources,
+            self.volumes,
+            overrides,
+        ));
         let forecast = warnings::predict_discovery(self.volumes, restored, retire_only, now);
         all.extend(warnings::discovery_warning(self.etcd_cluster, &forecast));
         all

@@ -1,20 +1,26 @@
 //! The readiness check of `restore`: an ordinary rollback plan that is never applied.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::readiness::{Problem, ProblemKind, Report, Unchecked};
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::observed::RestoreObservation;
+use super::offer::Advisor;
 use super::plan::planner::plan;
 use super::plan::restore_plan::RestorePlan;
 use super::request::validated::RestoreOperation;
 use super::selection::latest::has_default_point;
+use super::selection::zones::ZoneGuesser;
+use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
+use crate::model::catalog::{DataRequest, Recommendation};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::{Slot, SlotInterval};
-use crate::model::point::advice::verify_event;
+use crate::model::point::advice::{no_copies_refusal, verify_event};
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::readiness::{self, NoPlanReason, point_to_check};
 use crate::model::restore_tags::id::RestoreId;
@@ -42,6 +48,11 @@ impl RollbackCheck {
         id: RestoreId,
     ) -> Result<Self, NoPlanReason> {
         let now = id.planned_at();
+        let snapshots = observed.snapshots.iter().collect();
+        let standby = standby_etcd_clusters(&snapshots, &observed.volumes, now);
+        if let Some(standby) = standby.iter().find(|standby| standby.id == *etcd_cluster) {
+            return Self::plan_failover(observed, standby, settings, id);
+        }
         let point = point_to_check(
             etcd_cluster,
             &observed.volumes,
@@ -58,17 +69,55 @@ impl RollbackCheck {
                 .then_some(true),
             ..etcd_cluster.event(Mode::Plan)
         };
-        let request = RestoreOperation::from_event(event, &settings.clusters, id)
-            .map_err(Refusal::invalid)?;
-        let RestoreOperation::Plan(request) = request else {
-            unreachable!("the mode is `plan`");
-        };
         let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
         Ok(Self {
-            plan: plan(observed, &request, settings, now)?,
+            plan: plan_event(event, observed, settings, id)?,
             slot: point.slot,
             is_unverified: point.lacks_verdict(),
             needs_verification: !has_default_point(&points),
+        })
+    }
+
+    /// Plans the restore that `{}` would suggest, with any guessed zones.
+    fn plan_failover(
+        observed: &RestoreObservation,
+        standby: &StandbyEtcdCluster,
+        settings: &RestoreSettings,
+        id: RestoreId,
+    ) -> Result<Self, NoPlanReason> {
+        let (copies, wanted) = (&standby.copies, DataRequest::default());
+        let Some(best) = copies.catalog.recommend(&wanted) else {
+            return Err(no_copies_refusal(&standby.id, &copies.region).into());
+        };
+        let options = Event {
+            replace: Some(true),
+            allow_unordered: Some(true),
+            ..Event::default()
+        };
+        let EtcdClusterId { cluster, name } = &standby.id;
+        let advisor = Advisor {
+            etcd_cluster: &standby.id,
+            catalog: &copies.catalog,
+            copied_from: Some(&copies.region),
+            wanted: &wanted,
+            request: &ResolvedRequest::new(options, cluster.as_str(), name.as_str(), None),
+            zones: &BTreeMap::new(),
+            zone_guesser: ZoneGuesser::new(observed),
+            foreign: settings.foreign,
+            now: id.planned_at(),
+        };
+        // Without verification, the event must list the members of a partial point.
+        let event = advisor
+            .offer(&Recommendation {
+                verify: None,
+                ..best
+            })
+            .event;
+        Ok(Self {
+            plan: plan_event(event, observed, settings, id)?,
+            slot: Slot::at(best.entry.time),
+            is_unverified: best.verify.is_some(),
+            needs_verification: false,
         })
     }
 
@@ -87,6 +136,9 @@ impl RollbackCheck {
         plan.refusals
             .retain(|refusal| refusal.kind != RefusalKind::VolumeAttached);
         let mut report = readiness::plan_report(id, slot.time(), plan.refusals, plan.warnings);
+        for checked in &mut report.checked {
+            checked.source_region = plan.copied_from.as_ref().map(ToString::to_string);
+        }
         if needs_verification {
             let message = text![
                 "{id} has no verified recovery point, so a default restore would fail. To verify \
@@ -125,4 +177,18 @@ impl RollbackCheck {
         }
         report
     }
+}
+
+fn plan_event(
+    event: Event,
+    observed: &RestoreObservation,
+    settings: &RestoreSettings,
+    id: RestoreId,
+) -> Result<RestorePlan, Refusal> {
+    let now = id.planned_at();
+    let request = RestoreOperation::from_event(event, &settings.clusters, id);
+    let RestoreOperation::Plan(request) = request.map_err(Refusal::invalid)? else {
+        unreachable!("the mode is `plan`");
+    };
+    plan(observed, &request, settings, now)
 }

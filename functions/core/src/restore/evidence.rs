@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::observed::RestoreObservation;
-use crate::model::catalog::{DataCatalog, LiveData};
+use crate::model::catalog::{CopiedHistory, DataCatalog, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
@@ -67,13 +67,14 @@ impl<'a> ClusterEvidence<'a> {
         for id in snapshots.etcd_clusters() {
             names.insert(id.clone());
         }
+        names.extend(snapshots.copied_etcd_clusters().into_keys());
         names.retain(|other| other.cluster == own.cluster && other != own);
         let own = assess(own);
         let mut others: Vec<_> = names.iter().map(assess).collect();
         let points = others
             .iter()
             .chain([&own])
-            .map(|evidence| (&evidence.health.etcd_cluster, &evidence.points[..]));
+            .map(|evidence| (&evidence.health.etcd_cluster, evidence.latest_history()));
         let remains = ClusterRemains::new(points, volumes, &snapshots.recoveries, now);
         for other in &mut others {
             let finished = finished_restores(&other.health.etcd_cluster, volumes);
@@ -101,16 +102,23 @@ impl<'a> ClusterEvidence<'a> {
 }
 
 impl EtcdClusterEvidence<'_> {
-    /// Returns whether the etcd cluster has no quorum on its continuing data.
-    pub(crate) fn needs_restore(&self) -> bool {
+    /// Returns whether the etcd cluster has no quorum on its continuing data. In a restore from
+    /// `copies`, they are that data.
+    pub(crate) fn needs_restore(&self, copies: Option<&CopiedHistory>) -> bool {
         self.lifecycle == Lifecycle::Running
-            && (self.health.needs_recovery() || self.catalog.live_data != LiveData::Continues)
+            && (self.health.needs_recovery()
+                || self.catalog.live_data != LiveData::Continues
+                || copies.is_some_and(|copies| !copies.is_restored))
+    }
+
+    fn latest_history(&self) -> &[RecoveryPoint] {
+        self.catalog.latest_history(&self.points)
     }
 
     fn was_removed(&self, remains: &ClusterRemains, own: &Self) -> bool {
         let id = &self.health.etcd_cluster;
         match (
-            self.points.first(),
+            self.latest_history().first(),
             own.catalog.newest(),
             self.catalog.newest(),
         ) {

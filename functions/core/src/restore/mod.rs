@@ -46,7 +46,7 @@ pub use plan::planner::plan;
 pub use plan::restore_plan::RestorePlan;
 pub use request::parse::accepts_field;
 pub use request::validated::{
-    AllowedRisk, ApplyParams, ConfirmedPlan, ExplicitSnapshots, RestoreOperation,
+    AllowedRisk, ApplyParams, ConfirmedPlan, ExplicitSnapshots, ListRequest, RestoreOperation,
     RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector, UndoRequest,
 };
 pub use response::report::{
@@ -54,6 +54,7 @@ pub use response::report::{
 };
 pub use selection::identify::unidentified_volumes;
 pub use selection::select::{needed_defaults, target_etcd_cluster};
+pub use selection::zones::RegionZones;
 pub use undo::planner::plan_undo;
 pub use undo::undo_plan::{MemberUndoPlan, RestoredVolumeOrigin, UndoPlan};
 

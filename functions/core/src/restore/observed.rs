@@ -28,6 +28,8 @@ pub struct RestoreObservation {
     pub encryption_error: Option<Text>,
     /// The region in which the volumes will be created, if known.
     pub region: Option<String>,
+    /// The region's Availability Zones, or none if they were not looked up.
+    pub zones: Vec<Zone>,
     /// Warnings about resources that could not be listed or parsed.
     pub warnings: Vec<Warning>,
 }

@@ -9,8 +9,8 @@ use jiff::Timestamp;
 
 use super::request::to_event::to_string_map;
 use super::selection::zones::{ZoneGuesser, guessed_zone_caution};
-use crate::model::catalog::{DataCatalog, DataNeed, DataRequest, Recommendation};
-use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
+use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
+use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::ignored_backup::IgnoreReason;
 use crate::model::point::advice::verify_event;
@@ -28,7 +28,10 @@ pub(super) struct Offer {
 /// Makes offers for one etcd cluster that keep the operator's choices.
 pub(super) struct Advisor<'a> {
     pub etcd_cluster: &'a EtcdClusterId,
+    /// The data of the history to restore.
     pub catalog: &'a DataCatalog,
+    /// The region that `catalog` is copied from, if any.
+    pub copied_from: Option<&'a Region>,
     pub wanted: &'a DataRequest,
     pub request: &'a ResolvedRequest,
     /// The zones to which the operator moves members.
@@ -38,12 +41,25 @@ pub(super) struct Advisor<'a> {
     pub now: Timestamp,
 }
 
-impl Advisor<'_> {
+impl<'a> Advisor<'a> {
+    /// Makes the offers from these copies instead.
+    pub(super) fn with_copies(self, copies: &'a CopiedHistory) -> Self {
+        Self {
+            catalog: &copies.catalog,
+            copied_from: Some(&copies.region),
+            ..self
+        }
+    }
+
     /// Returns the advice to restore the recommended data, which also names any that it skips.
     pub(super) fn advise(&self) -> Option<Text> {
         let best = self.catalog.recommend(self.wanted)?;
         let mut offer = self.offer(&best);
-        offer.explanations.insert(0, describe(&best));
+        let mut description = describe(&best);
+        if let Some(region) = self.copied_from {
+            description = text!["Use the copies from {region}. ", description];
+        }
+        offer.explanations.insert(0, description);
         if let Some(skipped) = self
             .catalog
             .newest_skipped(best.entry.time, self.wanted.limit)
@@ -59,8 +75,7 @@ impl Advisor<'_> {
         let mut offer = Offer::new(self.request.plan_point(&Slot::at(entry.time).to_string()));
         offer.verify = best.verify;
         // Verification decides which members are usable, unless the event must list them.
-        let is_open =
-            best.verify.is_some() && self.wanted.members.is_none() && self.zones.is_empty();
+        let is_open = best.verify.is_some() && self.wanted.members.is_none();
         let is_quorum = best.members.len() < entry.member_count;
         offer.event.members =
             (is_quorum && !is_open).then(|| best.members.iter().map(Member::to_string).collect());
@@ -68,7 +83,9 @@ impl Advisor<'_> {
         let retires_others = self.wanted.members.is_none() || offer.event.others.is_some();
         offer.event.others =
             (offer.event.members.is_some() && retires_others).then(|| "empty".to_owned());
-        offer.event.zone = None;
+        if let Some(region) = self.copied_from {
+            offer.event.source_region = Some(region.to_string());
+        }
         self.place_members(&mut offer, best);
 
         match entry.need {
@@ -108,42 +125,40 @@ impl Advisor<'_> {
         offer
     }
 
-    /// Sets the zones that differ from the snapshots' own. Only an event that lists its snapshots
-    /// can move several members, or select data that is no recovery point.
+    /// Sets the zones that the plan would not find by itself, and lists the snapshots of data that
+    /// is no recovery point.
     fn place_members(&self, offer: &mut Offer, best: &Recommendation<'_>) {
+        let (id, zone_guesser) = (self.etcd_cluster, self.zone_guesser);
         let mut snapshots = BTreeMap::new();
+        let mut zones = BTreeMap::new();
         let mut moved = BTreeMap::new();
-        let mut has_guess = false;
         for member in &best.members {
             let source = &best.entry.members[member];
             snapshots.insert(member, &source.snapshot);
-            let original = source.zone.as_ref();
-            if let Some(zone) = self.zones.get(member) {
-                moved.extend((original != Some(zone)).then(|| (member, zone.clone())));
-            } else if !original.is_some_and(|zone| self.zone_guesser.is_in_region(zone))
-                && let Some(zone) = self.zone_guesser.guess(self.etcd_cluster, member, original)
-            {
-                moved.insert(member, zone);
-                has_guess = true;
+            let (chosen, original) = (self.zones.get(member), source.zone.as_ref());
+            let current = self.copied_from.and(zone_guesser.current_zone(id, member));
+            zones.insert(member, chosen.or(current).or(original));
+            if let Some(zone) = chosen.filter(|zone| original != Some(zone)) {
+                moved.insert(member, zone.clone());
             }
         }
-        if has_guess {
-            offer
-                .explanations
-                .push(guessed_zone_caution(field!(restore.zones)));
+        let guesses = zone_guesser.guess(id, &zones);
+        if !guesses.is_empty() {
+            let caution = guessed_zone_caution(field!(restore.zones));
+            offer.explanations.push(caution);
         }
-        if best.entry.point.is_some() && (moved.is_empty() || best.entry.member_count == 1) {
-            offer.event.zone = moved.values().next().map(Zone::to_string);
-            return;
+        moved.extend(guesses);
+        offer.event.zone = None;
+        offer.event.zones = (!moved.is_empty()).then(|| to_string_map(&moved));
+        if best.entry.point.is_none() {
+            offer.event = Event {
+                snapshots: Some(to_string_map(&snapshots)),
+                recovery_point: None,
+                members: None,
+                allow_partial: None,
+                ..offer.event.clone()
+            };
         }
-        offer.event = Event {
-            snapshots: Some(to_string_map(&snapshots)),
-            zones: (!moved.is_empty()).then(|| to_string_map(&moved)),
-            recovery_point: None,
-            members: None,
-            allow_partial: None,
-            ..offer.event.clone()
-        };
     }
 }
 
@@ -208,6 +223,7 @@ impl Offer {
             ..id.event(Mode::Plan)
         };
         let verify = verify::Event {
+            source_region: self.event.source_region.clone(),
             plan: (self.event != default).then(|| Box::new(self.event)),
             ..verify_event(id, slot)
         };

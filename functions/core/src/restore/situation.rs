@@ -15,20 +15,24 @@ use super::request::validated::{
 };
 use super::selection::selected::RestoreSelection;
 use super::selection::zones::ZoneGuesser;
-use crate::model::catalog::{DataCatalog, DataRequest};
+use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Member, Zone};
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::RestoreSettings;
 use crate::model::volume_plan::source::RestoreSource;
 
 /// The inputs of all advice.
 pub(crate) struct Situation<'a> {
+    /// Has only the snapshots of the history that the request selects.
     pub observed: &'a RestoreObservation,
     pub evidence: &'a ClusterEvidence<'a>,
     pub request: &'a RestoreRequest,
     /// The data that the request asks for, however it is spelled.
     pub wanted: DataRequest,
+    /// The scheduled copies that the request selects, if any.
+    pub copies: Option<&'a CopiedHistory>,
     /// The operator's request, from which suggested events are derived.
     pub resolved: ResolvedRequest,
     /// `None` where health does not matter: for an inspection, or once any restore of this etcd
@@ -63,6 +67,10 @@ impl<'a> Situation<'a> {
             evidence,
             request,
             wanted: normalize(request, selection),
+            copies: request
+                .source_region
+                .as_ref()
+                .and_then(|region| evidence.own.catalog.copies_from(region)),
             resolved: request.resolve(id, selection.and_then(RestoreSelection::trusted_slot)),
             diagnosis: (request.cut_over && !has_started).then_some(diagnosis),
             others,
@@ -72,14 +80,43 @@ impl<'a> Situation<'a> {
         }
     }
 
+    /// Returns the data of the history that the request selects.
     pub(crate) fn catalog(&self) -> &DataCatalog {
-        &self.evidence.own.catalog
+        self.copies
+            .map_or(&self.evidence.own.catalog, |copies| &copies.catalog)
+    }
+
+    /// Returns the points of that history, newest first.
+    pub(crate) fn points(&self) -> &[RecoveryPoint] {
+        self.copies
+            .map_or(&self.evidence.own.points, |copies| &copies.points)
+    }
+
+    /// Returns the history that the advice is for: the operator's, or else the recommended one.
+    pub(crate) fn history(&self) -> HistoryChoice<'a> {
+        match self.copies {
+            Some(copies) => HistoryChoice::Copies(copies),
+            None if self.request.source_region.is_some() => HistoryChoice::Local,
+            None => self.evidence.own.catalog.choose_history(&self.wanted),
+        }
+    }
+
+    /// Returns whether the data to restore is in copies that the current volumes do not continue.
+    /// The health of those volumes is then beside the point.
+    pub(crate) fn is_failover(&self) -> bool {
+        let copies = self.history().copies();
+        copies.is_some_and(|copies| !copies.is_restored)
+    }
+
+    pub(crate) fn needs_restore(&self) -> bool {
+        self.evidence.own.needs_restore(self.history().copies())
     }
 
     pub(super) fn advisor(&self) -> Advisor<'_> {
         Advisor {
             etcd_cluster: &self.evidence.own.health.etcd_cluster,
             catalog: self.catalog(),
+            copied_from: self.copies.map(|copies| &copies.region),
             wanted: &self.wanted,
             request: &self.resolved,
             zones: &self.zones,
@@ -110,7 +147,10 @@ impl<'a> Situation<'a> {
         };
         let is_stopped_for_rollback =
             self.request.replace && diagnosis.need == Some(Need::Attach) && self.lost().is_none();
-        if diagnosis.treatment != Some(Treatment::Repair) || is_stopped_for_rollback {
+        if diagnosis.treatment != Some(Treatment::Repair)
+            || is_stopped_for_rollback
+            || self.is_failover()
+        {
             return Vec::new();
         }
         diagnosis.standalone_steps()

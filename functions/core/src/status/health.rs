@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
@@ -14,6 +14,7 @@ use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
 use super::next_steps::next_steps;
 use super::restores::RestoreIndex;
+use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
@@ -118,10 +119,14 @@ impl<'a> HealthAssessor<'a> {
         }
         let all_states = states.iter().chain(&out_of_scope);
         let diagnoses = diagnose(all_states.map(|state| (&state.health, self.lifecycle(state))));
+        let mut standby =
+            standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
+        standby.retain(|standby| standby.is_failing_over);
         let mut reports = Vec::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
             report.steps = next_steps(&report, diagnosis.wait.as_ref());
+            add_failover(&mut report, &standby);
             reports.push(report);
         }
         reports
@@ -287,6 +292,26 @@ fn verify_first_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
          working again. To verify it, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ]
+}
+
+/// Puts the restore of the cluster's copies before any other step. Nodes that start earlier form an
+/// empty etcd.
+fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
+    let id = &report.etcd_cluster;
+    let own = standby.iter().find(|standby| standby.id == *id);
+    let sibling = || {
+        let mut standby = standby.iter();
+        standby.find(|standby| standby.id.cluster == id.cluster)
+    };
+    if let Some(own) = own {
+        let has_volumes = report.members.iter().any(|member| member.volume.is_some());
+        report.need = Need::Restore;
+        report.urgency.need = Need::Restore;
+        report.finding = has_volumes.then_some(FindingKind::CopiesNotRestored);
+        report.steps = vec![Step::new(own.advice())];
+    } else if let Some(sibling) = sibling() {
+        report.steps.insert(0, Step::new(sibling.advice()));
+    }
 }
 
 /// Returns the newest point if it is partial and unverified. `verify` reads such a point only when

@@ -19,7 +19,11 @@ use crate::model::point::time_limit::{with_absolute_times, yesterday_caution};
 const MAX_PLAN_WORDS: usize = 80;
 
 /// The gist of each warning that is a reason not to stop any node.
-const URGENT_CAUTIONS: [(WarningType, &str); 3] = [
+const URGENT_CAUTIONS: [(WarningType, &str); 4] = [
+    (
+        WarningType::OtherHistory,
+        "Two regions have data, and this may be stale.",
+    ),
     (
         WarningType::ApplyWouldFail,
         "EC2 would deny this restore, so do not stop any node yet.",
@@ -131,6 +135,7 @@ fn cautions(result: &RestoreResult) -> Vec<String> {
     };
     let mut losses = losses(result).map(|loss| format!("Warning: {}.", loss.first_step().as_str()));
     let mut cautions: Vec<String> = gists(&URGENT_CAUTIONS).collect();
+    cautions.extend(result.highlights.other_history.clone());
     cautions.extend(losses.next());
     match &result.highlights.skipped {
         // A suggestion of other data says why.

@@ -25,6 +25,14 @@ pub fn summarize(status: &Status) -> Summary {
 }
 
 pub(super) fn summarize_list(list: &ListResult) -> Summary {
+    if let Some(advice) = list.copies_suggestion() {
+        // The status of this region's volumes is only background to a restore from copies.
+        let local = list.etcd_clusters.first();
+        let local = local.filter(|status| status.need.requires_action());
+        let sentences = local.map(EtcdClusterStatus::headline).into_iter();
+        let sentences: Vec<String> = sentences.chain(copy::headline(&list.copies)).collect();
+        return with_suggestion(Summary::new(sentences.join(" ")), advice);
+    }
     let Some((most_urgent, others)) = list.etcd_clusters.split_first() else {
         let points = count(list.recovery_points.len(), "recovery point");
         let copies = copy::headline(&list.copies);

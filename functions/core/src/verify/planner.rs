@@ -18,6 +18,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::remedy;
+use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, position};
 use crate::model::point::time_limit::{
@@ -48,9 +49,7 @@ pub fn plan(
         return Ok(VerifyPlan::Skip(DISABLED_MESSAGE.to_owned()));
     }
     let copied = observed.copied_histories();
-    if let VerifyRequest::Snapshot { id, .. } = request
-        && let Some((region, copies)) = copied.iter().find(|(_, copies)| copies.find(id).is_some())
-    {
+    if let Some((region, copies)) = requested_copies(request, &copied)? {
         let mut plan = plan_in_history(copies, request, settings, now)?;
         set_source_region(&mut plan.list, region);
         return Ok(VerifyPlan::Inspect(plan));
@@ -66,6 +65,27 @@ pub fn plan(
         plan.list = sort_inspections(plan.list);
     }
     Ok(VerifyPlan::Inspect(plan))
+}
+
+/// Returns the copies that a manual request selects, by their region or by a snapshot's ID.
+fn requested_copies<'a>(
+    request: &VerifyRequest,
+    histories: &'a BTreeMap<Region, ObservedSnapshots>,
+) -> Result<Option<(&'a Region, &'a ObservedSnapshots)>, Refusal> {
+    match request {
+        VerifyRequest::Snapshot { id, .. } => Ok(histories
+            .iter()
+            .find(|(_, copies)| copies.find(id).is_some())),
+        VerifyRequest::Point {
+            etcd_cluster,
+            source_region: Some(region),
+            ..
+        } => match histories.get_key_value(region) {
+            None => Err(no_copies_refusal(etcd_cluster, region)),
+            copies => Ok(copies),
+        },
+        VerifyRequest::Point { .. } | VerifyRequest::Sweep => Ok(None),
+    }
 }
 
 /// Marks the inspections that were planned within the history of a region's copies.
@@ -91,6 +111,7 @@ fn plan_in_history(
             point,
             at,
             deep,
+            ..
         } => {
             let mut plan = plan_point(observed, etcd_cluster, *point, *at, *deep)?;
             plan.warnings.extend(future_time_warning(*at, now));

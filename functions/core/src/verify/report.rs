@@ -170,10 +170,11 @@ fn last_resort(attempts: &[InspectionAttempt<'_>]) -> Option<Text> {
         .iter()
         .filter(|attempt| attempt.may_stay_unverified())
         .map(|attempt| attempt.examination)
-        .find(|inspection| inspection.source_region.is_none() && !is_corrupt(inspection))?;
+        .find(|inspection| !is_corrupt(inspection))?;
     Some(unreadable_point_advice(
         &unreadable.member_ref.etcd_cluster,
         unreadable.slot,
+        unreadable.source_region.as_ref(),
     ))
 }
 

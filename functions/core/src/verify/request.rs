@@ -10,9 +10,10 @@ use jiff::Timestamp;
 use super::periodic::VerifySchedule;
 use super::plan::ObservedSnapshots;
 use crate::model::ec2::fields::{
-    PointSelector, parse_etcd_cluster_or_default, parse_recovery_point, with_field_name,
+    PointSelector, parse_etcd_cluster_or_default, parse_recovery_point, parse_source_region,
+    with_field_name,
 };
-use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, Region, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::point::time_limit::parse_time_limit;
 use crate::model::snapshot::Snapshot;
@@ -31,6 +32,8 @@ pub enum VerifyRequest {
     Point {
         /// The recovery point's etcd cluster.
         etcd_cluster: EtcdClusterId,
+        /// The region of the originals, if the point consists of scheduled copies.
+        source_region: Option<Region>,
         /// The recovery point to verify.
         point: PointSelector,
         /// Excludes points with data from after this time.
@@ -94,6 +97,7 @@ impl VerifyRequest {
         let point = parse_recovery_point(event.recovery_point.as_deref())?;
         Ok(Self::Point {
             etcd_cluster,
+            source_region: parse_source_region(event.source_region.as_deref())?,
             point,
             at: parse_time_limit(event.at.as_deref(), point, now)?,
             deep,

@@ -18,8 +18,8 @@ use etcd_backup_operations::aws::time;
 /// Adds the warnings that an operator must read before confirming a plan.
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
     use WarningType::{
-        DataReplaced, NewerBackup, NewerPointPassedOver, NoProgress, TimeInFuture, VolumeReplaced,
-        VotersMissing,
+        DataReplaced, NewerBackup, NewerPointPassedOver, NoProgress, OtherHistory, TimeInFuture,
+        VolumeReplaced, VotersMissing,
     };
     for warning in warnings {
         if matches!(
@@ -28,6 +28,7 @@ fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
                 | NewerBackup
                 | NewerPointPassedOver
                 | NoProgress
+                | OtherHistory
                 | TimeInFuture
                 | VolumeReplaced
                 | VotersMissing

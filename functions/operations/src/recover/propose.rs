@@ -206,7 +206,9 @@ impl RecoveryRunner<'_> {
         let RecoveryStartError::EarlyResponse(response) = start_error else {
             return false;
         };
+        let mut snapshots = self.observed.snapshots.iter();
         self.observed.etcd_clusters().is_empty()
+            && !snapshots.any(|snapshot| snapshot.copy_description().is_some())
             && !response.is_refused_for(RefusalKind::NotPermitted)
     }
 

@@ -14,6 +14,8 @@ use crate::aws::time;
 use crate::readiness::Preflight;
 
 impl Preflight for RestoreService {
+    const RESTORES_COPIES: bool = true;
+
     fn restore_config(&self) -> &RestoreConfig {
         &self.config
     }

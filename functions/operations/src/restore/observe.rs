@@ -1,7 +1,7 @@
 //! Lists the snapshots, volumes and control-plane nodes that a restore needs.
 
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Zone};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
@@ -38,6 +38,9 @@ pub(crate) async fn for_restore(
     observed.warnings.extend(named.warnings);
     observed.snapshots = merge(named.snapshots, observed.snapshots);
     observed.source_volumes = named.source_volumes;
+    if request.apply.is_none() {
+        observed.zones = zones_for_copies(ec2, &observed.snapshots).await;
+    }
     if request.apply.is_none() && request.cut_over {
         add_untagged_volumes(&mut observed, ec2, &etcd_cluster).await;
     }
@@ -71,6 +74,17 @@ async fn named_snapshots(
     Ok(observed)
 }
 
+/// Looks up the region's zones if any snapshot is a scheduled copy. They only improve a guess, so a
+/// failure is ignored.
+pub(crate) async fn zones_for_copies(ec2: &Ec2Client, snapshots: &[Snapshot]) -> Vec<Zone> {
+    let mut snapshots = snapshots.iter();
+    if !snapshots.any(|snapshot| snapshot.copy_description().is_some()) {
+        return Vec::new();
+    }
+    let lookup = optional_lookup("DescribeAvailabilityZones", Box::pin(ec2.available_zones()));
+    lookup.await.unwrap_or_default()
+}
+
 /// Merges two listings, which may overlap.
 fn merge(mut snapshots: Vec<Snapshot>, more: Vec<Snapshot>) -> Vec<Snapshot> {
     snapshots.extend(more);
@@ -85,6 +99,7 @@ pub(crate) async fn for_check(
     etcd_cluster: &EtcdClusterId,
 ) -> Result<RestoreObservation, OperationError> {
     let mut observed = Box::pin(for_point(ec2, etcd_cluster)).await?;
+    observed.zones = zones_for_copies(ec2, &observed.snapshots).await;
     let needed = NeededDefaults::for_snapshots(&observed.snapshots);
     add_encryption_defaults(&mut observed, ec2, etcd_cluster, needed).await;
     Ok(observed)

@@ -8,13 +8,13 @@ use etcd_backup_contract::metric::Metric;
 use etcd_backup_contract::notification::DetailType;
 use etcd_backup_contract::restore::Response;
 use etcd_backup_core::model::ec2::ids::VolumeId;
-use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::list::{ListOptions, list_points};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_core::restore::{
-    self, Event, ListResult, Mode, Refusal, RefusalKind, RestoreOperation, RestorePlan,
-    RestoreRequest, RestoreResult, SourceSelector, UndoOutcome, UndoPlan, UndoRequest,
+    self, Event, ListRequest, ListResult, Mode, Refusal, RefusalKind, RegionZones,
+    RestoreOperation, RestorePlan, RestoreRequest, RestoreResult, SourceSelector, UndoOutcome,
+    UndoPlan, UndoRequest,
 };
 use etcd_backup_core::status;
 use tokio::time::{sleep, timeout_at};
@@ -79,8 +79,8 @@ impl Operation for RestoreService {
         let runner = RestoreRunner { restore: self, run };
         run.sink.progress(ProgressUpdate::LISTING);
         let result = match &request {
-            RestoreOperation::List(scope, limit) => {
-                return runner.list(scope, *limit).await.map(Response::List);
+            RestoreOperation::List(request) => {
+                return runner.list(request).await.map(Response::List);
             }
             RestoreOperation::Plan(request) => runner.show_plan(request).await,
             RestoreOperation::Apply(request) => runner.apply(request).await,
@@ -103,7 +103,8 @@ struct RestoreRunner<'a> {
 }
 
 impl RestoreRunner<'_> {
-    async fn list(&self, scope: &Scope, limit: usize) -> Result<ListResult, OperationError> {
+    async fn list(&self, request: &ListRequest) -> Result<ListResult, OperationError> {
+        let ListRequest { scope, limit, .. } = request;
         let ListObservation {
             observed,
             has_volumes,
@@ -117,19 +118,24 @@ impl RestoreRunner<'_> {
         } else {
             Vec::new()
         };
-        let suggestion = restore::suggest_restore(
-            &observed,
-            &etcd_clusters,
-            self.restore.ec2.region().as_deref(),
-            &config.settings,
-            now,
-        );
+        let ec2 = &self.restore.ec2;
+        let region = ec2.region();
+        let here = RegionZones {
+            region: region.as_deref(),
+            zones: &observe::zones_for_copies(ec2, &observed.snapshots.copies).await,
+        };
+        let settings = &config.settings;
+        let suggestion = has_volumes
+            .then(|| {
+                restore::suggest_restore(&observed, &etcd_clusters, request, here, settings, now)
+            })
+            .flatten();
         let max_skew = config.settings.max_skew;
         let listed = list_points(
             observed,
             ListOptions {
                 scope,
-                limit,
+                limit: *limit,
                 max_skew,
             },
             now,
@@ -181,12 +187,13 @@ impl RestoreRunner<'_> {
             }
             Err(refusal) => refusal,
         };
-        let offers_ignored = refusal
-            .message
-            .requests()
-            .any(|request| matches!(request, Request::Restore(event) if event.snapshots.is_some()));
+        let offers_other_snapshots = refusal.message.requests().any(|request| match request {
+            Request::Restore(event) => event.snapshots.is_some() || event.source_region.is_some(),
+            Request::Verify(event) => event.source_region.is_some(),
+            _ => false,
+        });
         if let SourceSelector::Point { etcd_cluster, .. } = &request.selector
-            && !offers_ignored
+            && !offers_other_snapshots
         {
             let until = self.run.deadline.stop_waiting;
             let limit = request.selector.time_limit();

@@ -40,7 +40,11 @@ impl Operation for VerifyService {
         }
     }
 
-    fn validate(&self, event: Event, _: RunContext<'_>) -> Result<VerifyRequest, Text> {
+    fn validate(&self, mut event: Event, _: RunContext<'_>) -> Result<VerifyRequest, Text> {
+        // The function's own region selects no copies.
+        if event.source_region == self.ec2.region() {
+            event.source_region = None;
+        }
         VerifyRequest::from_event(&event, &self.config.shared.clusters, time::now())
     }
 

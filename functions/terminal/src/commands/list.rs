@@ -19,13 +19,15 @@ use jiff::Timestamp;
 use super::status;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
-use crate::flags::{ClusterFilterFlags, EventFileFlag, to_field};
+use crate::flags::{ClusterFilterFlags, EventFileFlag, SourceRegionFlag, to_field};
 use crate::input_file::{InputJson, parse_event};
 use crate::output::CliOutput;
 use crate::resolve::listing_time;
 use crate::screen::{HeadlineTone, Screen, age_string, count};
 use crate::session::{CliSession, ResponseWithJson};
 use crate::settings::{SettingOverrides, SettingsFlags};
+
+pub(super) const PREVIEW_RESTORE: &str = "To preview a restore (this changes nothing)";
 
 /// Lists the recovery points, newest first
 #[derive(Debug, Args)]
@@ -36,6 +38,8 @@ Examples:
 pub(crate) struct ListCommand {
     #[command(flatten)]
     only: ClusterFilterFlags,
+    #[command(flatten)]
+    source: SourceRegionFlag,
     /// The maximum number of recovery points to show for each etcd cluster [default: 10]
     #[arg(long, value_name = "NUMBER")]
     limit: Option<u32>,
@@ -67,6 +71,7 @@ impl CliCommand for ListCommand {
             mode: Some(Mode::List),
             cluster: to_field(self.only.cluster),
             etcd_cluster: to_field(self.only.etcd_cluster),
+            source_region: to_field(self.source.source_region),
             limit: self.limit,
             ..Event::default()
         };
@@ -219,6 +224,10 @@ fn add_next_step(screen: &mut Screen, result: &ListResult, session: &CliSession)
         warnings,
         ..
     } = result;
+    if let Some(advice) = result.copies_suggestion() {
+        screen.paragraph(advice);
+        return;
+    }
     // The warning about an unfinished restore already includes the commands.
     let is_restoring = etcd_clusters
         .first()
@@ -281,7 +290,7 @@ pub(super) fn suggest_plan(
         replace: Some(true),
         ..Event::default()
     });
-    screen.fallback_command("To preview a restore (this changes nothing)", plan);
+    screen.fallback_command(PREVIEW_RESTORE, plan);
 }
 
 fn point_notes(point: &ListedPoint) -> String {

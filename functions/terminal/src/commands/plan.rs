@@ -20,8 +20,8 @@ use super::restore_common::screens::{RefusalExitPolicy, render_response};
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::flags::{
-    ClusterFlags, EventFileFlag, RecoveryPointFlags, member_pair_parser, string_parser, to_field,
-    to_member_map, trimmed,
+    ClusterFlags, EventFileFlag, RecoveryPointFlags, SourceRegionFlag, member_pair_parser,
+    string_parser, to_field, to_member_map, trimmed,
 };
 use crate::input_file::{InputJson, parse_event};
 use crate::output::CliOutput;
@@ -44,6 +44,8 @@ pub(crate) struct PlanCommand {
     which: ClusterFlags,
     #[command(flatten)]
     when: RecoveryPointFlags,
+    #[command(flatten)]
+    source: SourceRegionFlag,
     /// Uses the newest recovery point with an `ok` verdict
     #[arg(long, hide_short_help = true, conflicts_with = "at")]
     verified: Option<bool>,
@@ -98,8 +100,7 @@ pub(crate) struct PlanCommand {
     #[arg(value_parser = member_pair_parser(SnapshotId::parse))]
     #[arg(conflicts_with = "at", help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
     snapshots: Option<Vec<(Member, SnapshotId)>>,
-    /// With --snapshots: the availability zone of each member, if the snapshots' tags do not name a
-    /// zone in this region
+    /// The availability zone of each member, if it is not the original one
     #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',')]
     #[arg(value_parser = member_pair_parser(Zone::parse))]
     #[arg(help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
@@ -177,6 +178,7 @@ impl CliCommand for PlanCommand {
         // Set this first, so that an error while resolving the recovery point can suggest the
         // command.
         session.related.current = CommandLine::from_request(event.clone()).save_to(save.as_deref());
+        session.source_region.clone_from(&event.source_region);
         let named_etcd_cluster = event.etcd_cluster.clone();
         let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();
         if !names_snapshots || at.is_some() {
@@ -190,7 +192,13 @@ impl CliCommand for PlanCommand {
         };
         if let Some(at) = &at {
             let (listed, time) = session.list_up_to(&event, flag::AT, at).await?;
-            let points = &listed.recovery_points;
+            // Only the function can choose between this region's points and the copies.
+            let is_ambiguous = event.source_region.is_none() && !listed.copies.is_empty();
+            let points = if is_ambiguous {
+                &[][..]
+            } else {
+                &listed.recovery_points
+            };
             event = limit_plan(event, points, time);
             let startable = points.iter().filter(|point| !is_contradictory(point));
             older_defaults.recovery_point =
@@ -232,6 +240,7 @@ impl PlanCommand {
             mode: Some(Mode::Plan),
             cluster: to_field(self.which.cluster),
             etcd_cluster: to_field(self.which.etcd_cluster),
+            source_region: to_field(self.source.source_region),
             recovery_point: self.when.recovery_point(),
             verified: self.verified,
             replace: self.replace,

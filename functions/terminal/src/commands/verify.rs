@@ -14,10 +14,12 @@ use etcd_backup_operations::aws::config::VerifyConfig;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::verify::{VerifyService, with_plan_options};
 
-use super::list::suggest_plan;
+use super::list::{PREVIEW_RESTORE, suggest_plan};
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
-use crate::flags::{ClusterFlags, EventFileFlag, RecoveryPointFlags, to_field, trimmed};
+use crate::flags::{
+    ClusterFlags, EventFileFlag, RecoveryPointFlags, SourceRegionFlag, to_field, trimmed,
+};
 use crate::input_file::{InputJson, parse_event};
 use crate::output::CliOutput;
 use crate::resolve::{point_fields, resolve_saved_time};
@@ -38,6 +40,8 @@ pub(crate) struct VerifyCommand {
     which: ClusterFlags,
     #[command(flatten)]
     when: RecoveryPointFlags,
+    #[command(flatten)]
+    source: SourceRegionFlag,
     /// Verifies only this EBS snapshot
     #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
     snapshot: Option<SnapshotId>,
@@ -79,6 +83,7 @@ impl CliCommand for VerifyCommand {
             snapshot: to_field(self.snapshot),
             cluster: to_field(self.which.cluster),
             etcd_cluster: to_field(self.which.etcd_cluster),
+            source_region: to_field(self.source.source_region),
             recovery_point: self.when.recovery_point(),
             deep: self.deep,
             plan: self.plan,
@@ -87,6 +92,7 @@ impl CliCommand for VerifyCommand {
         let mut event = event.or(parse_event(saved, Event::FIELDS)?);
         event.at = resolve_saved_time(event.at.as_deref(), &self.when)?;
         session.related.current = CommandLine::from_request(event.clone());
+        session.source_region.clone_from(&event.source_region);
         let names_point =
             event.recovery_point.is_some() || event.at.is_some() || self.when.at.is_some();
         if event.snapshot.is_none() || self.when.at.is_some() {
@@ -139,14 +145,18 @@ fn render_result(point: &VerifyResult, plan: Option<&restore::Event>, names_poin
     } = point;
     let mut screen = render_headline(point);
     render_findings(&mut screen, point);
+    let is_usable = point.worst_verdict().is_restorable() && !point.members_contradict();
     if plan.is_some() {
         let event = ResolvedRequest::from_verification(plan, point).plan();
         screen.command("To continue the restore", CommandLine::from_request(event));
-    } else if !point.worst_verdict().is_restorable() || point.members_contradict() {
+    } else if !is_usable {
         screen.fallback_command(
             "To see the other recovery points",
             CommandLine::list(cluster, etcd_cluster),
         );
+    } else if point.source_region.is_some() {
+        let event = ResolvedRequest::from_verification(None, point).plan();
+        screen.fallback_command(PREVIEW_RESTORE, CommandLine::from_request(event));
     } else if names_point {
         suggest_plan(&mut screen, cluster, etcd_cluster, *recovery_point);
     } else {

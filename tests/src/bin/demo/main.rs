@@ -1,5 +1,5 @@
-//! Demonstrates the main job, and then the optional recoveries. The functions run behind the Lambda
-//! runtime API, against simulated AWS.
+//! Demonstrates the main job, the optional recoveries, and a restore in a standby region. The
+//! functions run behind the Lambda runtime API, against simulated AWS.
 
 #![allow(
     clippy::print_stdout,
@@ -15,6 +15,7 @@ mod main_job;
 mod output;
 mod recoveries;
 mod replacement;
+mod standby;
 
 use std::panic;
 use std::process::ExitCode;
@@ -54,4 +55,5 @@ async fn demo() {
         .expect("the time should be in range");
     main_job::show(&new_account(), this_hour).await;
     recoveries::show(&new_account(), this_hour).await;
+    standby::show(&new_account(), this_hour).await;
 }

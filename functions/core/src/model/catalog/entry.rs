@@ -33,6 +33,7 @@ pub(crate) enum DataNeed {
 }
 
 /// A member's snapshot in an entry.
+#[derive(Clone)]
 pub(crate) struct MemberSource {
     pub snapshot: SnapshotId,
     /// The zone of the original volume, if it is known. It may be in another region.
@@ -40,6 +41,7 @@ pub(crate) struct MemberSource {
 }
 
 /// A recovery point, or a set of copies or of another tool's snapshots.
+#[derive(Clone)]
 pub(crate) struct DataEntry {
     /// When the data was captured: a point's slot, or else the start of the first snapshot.
     pub time: Timestamp,

@@ -3,7 +3,9 @@
 //! `plan`, its errors, the list of recovery points and `recover` all get their advice here. Volumes
 //! that still hold data are newer than any entry, so [`crate::model::members`] is asked first.
 
+mod copies;
 mod entry;
+pub(crate) mod failover;
 mod points;
 mod recommend;
 #[cfg(test)]
@@ -15,6 +17,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use self::copies::LocalHistory;
+pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
 pub(crate) use self::entry::{DataEntry, DataNeed};
 pub(crate) use self::recommend::{DataRequest, Recommendation};
 use self::timeline::DataTimeline;
@@ -32,12 +36,15 @@ use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
 use crate::model::raft::quorum;
 
 /// An etcd cluster's recovery points, copies and other tools' snapshots.
+#[derive(Clone)]
 pub(crate) struct DataCatalog {
     /// Newest first, by when the data was captured.
     entries: Vec<DataEntry>,
     /// The last point of a deleted cluster that had the same name.
     pub earlier_cluster: Option<Slot>,
     pub live_data: LiveData,
+    /// The scheduled copies, by region. [`Self::choose_history`] decides whether they come first.
+    pub copies: Vec<CopiedHistory>,
 }
 
 /// How the members' current volumes relate to the saved data.
@@ -98,8 +105,16 @@ impl DataCatalog {
             entries,
             earlier_cluster: deleted.first().map(|point| point.slot),
             live_data: LiveData::Continues,
+            copies: Vec::new(),
         };
         catalog.live_data = catalog.assess_live_data(&members, own);
+        let local = LocalHistory {
+            id,
+            points,
+            catalog: &catalog,
+            volumes,
+        };
+        catalog.copies = local.copied_histories(&snapshots.copies, now);
         catalog
     }
 

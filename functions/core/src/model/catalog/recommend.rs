@@ -31,7 +31,7 @@ pub(crate) struct DataRequest {
 }
 
 impl DataRequest {
-    pub(super) fn without_verification() -> Self {
+    pub(crate) fn without_verification() -> Self {
         Self {
             declines_verification: true,
             ..Self::default()
@@ -65,7 +65,16 @@ impl DataCatalog {
     /// Recommends the newest trusted data that continues etcd's history, within the time limit.
     /// Data that may not start, and then untrusted data, is recommended only if there is none.
     pub(crate) fn recommend(&self, request: &DataRequest) -> Option<Recommendation<'_>> {
-        let ranked = self.entries.iter().filter_map(|entry| {
+        self.recommend_among(|_| true, request)
+    }
+
+    pub(super) fn recommend_among(
+        &self,
+        is_eligible: impl Fn(&DataEntry) -> bool,
+        request: &DataRequest,
+    ) -> Option<Recommendation<'_>> {
+        let eligible = self.entries.iter().filter(|entry| is_eligible(entry));
+        let ranked = eligible.filter_map(|entry| {
             let rank = rank(entry, request)?;
             let mut members: BTreeSet<Member> = entry.members.keys().cloned().collect();
             if let Some(requested) = &request.members {

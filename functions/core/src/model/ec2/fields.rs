@@ -68,6 +68,12 @@ pub(crate) fn parse_etcd_cluster_or_default(
     )
 }
 
+/// Parses an event's `source_region`.
+pub(crate) fn parse_source_region(region: Option<&str>) -> Result<Option<Region>, Text> {
+    let parse = |region| with_field_name(field!(restore.source_region), Region::parse(region));
+    region.map(parse).transpose()
+}
+
 /// Parses an Availability Zone.
 pub(crate) fn parse_zone(field: FieldName, zone: &str) -> Result<Zone, Text> {
     if let Ok(region) = Region::parse(zone) {

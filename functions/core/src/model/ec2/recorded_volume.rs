@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use super::ids::{VolumeId, Zone};
+use super::ids::{SnapshotId, VolumeId, Zone};
 
 /// The value of [`crate::model::ec2::tags::VOLUME`]: the volume's settings at the time of the
 /// snapshot. EC2 does not store them in a snapshot, and `CreateVolume` would default to gp2.
@@ -28,6 +28,8 @@ pub struct RecordedVolume {
     /// Whether the volume was created without a snapshot, as kops creates them. Older versions of
     /// this tool did not record this.
     pub created_blank: bool,
+    /// The snapshot that the volume was created from. Versions before 0.11 did not record this.
+    pub source: Option<SnapshotId>,
 }
 
 impl RecordedVolume {
@@ -50,6 +52,7 @@ impl RecordedVolume {
             encrypted: pairs.get("encrypted") == Some(&"true"),
             kms_key: pairs.get("kms").map(|&key| key.to_owned()),
             created_blank: pairs.get("made") == Some(&"blank"),
+            source: pairs.get("from").and_then(|id| SnapshotId::parse(id).ok()),
         })
     }
 }
@@ -74,6 +77,9 @@ impl fmt::Display for RecordedVolume {
         if self.created_blank {
             f.write_str(" made=blank")?;
         }
+        if let Some(source) = &self.source {
+            write!(f, " from={source}")?;
+        }
         Ok(())
     }
 }
@@ -89,10 +95,12 @@ mod tests {
         fn recorded_settings_round_trip(
             size_gib: u32, iops: Option<u32>, throughput: Option<u32>, encrypted: bool,
             kms in prop::option::of("arn:aws:kms:[a-z0-9:/-]{1,60}"), created_blank: bool,
+            source in prop::option::of("snap-[0-9a-f]{17}"),
         ) {
             let volume = RecordedVolume {
                 id: VolumeId::parse("vol-0a").expect("valid"), volume_type: "gp3".to_owned(), size_gib, iops, throughput,
                 zone: Zone::parse("eu-central-1a").expect("valid"), encrypted, kms_key: kms, created_blank,
+                source: source.map(|id| SnapshotId::parse(&id).expect("valid")),
             };
             prop_assert_eq!(RecordedVolume::parse(&volume.to_string()), Some(volume));
         }

@@ -128,6 +128,7 @@ impl Volume {
             encrypted: self.encrypted,
             kms_key,
             created_blank: self.snapshot.is_none(),
+            source: self.snapshot.clone(),
         }
     }
 }

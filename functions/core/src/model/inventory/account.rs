@@ -55,11 +55,10 @@ pub(crate) struct AccountInventory<'a> {
 impl<'a> AccountInventory<'a> {
     pub(crate) fn new(
         signals: HealthSignals<'a>,
-        mut snapshots: ClassifiedSnapshots,
+        snapshots: ClassifiedSnapshots,
         scope: &'a Scope,
         now: Timestamp,
     ) -> Self {
-        snapshots.remove_scheduled_copies();
         let volumes = signals.volumes;
         let discovery = discover(volumes, scope);
 

@@ -1,13 +1,13 @@
 //! Classifies snapshots as trusted, untrusted or foreign while they are being listed.
 
 use std::borrow::Borrow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, Region, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
@@ -26,9 +26,9 @@ pub struct ClassifiedSnapshots {
     pub trusted: Vec<ManagedSnapshot>,
     /// Snapshots that look like this tool's but fail a trust check.
     pub untrusted: Vec<UntrustedSnapshot>,
-    /// Copies and other tools' snapshots whose tags identify an etcd cluster.
+    /// Manual copies and other tools' snapshots whose tags identify an etcd cluster.
     pub foreign: Vec<ForeignSnapshot>,
-    /// The scheduled copies, as EC2 lists them. They are in `foreign` too.
+    /// The scheduled copies, as EC2 lists them.
     pub copies: Vec<Snapshot>,
     /// The recovery records stored in the trusted snapshots' tags.
     pub recoveries: Vec<RecoveryRecord>,
@@ -125,16 +125,24 @@ impl ClassifiedSnapshots {
         warnings
     }
 
-    /// Drops the scheduled copies, which say nothing about this region's clusters.
-    pub(crate) fn remove_scheduled_copies(&mut self) {
-        let copies: BTreeSet<SnapshotId> = self.copies.drain(..).map(|copy| copy.id).collect();
-        self.foreign
-            .retain(|foreign| !copies.contains(&foreign.snapshot));
+    /// Returns each etcd cluster that the scheduled copies' tags name, with their regions.
+    pub(crate) fn copied_etcd_clusters(&self) -> BTreeMap<EtcdClusterId, BTreeSet<Region>> {
+        let mut copied: BTreeMap<EtcdClusterId, BTreeSet<Region>> = BTreeMap::new();
+        for copy in &self.copies {
+            let names = ResourceIdentity::from_tags(&copy.tags);
+            if let Some(id) = names.and_then(ResourceIdentity::etcd_cluster)
+                && let Some(description) = copy.copy_description()
+            {
+                copied.entry(id).or_default().insert(description.region);
+            }
+        }
+        copied
     }
 
     fn add(&mut self, snapshot: &Snapshot) {
         if snapshot.copy_description().is_some() {
             self.copies.push(snapshot.clone());
+            return;
         }
         match provenance(snapshot) {
             Provenance::Managed(mut trusted) => {

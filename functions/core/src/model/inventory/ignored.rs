@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, iter};
 
-use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, field_value};
+use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool, field_value, join};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, links, text};
@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 use super::classified::ClassifiedSnapshots;
 use super::ignored_backup::{IgnoreReason, IgnoredBackup, IgnoredSnapshot};
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::{tags, typos};
 use crate::model::inventory::unmigrated::migration_instructions;
@@ -63,6 +63,8 @@ pub struct NotFoundHints {
     pub ignored: BTreeMap<EtcdClusterId, IgnoredSummary>,
     /// All etcd clusters that appear in the listing.
     pub names: BTreeSet<EtcdClusterId>,
+    /// The regions from which each etcd cluster has scheduled copies.
+    pub copied: BTreeMap<EtcdClusterId, BTreeSet<Region>>,
 }
 
 impl NotFoundHints {
@@ -105,6 +107,7 @@ impl NotFoundHints {
                     .add(foreign.into());
             }
         }
+        let copied = snapshots.copied_etcd_clusters();
         let ignored = groups
             .into_iter()
             .map(|(etcd_cluster, groups)| {
@@ -113,18 +116,27 @@ impl NotFoundHints {
             .collect();
         Self {
             ignored,
-            names: names.into_iter().cloned().collect(),
+            names: names.into_iter().chain(copied.keys()).cloned().collect(),
+            copied,
         }
     }
 
-    /// Returns a hint for an etcd cluster that lacks the requested recovery point: its ignored
-    /// snapshots, or a similar name.
+    /// Returns a hint for an etcd cluster that lacks the requested recovery point: its scheduled
+    /// copies, its ignored snapshots, or a similar name.
     #[must_use]
     pub fn hint_for(&self, etcd_cluster: &EtcdClusterId) -> Option<Text> {
-        match self.ignored.get(etcd_cluster) {
-            Some(ignored) => Some(ignored.message.clone()),
-            None => self.suggest_names(&Scope::from(etcd_cluster)),
-        }
+        let ignored = self.ignored.get(etcd_cluster);
+        let ignored = ignored.map(|ignored| ignored.message.clone());
+        let Some(regions) = self.copied.get(etcd_cluster) else {
+            return ignored.or_else(|| self.suggest_names(&Scope::from(etcd_cluster)));
+        };
+        let regions = join(regions);
+        let copied = text![
+            "It has copies from {regions}. Select one by its snapshot ID, or in `plan` and \
+             `verify` with ",
+            field!(restore.source_region)
+        ];
+        Some(copied.and(ignored))
     }
 
     /// Returns warnings for etcd clusters in scope that have no recovery points, and for names that

@@ -1,12 +1,14 @@
 //! Advice for recovery points that cannot be restored as they are.
 
-use etcd_backup_contract::advice::{Remedy, Request, Text};
+use etcd_backup_contract::advice::{Remedy, Request, Text, field_error};
 use etcd_backup_contract::backup;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text, verify};
 
-use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, Region};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::ConsistentSubset;
 use crate::model::raft::startup::{MemberContradiction, VoterShortfall};
@@ -80,12 +82,20 @@ pub(crate) fn unsupported_point_advice(
 }
 
 /// Returns the last resort for a point whose blocks `verify` cannot fetch.
-pub(crate) fn unreadable_point_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
+pub(crate) fn unreadable_point_advice(
+    etcd_cluster: &EtcdClusterId,
+    slot: Slot,
+    source_region: Option<&Region>,
+) -> Text {
+    let event = Event {
+        source_region: source_region.map(ToString::to_string),
+        ..unverified_plan_event(etcd_cluster, slot)
+    };
     text![
         "If the error persists and you must restore now, prefer a verified point. As a last \
          resort, you can restore without verification: etcd may not start, and if it has several \
          members, they can hang or end up with different data. To plan that, ",
-        Remedy::send(unverified_plan_event(etcd_cluster, slot))
+        Remedy::send(event)
     ]
 }
 
@@ -95,6 +105,13 @@ fn unverified_plan_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> Event {
         allow_unordered: Some(true),
         ..etcd_cluster.event(Mode::Plan)
     }
+}
+
+/// Refuses a `source_region` from which there are no scheduled copies.
+pub(crate) fn no_copies_refusal(etcd_cluster: &EtcdClusterId, region: &Region) -> Refusal {
+    let reason = format!("this region has no copies of {etcd_cluster} from {region}");
+    let message = field_error(field!(restore.source_region), reason);
+    Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }
 
 /// Offers this plan as the alternative to a recovery.

@@ -14,6 +14,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use self::point::{is_too_new, latest_restorable};
+use crate::model::catalog::failover::standby_etcd_clusters;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::{Slot, SlotInterval};
@@ -47,6 +48,8 @@ const REPORTED_WARNINGS: [WarningType; 10] = [
 pub struct ReadinessSelection {
     /// The etcd clusters to check, by cluster.
     pub to_check: BTreeMap<Cluster, Vec<EtcdClusterId>>,
+    /// The etcd clusters whose data this region has only as scheduled copies.
+    pub standby: Vec<EtcdClusterId>,
     /// The findings that are known before any rollback is planned.
     pub report: Report,
 }
@@ -121,8 +124,14 @@ pub fn select(
         warnings: listing.parse_warnings.clone(),
         ..Report::default()
     };
+    let standby = standby_etcd_clusters(&listing.snapshots, &listing.volumes, now).into_iter();
+    let mut standby: Vec<EtcdClusterId> = standby.map(|standby| standby.id).collect();
+    standby.retain(|id| scope.contains(id));
     for state in &states {
         let id = &state.etcd_cluster;
+        if standby.contains(id) {
+            continue;
+        }
         match triage(state, &states, interval, now) {
             Ok(_) => to_check
                 .entry(id.cluster.clone())
@@ -143,7 +152,11 @@ pub fn select(
             ],
         });
     }
-    ReadinessSelection { to_check, report }
+    ReadinessSelection {
+        to_check,
+        standby,
+        report,
+    }
 }
 
 /// Returns the recovery point to check, based on the listing that is used to plan the rollback. The
@@ -246,6 +259,7 @@ pub(crate) fn plan_report(
         cluster: id.cluster.to_string(),
         etcd_cluster: id.name.to_string(),
         recovery_point,
+        source_region: None,
     });
     report.warnings = warnings;
     report

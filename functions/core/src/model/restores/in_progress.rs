@@ -138,30 +138,27 @@ impl InProgressRestore {
         let source = managed
             .iter()
             .find(|snapshot| self.source_snapshots().any(|id| *id == snapshot.id));
-        let second_stage = source.and_then(|source| {
-            Some(Event {
-                recovery_point: Some(source.slot.to_string()),
-                ..self.second_stage_event(&created, volumes)?
-            })
-        });
+        let second_stage = self
+            .second_stage_event(&created, volumes)
+            .and_then(|by_ids| {
+                if let Some(source) = source {
+                    return Some(Event {
+                        recovery_point: Some(source.slot.to_string()),
+                        zones: None,
+                        ..by_ids
+                    });
+                }
+                // Copies and other tools' snapshots are selected by their IDs. But if the first stage
+                // came from a recovery point, the second stage's snapshot is gone.
+                let mut ids = by_ids.snapshots.as_ref()?.values();
+                let is_point =
+                    ids.any(|id| managed.iter().any(|snapshot| snapshot.id.as_str() == id));
+                (!is_point).then_some(by_ids)
+            });
         NextEvents {
             second_stage,
             undo: undo_event(&self.etcd_cluster, &created, volumes),
         }
-    }
-
-    /// Builds the second-stage event for snapshots that are not a recovery point, such as copies.
-    pub(crate) fn second_stage_by_ids(&self, volumes: &[Volume]) -> Option<Event> {
-        let created = find_restored_volumes(volumes, &self.etcd_cluster, &self.id);
-        let mut zones = BTreeMap::new();
-        for (member, id) in &created {
-            let volume = volumes.iter().find(|volume| volume.id.as_str() == id)?;
-            zones.insert(member.clone(), volume.zone.to_string());
-        }
-        Some(Event {
-            zones: Some(zones),
-            ..self.second_stage_event(&created, volumes)?
-        })
     }
 
     /// Builds the event for the second stage. Returns `None` if the first stage is incomplete, or
@@ -195,8 +192,13 @@ impl InProgressRestore {
             first_stage.keys().copied().cloned().collect(),
             self.waiting.keys().cloned().collect(),
         ];
+        let restored = volumes.iter().filter_map(|volume| {
+            let (member, _) = created.iter().find(|(_, id)| *id == volume.id.as_str())?;
+            Some((member.clone(), volume.zone.to_string()))
+        });
         Some(Event {
             mode: Some(Mode::Apply),
+            zones: Some(restored.collect()),
             cluster: Some(self.etcd_cluster.cluster.to_string()),
             etcd_cluster: Some(self.etcd_cluster.name.to_string()),
             snapshots: Some(self.snapshots_by_member(&first_stage)),

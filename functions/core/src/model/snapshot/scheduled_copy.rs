@@ -5,6 +5,7 @@
 //! each in its original's place, after which trust, grouping, retention and verification treat it
 //! like any backup. Everywhere else it is just a copy, and counts for nothing.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -124,13 +125,18 @@ impl Snapshot {
             .filter(|description| self.is_owned_by_account && description.account == self.owner)
     }
 
-    /// Like [`Self::to_managed`], but also accepts a trusted scheduled copy. The caller must not
-    /// mix the results of different regions.
-    pub(crate) fn to_managed_or_copy(&self) -> Option<ManagedSnapshot> {
+    /// Puts a scheduled copy in its original's place, and leaves any other snapshot as it is. The
+    /// caller must not mix the results of different regions.
+    pub(crate) fn in_original_place(&self) -> Cow<'_, Self> {
         match self.copy_description() {
-            Some(description) => self.as_original(&description).to_managed(),
-            None => self.to_managed(),
+            Some(description) => Cow::Owned(self.as_original(&description)),
+            None => Cow::Borrowed(self),
         }
+    }
+
+    /// Like [`Self::to_managed`], but also accepts a trusted scheduled copy.
+    pub(crate) fn to_managed_or_copy(&self) -> Option<ManagedSnapshot> {
+        self.in_original_place().to_managed()
     }
 
     /// Returns this copy with its original's volume, start time and description.
@@ -162,7 +168,9 @@ impl Snapshot {
 
 /// Returns each source region's scheduled copies, in their originals' place.
 #[must_use]
-pub fn copies_by_region(snapshots: &[Snapshot]) -> BTreeMap<Region, Vec<Snapshot>> {
+pub fn copies_by_region<'a>(
+    snapshots: impl IntoIterator<Item = &'a Snapshot>,
+) -> BTreeMap<Region, Vec<Snapshot>> {
     let mut by_region: BTreeMap<Region, BTreeMap<String, EtcdClusterCopies>> = BTreeMap::new();
     for snapshot in snapshots {
         let Some(description) = snapshot.copy_description() else {

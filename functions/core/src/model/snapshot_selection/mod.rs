@@ -167,6 +167,7 @@ fn select_by_id(
         );
         return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message));
     };
+    let snapshot = &*snapshot.in_original_place();
     let refuse = |kind, message: Text| Err(Refusal::new(kind, message).and(remedy(snapshot)));
     let trusted = match provenance(snapshot) {
         Provenance::Managed(trusted) => trusted,

@@ -96,9 +96,11 @@ impl Encryption {
             });
         }
         let recorded = source.recorded.as_ref()?;
+        // A key of another region says nothing about the spec in this one.
+        let is_local = source.snapshot.copied_from.is_none();
         Some(Self {
             is_encrypted: recorded.encrypted,
-            key: recorded.kms_key.clone(),
+            key: recorded.kms_key.clone().filter(|_| is_local),
         })
     }
 }

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
 
 use super::anchor::create_record;
 use super::outcome::{ProposalError, ProposalOutcome};
@@ -11,6 +14,7 @@ use super::proposer::Proposer;
 use super::readiness::{DraftProposal, check_readiness};
 use super::target::RecoveryTarget;
 use super::targets::{SelectedTargets, select_targets};
+use crate::model::catalog::failover::standby_etcd_clusters;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::members::{QuorumState, would_not_survive_restart};
 use crate::model::point::time_limit::future_time_warning;
@@ -33,6 +37,7 @@ pub(super) fn propose_new_recovery(
         now,
         ..
     } = proposer;
+    refuse_failover(proposer)?;
     let SelectedTargets {
         restored,
         unrestored,
@@ -51,6 +56,9 @@ pub(super) fn propose_new_recovery(
         .filter_map(|target| target.members.warning())
         .collect();
     warnings.extend(future_time_warning(proposer.request.at, proposer.now));
+    for target in &restored {
+        warnings.extend(target.points.copies_warning(request.at, *now));
+    }
     let mut preflight_calls = Vec::new();
     for (name, planned) in plans {
         for volume in &planned.unverified {
@@ -108,6 +116,24 @@ pub(super) fn propose_new_recovery(
             unverified,
         },
     )
+}
+
+/// Refuses a cluster whose `main` has no data here but scheduled copies. A recovery needs the
+/// cluster's nodes and stores, which an operator must first move to this region.
+fn refuse_failover(proposer: &Proposer<'_>) -> Result<(), Refusal> {
+    let snapshots = proposer.snapshots.iter().collect();
+    let standby = standby_etcd_clusters(&snapshots, &proposer.observed.volumes, proposer.now);
+    let Some(main) = standby.into_iter().find(|standby| standby.id.is_main()) else {
+        return Ok(());
+    };
+    let id = &main.id;
+    let message = text![
+        "{id} has only copies from another region, which `recover` does not use. To fail over (",
+        links::FAIL_OVER,
+        "), ",
+        Remedy::send(main.copies.plan_event(id))
+    ];
+    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
 }
 
 /// Returns whether each volume that was assumed to be blank has since proved to be a survivor, or to

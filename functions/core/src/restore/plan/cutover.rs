@@ -93,7 +93,7 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
         );
     }
     warnings.extend(blank_volume_warning(context));
-    warnings.extend(volume_difference_warnings(sources, overrides));
+    warnings.extend(volume_difference_warnings(sources, volumes, overrides));
     warnings.extend(changed_settings_warnings(
         &sources.etcd_cluster,
         &plans.restored,
@@ -123,7 +123,9 @@ fn blank_volume_warning(context: &RestoreContext<'_>) -> Option<Warning> {
     for source in &context.sources.members {
         let member_ref = context.sources.member_ref(source.member());
         for volume in claiming_volumes(context.volumes, &member_ref) {
-            if is_blank(volume, source.snapshot.started) {
+            // A failover begins with blank volumes that no node has attached.
+            let is_expected = source.snapshot.copied_from.is_some() && !volume.is_attached();
+            if is_blank(volume, source.snapshot.started) && !is_expected {
                 blank.insert((source.member(), &volume.id));
             }
         }

@@ -5,7 +5,7 @@ use etcd_backup_contract::restore::Highlights;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
 
-use super::skipped;
+use super::{other_history, skipped};
 
 use crate::model::ec2::commands;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
@@ -22,8 +22,12 @@ pub(crate) struct PlanDiagnosis {
 
 impl PlanDiagnosis {
     pub(crate) fn render(&self) -> Option<String> {
-        let Highlights { state, skipped } = &self.highlights;
-        let sentences: Vec<&str> = [state, skipped, &self.not_checked]
+        let Highlights {
+            state,
+            skipped,
+            other_history,
+        } = &self.highlights;
+        let sentences: Vec<&str> = [state, skipped, other_history, &self.not_checked]
             .into_iter()
             .filter_map(Option::as_deref)
             .collect();
@@ -37,11 +41,12 @@ pub(super) fn describe(
 ) -> PlanDiagnosis {
     let mut diagnosis = PlanDiagnosis::default();
     diagnosis.highlights.skipped = skipped::describe(situation, selection);
-    // Without volumes or recovery points, as in another region, there is nothing to diagnose.
+    diagnosis.highlights.other_history = other_history::describe(situation);
+    // Without volumes or recovery points, or in a failover, there is nothing to diagnose.
     let Some(own) = situation
         .diagnosis
         .as_ref()
-        .filter(|own| !own.health.names().is_empty())
+        .filter(|own| !own.health.names().is_empty() && !situation.is_failover())
     else {
         return diagnosis;
     };

@@ -9,6 +9,7 @@ mod events;
 mod later_stage;
 mod members;
 mod next_steps;
+mod other_history;
 
 mod phase;
 pub(crate) mod planner;

@@ -18,7 +18,7 @@ use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
 use super::stages::{StagePlan, plan_stages};
 use super::suggestion::{suggest, suggest_without_plan};
-use super::{cutover, diagnosis, later_stage, skipped, zones};
+use super::{cutover, diagnosis, later_stage, other_history, skipped, zones};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
@@ -34,6 +34,7 @@ use crate::model::volume_plan::warnings::{
 use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
+use crate::restore::selection::history::SelectedHistory;
 use crate::restore::selection::select::{select, target_etcd_cluster};
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::steps::other_clusters::OtherEtcdClusters;
@@ -50,6 +51,9 @@ pub fn plan(
     check_legacy_apply_started(request, &observed.volumes)?;
     let etcd_cluster = target_etcd_cluster(request, observed, settings)?;
     let evidence = ClusterEvidence::collect(observed, &etcd_cluster, now);
+    let history = SelectedHistory::new(request, observed, &etcd_cluster)
+        .map_err(|refusal| with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster))?;
+    let (request, observed) = (&*history.request, &*history.observed);
     let selection = select(request, observed, settings, now);
     let situation = Situation::new(
         observed,
@@ -93,7 +97,7 @@ fn plan_selection(
     };
     let template = volume_template(&context, observed, settings, &staging.stages);
 
-    let mut refusals = Vec::new();
+    let mut refusals = Vec::from_iter(other_history::refusal(situation));
     let restored = plan_restored_members(&context, &template, &mut refusals)?;
     let phase = RestorePhase::detect(&request, &restored);
     check_can_create_volumes(&context, phase, &restored)?;
@@ -140,6 +144,7 @@ fn plan_selection(
         id: request.id.clone(),
         etcd_cluster: sources.etcd_cluster.clone(),
         slot: selection.slot,
+        copied_from: situation.copies.map(|copies| copies.region.clone()),
         data_time: selection.data_time(),
         skew: selection.skew,
         cut_over: request.cut_over,
@@ -180,6 +185,7 @@ fn plan_selection(
 /// Returns the warnings about the members' current state and the selected snapshots.
 fn selection_warnings(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Vec<Warning> {
     let mut warnings = diagnosis::warnings(situation);
+    warnings.extend(other_history::warning(situation));
     warnings.extend_from_slice(&situation.observed.warnings);
     warnings.extend(skipped::warnings(situation, selection));
     warnings.extend_from_slice(&selection.warnings);

@@ -10,7 +10,7 @@ use jiff::SignedDuration;
 use jiff::Timestamp;
 
 use super::diagnosis::PlanDiagnosis;
-use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, Region, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::kops::acceptance::ExpectedVolume;
 use crate::model::members::lost::MemberLoss;
@@ -30,6 +30,8 @@ pub struct RestorePlan {
     pub etcd_cluster: EtcdClusterId,
     /// The recovery point; `None` for a foreign snapshot.
     pub slot: Option<Slot>,
+    /// The region of the originals, if the snapshots are scheduled copies.
+    pub copied_from: Option<Region>,
     /// When the restored data was captured, if that is known.
     pub data_time: Option<Timestamp>,
     /// The time between the first and the last of the members' snapshots.

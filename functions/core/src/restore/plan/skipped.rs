@@ -44,7 +44,7 @@ pub(super) fn warnings(
     situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
 ) -> Vec<Warning> {
-    let (points, volumes) = (&situation.evidence.own.points, &situation.observed.volumes);
+    let (points, volumes) = (situation.points(), &situation.observed.volumes);
     let sources = selection.sources.members.iter();
     let trusted: Vec<_> = sources
         .filter_map(|source| source.snapshot.to_managed())
@@ -84,7 +84,10 @@ fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
 /// Only they recorded which point it restored.
 fn lost_restore_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
     let own = &situation.evidence.own;
-    let last = own.points.first().filter(|point| point.slot == slot)?;
+    let last = situation
+        .points()
+        .first()
+        .filter(|point| point.slot == slot)?;
     if situation.catalog().live_data == LiveData::Continues {
         return None;
     }

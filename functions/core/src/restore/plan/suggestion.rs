@@ -9,8 +9,9 @@ use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, text};
 
 use super::diagnosis::untagged_volumes;
+use super::other_history;
 use super::restore_plan::RestorePlan;
-use crate::model::catalog::{DataNeed, Recommendation};
+use crate::model::catalog::{DataNeed, HistoryChoice, Recommendation};
 use crate::model::kops::discovery::live_member_volumes;
 use crate::restore::offer::{self, Offer};
 use crate::restore::request::validated::AllowedRisk;
@@ -37,6 +38,12 @@ pub(super) fn suggest(
     if let Some(advice) = instead_of_restore(situation, others) {
         return Some(advice);
     }
+    if let Some(advice) = use_copies(situation) {
+        return Some(advice);
+    }
+    if is_refused(plan, RefusalKind::AmbiguousHistory) {
+        return None;
+    }
     let offer = match better_data(plan, situation, selection) {
         Some(best) => offer_better_data(&best, situation, selection),
         None => resolve_refusals(plan, situation, selection)?,
@@ -46,9 +53,27 @@ pub(super) fn suggest(
 
 /// Returns the same advice for a request that selects no snapshots.
 pub(super) fn suggest_without_plan(situation: &Situation<'_>) -> Option<Text> {
-    situation.diagnosis.as_ref()?;
-    instead_of_restore(situation, &OtherEtcdClusters::find(situation, None))
-        .or_else(|| situation.advisor().advise())
+    if let Some(advice) = instead_of_restore(situation, &OtherEtcdClusters::find(situation, None)) {
+        return Some(advice);
+    }
+    if let HistoryChoice::Both(copies) = situation.history() {
+        return Some(other_history::question(situation, copies));
+    }
+    use_copies(situation).or_else(|| {
+        situation.diagnosis.as_ref()?;
+        situation.advisor().advise()
+    })
+}
+
+/// Offers the scheduled copies if they are recommended, and the request selects neither them nor
+/// any snapshot by its ID.
+fn use_copies(situation: &Situation<'_>) -> Option<Text> {
+    let request = situation.request;
+    let copies = situation.history().copies()?;
+    let is_open = situation.copies.is_none()
+        && request.apply.is_none()
+        && request.selector.snapshot_ids().is_empty();
+    is_open.then(|| situation.advisor().with_copies(copies).advise())?
 }
 
 fn is_refused(plan: &RestorePlan, kind: RefusalKind) -> bool {
@@ -62,10 +87,9 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
     if plan.stage == 1
         && let Some(advice) = others.next_plan()
     {
-        let names = others.lost_names();
+        let (names, reason) = (others.lost_names(), others.reason());
         return Some(text![
-            "Do not start any node yet, because etcd {names} also lost quorum. Keep these steps for \
-             later. ",
+            "Do not start any node yet, because etcd {names} {reason}. Keep these steps for later. ",
             advice
         ]);
     }
@@ -79,10 +103,13 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
 /// the operator asked for that.
 fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> Option<Text> {
     let diagnosis = situation.diagnosis.as_ref()?;
+    if situation.is_failover() {
+        return None;
+    }
     let request = situation.request;
     let is_rollback = request.replace && !request.is_main_implied;
     if !is_rollback
-        && !situation.evidence.own.needs_restore()
+        && !situation.needs_restore()
         && let Some(restore_other) = others.next_plan()
     {
         let name = &diagnosis.health.etcd_cluster.name;
@@ -191,7 +218,7 @@ fn offer_better_data(
             .next()
             .is_some()
     {
-        offer.replace(situation.evidence.own.needs_restore());
+        offer.replace(situation.needs_restore());
     }
     offer
 }
@@ -217,7 +244,7 @@ fn resolve_refusals(
             RefusalKind::VolumeAttached => {}
             RefusalKind::Foreign => offer.allow_foreign(),
             RefusalKind::MemberClaimed if !situation.request.replace => {
-                offer.replace(situation.evidence.own.needs_restore());
+                offer.replace(situation.needs_restore());
             }
             RefusalKind::PositionUnknown if selection.is_untrusted() => {
                 offer.event.allow_unordered = Some(true);

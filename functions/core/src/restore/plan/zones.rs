@@ -10,9 +10,8 @@ use crate::restore::selection::zones::ZoneGuesser;
 /// Refuses to restore a copy into its original's zone, if that is in another region.
 pub(super) fn other_region_refusal(context: &RestoreContext<'_>) -> Option<Refusal> {
     let field = match context.request.selector {
-        SourceSelector::Point { .. } => return None,
         SourceSelector::Snapshot(..) => field!(restore.zone),
-        SourceSelector::Set(_) => field!(restore.zones),
+        SourceSelector::Point { .. } | SourceSelector::Set(_) => field!(restore.zones),
     };
     let mut zones = context.sources.members.iter().map(|source| &source.zone);
     let zone =

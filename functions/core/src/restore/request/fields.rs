@@ -46,6 +46,7 @@ part_of_event! {
     struct ListFields {
         cluster: String,
         etcd_cluster: String,
+        source_region: String,
         limit: u32,
     }
 }
@@ -58,6 +59,7 @@ part_of_event! {
         // Snapshot selection.
         cluster: String,
         etcd_cluster: String,
+        source_region: String,
         recovery_point: String,
         at: String,
         next_at: String,

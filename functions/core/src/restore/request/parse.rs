@@ -9,8 +9,8 @@ use super::fields::{ApplyFields, ListFields, PinnedFields, PlanFields, UndoField
 use super::plan_or_apply::{apply_request, plan_request};
 pub(crate) use super::stages::PLAN_FIRST_HINT;
 use super::undo::undo_request;
-use super::validated::RestoreOperation;
-use crate::model::ec2::fields::limit;
+use super::validated::{ListRequest, RestoreOperation};
+use crate::model::ec2::fields::{limit, parse_source_region};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::restore_tags::id::RestoreId;
 
@@ -65,13 +65,16 @@ struct ResolvedMode {
 }
 
 impl ResolvedMode {
-    /// Moves `mode` out of the event. It defaults to `list` for an empty event or one with
-    /// `limit`, and to `plan` otherwise.
+    /// Moves `mode` out of the event. It defaults to `list` for an event with `limit`, or
+    /// with no field but `source_region`, and to `plan` otherwise.
     fn take(event: &mut Event) -> Self {
         let explicit = event.mode.take();
+        let is_empty = event
+            .present()
+            .all(|name| name == field!(restore.source_region));
         let mode = match explicit {
             Some(mode) => mode,
-            None if *event == Event::default() || event.limit.is_some() => Mode::List,
+            None if is_empty || event.limit.is_some() => Mode::List,
             None => Mode::Plan,
         };
         Self {
@@ -100,5 +103,9 @@ impl ResolvedMode {
 
 fn list_request(fields: &ListFields, clusters: &ClusterSet) -> Result<RestoreOperation, Text> {
     let scope = clusters.narrow(fields.cluster.as_deref(), fields.etcd_cluster.as_deref())?;
-    Ok(RestoreOperation::List(scope, limit(fields.limit)?))
+    Ok(RestoreOperation::List(ListRequest {
+        scope,
+        limit: limit(fields.limit)?,
+        source_region: parse_source_region(fields.source_region.as_deref())?,
+    }))
 }

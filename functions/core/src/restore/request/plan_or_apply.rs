@@ -10,12 +10,12 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::fields::{ApplyFields, PinnedFields, PlanFields, first_present};
 use super::overrides::parse_overrides;
-use super::selector::parse_selector;
+use super::selector::{parse_selector, parse_zones};
 use super::stages::{PLAN_FIRST_HINT, parse_apply_params};
 use super::validated::{
     AllowedRisk, ApplyParams, RestorePointSelector, RestoreRequest, SourceSelector,
 };
-use crate::model::ec2::fields::{parse_etcd_cluster_id, parse_zone};
+use crate::model::ec2::fields::{parse_etcd_cluster_id, parse_source_region, parse_zone};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::point::time_limit::parse_time_field;
@@ -48,7 +48,9 @@ pub(super) fn plan_request(
         is_main_implied: fields.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
         next_at: selector.time_limit().or(parse_next_at(fields, now)?),
         selector,
+        source_region: parse_source_region(fields.source_region.as_deref())?,
         zone: parse_optional_zone(fields)?,
+        zones: parse_zones(fields)?,
         replace: fields.should_replace(),
         cut_over: fields.should_cut_over(),
         empty_others,
@@ -96,7 +98,9 @@ pub(super) fn apply_request(
         selector,
         is_main_implied: false,
         next_at: parse_next_at(planned, now)?,
+        source_region: parse_source_region(planned.source_region.as_deref())?,
         zone: parse_optional_zone(planned)?,
+        zones: parse_zones(planned)?,
         replace: planned.should_replace(),
         cut_over: planned.should_cut_over(),
         empty_others,

@@ -32,25 +32,10 @@ pub(super) fn parse_selector(
     {
         return parse_explicit_snapshots(fields, listed, clusters).map(SourceSelector::Set);
     }
-    let selector = match &fields.snapshot {
-        Some(id) => parse_single_snapshot(fields, apply_only, id, clusters)?,
-        None => parse_point_selector(fields, apply_only, clusters, now)?,
-    };
-    if fields.zones.is_some() {
-        return Err(field_error(
-            field!(restore.zones),
-            text![
-                "needs ",
-                field!(restore.snapshots),
-                " without a ",
-                field!(restore.recovery_point),
-                "; ",
-                field!(restore.zone),
-                " moves a single member",
-            ],
-        ));
+    match &fields.snapshot {
+        Some(id) => parse_single_snapshot(fields, apply_only, id, clusters),
+        None => parse_point_selector(fields, apply_only, clusters, now),
     }
-    Ok(selector)
 }
 
 /// Parses a selection of all or some members of a recovery point.
@@ -152,27 +137,33 @@ fn parse_explicit_snapshots(
             "is empty; specify a snapshot for each member",
         ));
     }
-    Ok(ExplicitSnapshots {
+    let set = ExplicitSnapshots {
         identity: parse_cluster_names(fields, clusters)?,
         snapshots: parse_snapshots(listed)?,
-        zones: parse_zones(fields, listed)?,
-    })
+    };
+    let zones = parse_zones(fields)?;
+    if let Some(member) = zones
+        .keys()
+        .find(|member| !set.snapshots.contains_key(member))
+    {
+        return Err(field_error(
+            field!(restore.zones),
+            text![field!(restore.snapshots), " has no member `{member}`"],
+        ));
+    }
+    Ok(set)
 }
 
-/// Parses `zones`. Each of its members must also be in `snapshots`.
-fn parse_zones(
-    fields: &PlanFields,
-    snapshots: &BTreeMap<String, String>,
-) -> Result<BTreeMap<Member, Zone>, Text> {
+pub(super) fn parse_zones(fields: &PlanFields) -> Result<BTreeMap<Member, Zone>, Text> {
+    if fields.zone.is_some() && fields.zones.is_some() {
+        return Err(field_error(
+            field!(restore.zones),
+            text!["cannot be combined with ", field!(restore.zone)],
+        ));
+    }
     let mut zones = BTreeMap::new();
     for (member, zone) in fields.zones.iter().flatten() {
         let member = with_field_name(field!(restore.zones), Member::parse(member))?;
-        if !snapshots.contains_key(member.as_str()) {
-            return Err(field_error(
-                field!(restore.zones),
-                text![field!(restore.snapshots), " has no member `{member}`"],
-            ));
-        }
         zones.insert(member, parse_zone(field!(restore.zones), zone)?);
     }
     Ok(zones)

@@ -24,10 +24,9 @@ impl RestoreRequest {
 
     /// Returns the zones that the operator chose, given the members that the request restores.
     pub(crate) fn chosen_zones(&self, members: BTreeSet<Member>) -> BTreeMap<Member, Zone> {
-        match &self.selector {
-            SourceSelector::Set(set) => set.zones.clone(),
-            _ if members.len() == 1 => members.into_iter().zip(self.zone.clone()).collect(),
-            _ => BTreeMap::new(),
+        match &self.zone {
+            Some(zone) if members.len() == 1 => members.into_iter().zip([zone.clone()]).collect(),
+            _ => self.zones.clone(),
         }
     }
 
@@ -38,7 +37,9 @@ impl RestoreRequest {
         Event {
             mode: Some(Mode::Plan),
             next_at: self.next_at.map(|at| at.to_string()),
+            source_region: self.source_region.as_ref().map(ToString::to_string),
             zone: self.zone.as_ref().map(ToString::to_string),
+            zones: (!self.zones.is_empty()).then(|| to_string_map(&self.zones)),
             replace: self.replace.then_some(true),
             cut_over: (!self.cut_over).then_some(false),
             others: self.empty_others.then(|| "empty".to_owned()),
@@ -82,7 +83,6 @@ fn selection_event(selector: &SourceSelector) -> Event {
         }
         SourceSelector::Set(set) => Event {
             snapshots: Some(to_string_map(&set.snapshots)),
-            zones: (!set.zones.is_empty()).then(|| to_string_map(&set.zones)),
             ..identity_event(&set.identity)
         },
         SourceSelector::Snapshot(snapshot, identity) => Event {

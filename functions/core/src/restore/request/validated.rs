@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::{
-    Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone,
+    Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, Region, SnapshotId, VolumeId, Zone,
 };
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -16,14 +16,25 @@ use crate::model::volume_plan::overrides::VolumeOverrides;
 /// A validated request to the `restore` function, by mode.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RestoreOperation {
-    /// List the recovery points of a scope, at most this many per etcd cluster.
-    List(Scope, usize),
+    /// List the recovery points.
+    List(ListRequest),
     /// Show what a restore would do.
     Plan(RestoreRequest),
     /// Execute a planned restore.
     Apply(RestoreRequest),
     /// Undo a restore.
     Undo(UndoRequest),
+}
+
+/// A validated request to list recovery points.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListRequest {
+    /// The etcd clusters to list.
+    pub scope: Scope,
+    /// The maximum number of points per etcd cluster.
+    pub limit: usize,
+    /// The region whose data the suggestion is for, if the operator chose one.
+    pub source_region: Option<Region>,
 }
 
 /// A validated request to plan or apply a restore.
@@ -37,12 +48,16 @@ pub struct RestoreRequest {
     pub id: RestoreId,
     /// The snapshots to restore.
     pub selector: SourceSelector,
+    /// The region whose data is restored: this one, or the source of scheduled copies.
+    pub source_region: Option<Region>,
     /// Whether the event names no etcd cluster and no snapshot, so that `main` is only a default.
     pub is_main_implied: bool,
     /// The time limit that the next etcd cluster inherits.
     pub next_at: Option<Timestamp>,
     /// A zone other than the recorded one, for a single member.
     pub zone: Option<Zone>,
+    /// Each member's zone, where it is not the recorded one.
+    pub zones: BTreeMap<Member, Zone>,
     /// Whether volumes that claim a member may be retired.
     pub replace: bool,
     /// Whether to cut the members over to the new volumes. If not, the volumes are only for
@@ -174,8 +189,6 @@ pub struct ExplicitSnapshots {
     pub identity: SnapshotIdentity,
     /// The snapshot of each member.
     pub snapshots: BTreeMap<Member, SnapshotId>,
-    /// Per-member overrides for the recorded zones.
-    pub zones: BTreeMap<Member, Zone>,
 }
 
 /// How a restore request selects a recovery point.

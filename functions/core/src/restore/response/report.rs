@@ -134,6 +134,7 @@ fn base_report(
 ) -> RestoreResult {
     RestoreResult {
         recovery_point: plan.slot.map(Slot::time),
+        source_region: plan.copied_from.as_ref().map(ToString::to_string),
         data_time: plan.data_time,
         skew_ms: plan.skew.map(to_millis),
         set: plan.start_order.as_ref().map(SetReport::from),
@@ -277,6 +278,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: None,
+        source_region: None,
         data_time: None,
         skew_ms: None,
         set: None,

@@ -49,8 +49,12 @@ pub(super) fn named_snapshots<'a>(
         }
         SourceSelector::Set(set) => {
             for (member, id) in &set.snapshots {
-                let snapshot =
-                    NamedSnapshot::describe(id, &set.identity, set.zones.get(member), observed)?;
+                let snapshot = NamedSnapshot::describe(
+                    id,
+                    &set.identity,
+                    request.zones.get(member),
+                    observed,
+                )?;
                 if let Some(actual) = snapshot.identity.member()
                     && actual != member
                 {

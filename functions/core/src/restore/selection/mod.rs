@@ -2,6 +2,7 @@
 
 mod by_id;
 mod foreign;
+pub(super) mod history;
 pub(super) mod identify;
 pub(crate) mod latest;
 mod missing;

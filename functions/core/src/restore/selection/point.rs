@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{field_error, field_value, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
@@ -124,15 +125,18 @@ fn select_members<'a>(
     if request.empty_others {
         sources.joining_empty = &expected - wanted;
     }
-    if let Some(zone) = &request.zone {
-        if selected.len() != 1 && wanted.len() != 1 {
-            let reason = text![
-                "is accepted for one member only; specify that member in ",
-                field!(restore.members)
-            ];
-            return Err(Refusal::invalid(field_error(field!(restore.zone), reason)));
-        }
-        for source in &mut sources.members {
+    if request.zone.is_some() && selected.len() != 1 && wanted.len() != 1 {
+        let reason = text![
+            "is accepted for one member only; specify that member in ",
+            field!(restore.members),
+            ", or each member's zone in ",
+            field!(restore.zones)
+        ];
+        return Err(Refusal::invalid(field_error(field!(restore.zone), reason)));
+    }
+    check_known_members(field!(restore.zones), request.zones.keys(), &expected)?;
+    for source in &mut sources.members {
+        if let Some(zone) = request.zone.as_ref().or(request.zones.get(source.member())) {
             source.zone.clone_from(zone);
         }
     }
@@ -154,16 +158,7 @@ fn check_requested_members(
     requested: &BTreeSet<Member>,
     expected: &BTreeSet<Member>,
 ) -> Result<(), Refusal> {
-    if let Some(unknown) = requested.difference(expected).next() {
-        let reason = format!(
-            "the recovery point has no member `{unknown}`; it has {}",
-            join(expected)
-        );
-        return Err(Refusal::invalid(field_error(
-            field!(restore.members),
-            reason,
-        )));
-    }
+    check_known_members(field!(restore.members), requested.iter(), expected)?;
     let quorum = quorum(expected.len());
     if request.empty_others && requested.len() < quorum {
         let reason = text![
@@ -177,6 +172,21 @@ fn check_requested_members(
         )));
     }
     Ok(())
+}
+
+fn check_known_members<'m>(
+    field: FieldName,
+    mut named: impl Iterator<Item = &'m Member>,
+    expected: &BTreeSet<Member>,
+) -> Result<(), Refusal> {
+    let Some(unknown) = named.find(|member| !expected.contains(member)) else {
+        return Ok(());
+    };
+    let reason = format!(
+        "the recovery point has no member `{unknown}`; it has {}",
+        join(expected)
+    );
+    Err(Refusal::invalid(field_error(field, reason)))
 }
 
 /// The snapshots that the wanted members are restored from.

@@ -6,8 +6,10 @@ use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
 use super::by_id::{named_etcd_cluster, select_by_id};
+use super::history::SelectedHistory;
 use super::point::select_point;
 use super::selected::RestoreSelection;
+use super::zones::ZoneGuesser;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::tags;
 use crate::model::point::advice::verify_event;
@@ -16,6 +18,7 @@ use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 use crate::model::snapshot::{Snapshot, verdict_warnings};
 use crate::model::volume_plan::encryption::NeededDefaults;
+use crate::model::volume_plan::source::RestoreSources;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
 
@@ -62,6 +65,7 @@ pub(crate) fn select<'a>(
             select_by_id(request, observed, settings)?
         }
     };
+    use_current_zones(&mut selection.sources, request, observed);
     let aligned = selection.sources.align_member_lists();
     selection.warnings.extend(aligned);
     let mut verdicts = VerdictWarnings::new();
@@ -87,15 +91,33 @@ pub fn needed_defaults(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> NeededDefaults {
-    match select(request, observed, settings, now) {
-        Ok(selection) if request.overrides.kms_key.is_none() => NeededDefaults::for_snapshots(
-            selection
-                .sources
-                .members
-                .iter()
-                .map(|source| source.snapshot),
-        ),
-        _ => NeededDefaults::default(),
+    let history = target_etcd_cluster(request, observed, settings)
+        .and_then(|id| SelectedHistory::new(request, observed, &id));
+    if request.overrides.kms_key.is_none()
+        && let Ok(history) = history
+        && let Ok(selection) = select(request, &history.observed, settings, now)
+    {
+        let sources = selection.sources.members.iter();
+        return NeededDefaults::for_snapshots(sources.map(|source| source.snapshot));
+    }
+    NeededDefaults::default()
+}
+
+/// Puts each scheduled copy in the zone of its member's current volume, unless the request has one.
+fn use_current_zones(
+    sources: &mut RestoreSources<'_>,
+    request: &RestoreRequest,
+    observed: &RestoreObservation,
+) {
+    let chosen = request.chosen_zones(sources.restored_members().cloned().collect());
+    for source in &mut sources.members {
+        if source.snapshot.copied_from.is_some()
+            && !chosen.contains_key(source.member())
+            && let Some(zone) =
+                ZoneGuesser::new(observed).current_zone(&sources.etcd_cluster, source.member())
+        {
+            source.zone = zone.clone();
+        }
     }
 }
 

@@ -6,6 +6,7 @@ use jiff::SignedDuration;
 use jiff::Timestamp;
 
 use crate::model::catalog::{DataCatalog, DataEntry};
+use crate::model::ec2::ids::Region;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::volume_plan::source::RestoreSource;
@@ -43,6 +44,11 @@ impl<'a> RestoreSelection<'a> {
             .map(|source| Some(source.snapshot.to_managed()?.slot));
         let first = slots.next().unwrap_or(self.slot)?;
         slots.all(|slot| slot == Some(first)).then_some(first)
+    }
+
+    /// Returns the region of the originals, if the snapshots are scheduled copies.
+    pub(crate) fn copied_from(&self) -> Option<&Region> {
+        self.sources.members.first()?.snapshot.copied_from.as_ref()
     }
 
     /// Returns whether any snapshot is one that `verify` refuses to read.

@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::{links, text};
 
+use super::failover::remove_source_objects_step;
 use crate::model::ec2::commands;
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::quorum;
@@ -19,7 +20,11 @@ pub(super) fn client_refresh_steps(selection: &RestoreSelection<'_>) -> Vec<Step
         return Vec::new();
     }
     let mut steps = vec![replace_nodes_step(selection)];
-    if sources.etcd_cluster.name.as_str() == MAIN_ETCD_CLUSTER {
+    let is_main = sources.etcd_cluster.name.as_str() == MAIN_ETCD_CLUSTER;
+    if is_main && let Some(source) = selection.copied_from() {
+        steps.push(remove_source_objects_step(source));
+    }
+    if is_main {
         steps.push(remove_leases_step(sources.etcdctl()));
     }
     steps.push(restart_external_clients_step(sources.etcdctl()));
@@ -29,7 +34,11 @@ pub(super) fn client_refresh_steps(selection: &RestoreSelection<'_>) -> Vec<Step
 fn replace_nodes_step(selection: &RestoreSelection<'_>) -> Step {
     let cluster = &selection.sources.etcd_cluster.cluster;
     let roll = commands::kops("rolling-update", cluster, &["--force", "--yes"]);
-    Step::new(text!["Replace all nodes: ", roll]).with_details(format!(
+    let instruction = match selection.copied_from() {
+        Some(_) => "If any node has run in this region since before the restore, replace all nodes",
+        None => "Replace all nodes",
+    };
+    Step::new(text!["{instruction}: ", roll]).with_details(format!(
         "{}. Nodes, controllers and kube-proxy cache revisions that etcd will now reuse, so they \
          would miss changes (kubernetes#107457, #131115)",
         describe_rollback(selection)

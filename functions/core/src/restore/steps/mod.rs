@@ -2,6 +2,7 @@
 
 mod clients;
 pub(crate) mod common;
+mod failover;
 pub(crate) mod nodes;
 pub(crate) mod other_clusters;
 mod placeholder;

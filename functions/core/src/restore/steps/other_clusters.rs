@@ -2,12 +2,12 @@
 //! first stages come before the nodes start, and all second stages before kops runs again.
 
 use etcd_backup_contract::advice::{Remedy, Step, Text, join};
-use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::restore::ResolvedRequest;
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::model::catalog::DataRequest;
+use crate::model::catalog::{DataRequest, HistoryChoice};
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::in_progress::restores_in_progress;
@@ -25,6 +25,8 @@ pub(crate) struct OtherEtcdClusters {
     waiting: Vec<(EtcdCluster, Event)>,
     /// The time after which their points must have no data.
     limit: Option<Timestamp>,
+    /// Whether this restore uses scheduled copies.
+    is_copied: bool,
 }
 
 impl OtherEtcdClusters {
@@ -36,6 +38,7 @@ impl OtherEtcdClusters {
         let restores = restores_in_progress(volumes);
         let mut others = Self {
             limit: time_limit(situation, selection),
+            is_copied: situation.copies.is_some(),
             ..Self::default()
         };
         for other in &evidence.others {
@@ -44,16 +47,19 @@ impl OtherEtcdClusters {
             }
             let id = &other.health.etcd_cluster;
             if let Some(restore) = restores.iter().find(|restore| restore.etcd_cluster == *id) {
-                let from_point = restore
-                    .next_events(volumes, &evidence.snapshots.trusted)
-                    .second_stage;
-                if let Some(event) = from_point.or_else(|| restore.second_stage_by_ids(volumes)) {
-                    others.waiting.push((id.name.clone(), event));
-                }
-            } else if other.needs_restore() {
-                others
-                    .lost
-                    .push((id.name.clone(), offer(other, situation, others.limit)));
+                let next = restore.next_events(volumes, &evidence.snapshots.trusted);
+                let waiting = next.second_stage.map(|event| (id.name.clone(), event));
+                others.waiting.extend(waiting);
+                continue;
+            }
+            let wanted = DataRequest {
+                limit: others.limit,
+                ..DataRequest::default()
+            };
+            let history = history(other, situation, &wanted);
+            if other.needs_restore(history.copies()) {
+                let offer = offer(other, situation, history, &wanted);
+                others.lost.push((id.name.clone(), offer));
             }
         }
         others
@@ -63,13 +69,22 @@ impl OtherEtcdClusters {
         join(self.lost.iter().map(|(name, _)| name))
     }
 
+    /// Says why the etcd clusters in [`Self::lost_names`] need a restore.
+    pub(crate) fn reason(&self) -> &'static str {
+        if self.is_copied {
+            "is not restored yet"
+        } else {
+            "also lost quorum"
+        }
+    }
+
     /// Returns the condition for starting the nodes.
     pub(super) fn before_start(&self) -> Text {
         if self.lost.is_empty() {
             return "First restore any other etcd cluster that needs it".into();
         }
-        let names = self.lost_names();
-        text!["First restore etcd {names}, which also lost quorum"]
+        let (names, reason) = (self.lost_names(), self.reason());
+        text!["First restore etcd {names}, which {reason}"]
     }
 
     /// Returns the step that holds back kops while another restore waits for its second stage.
@@ -139,33 +154,71 @@ fn time_limit(
     situation.request.next_at.or_else(chosen)
 }
 
+/// Returns the history from which to restore another etcd cluster. The operator's choice of a
+/// region holds for the whole kops cluster, until that etcd cluster has been restored from it.
+fn history<'a>(
+    other: &'a EtcdClusterEvidence<'_>,
+    situation: &Situation<'_>,
+    wanted: &DataRequest,
+) -> HistoryChoice<'a> {
+    let recommended = other.catalog.choose_history(wanted);
+    let Some(chosen) = situation.copies else {
+        return match recommended {
+            HistoryChoice::Both(_) if situation.request.source_region.is_some() => {
+                HistoryChoice::Local
+            }
+            _ => recommended,
+        };
+    };
+    match other.catalog.copies_from(&chosen.region) {
+        Some(copies) if !copies.is_restored => HistoryChoice::Copies(copies),
+        _ => recommended,
+    }
+}
+
 /// Offers the recommended data of another etcd cluster. Its members share the nodes, so they move to
 /// the same zones. Any verification is left to its own plan.
 fn offer(
     other: &EtcdClusterEvidence<'_>,
     situation: &Situation<'_>,
-    limit: Option<Timestamp>,
+    history: HistoryChoice<'_>,
+    wanted: &DataRequest,
 ) -> Option<Offer> {
     let id = &other.health.etcd_cluster;
+    let limit = wanted.limit.map(|limit| limit.to_string());
+    let chosen_region = situation.request.source_region.as_ref();
     let event = Event {
-        next_at: limit.map(|limit| limit.to_string()),
+        next_at: limit.clone(),
+        source_region: chosen_region
+            .filter(|_| situation.copies.is_none())
+            .map(ToString::to_string),
         ..Event::default()
     };
-    let advisor = Advisor {
+    let local = Advisor {
         etcd_cluster: id,
         catalog: &other.catalog,
-        wanted: &DataRequest {
-            limit,
-            ..DataRequest::default()
-        },
+        copied_from: None,
+        wanted,
         request: &ResolvedRequest::new(event, id.cluster.as_str(), id.name.as_str(), None),
         ..situation.advisor()
     };
-    let mut offer = advisor.offer(&other.catalog.recommend(advisor.wanted)?);
+    let advisor = match history {
+        HistoryChoice::Local => local,
+        HistoryChoice::Copies(copies) => local.with_copies(copies),
+        // That etcd cluster's own plan asks.
+        HistoryChoice::Both(_) => {
+            return Some(Offer::new(Event {
+                at: limit,
+                ..id.event(Mode::Plan)
+            }));
+        }
+    };
+    let mut offer = advisor.offer(&advisor.catalog.recommend(wanted)?);
     // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
-    if has_volumes && situation.request.apply.is_some() && other.health.needs_recovery() {
-        offer.replace(other.needs_restore());
+    let is_lost = other.health.needs_recovery() || history.copies().is_some();
+    if has_volumes && situation.request.apply.is_some() && is_lost {
+        offer.replace(other.needs_restore(history.copies()));
     }
     Some(offer)
 }

@@ -8,6 +8,7 @@ use etcd_backup_contract::{links, text};
 
 use super::clients::client_refresh_steps;
 use super::common::{check_store_step, resume_kops_step};
+use super::failover;
 use super::nodes::AffectedNodes;
 use super::other_clusters::OtherEtcdClusters;
 use super::planned::PlannedStep;
@@ -16,6 +17,7 @@ use super::stranded::StrandedVolumes;
 use super::terraform::TerraformStateUpdate;
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId, Zone};
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::members::SharedNodes;
 use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::raft::verdict::common_layout;
@@ -132,9 +134,20 @@ impl CutoverStepBuilder<'_> {
         &self.selection.sources.etcd_cluster
     }
 
+    fn has_cluster_volumes(&self) -> bool {
+        let mut etcd_clusters = self.volumes.iter().filter_map(volume_etcd_cluster);
+        etcd_clusters.any(|id| id.cluster == self.etcd_cluster().cluster)
+    }
+
     fn steps_before_apply(&self) -> Vec<PlannedStep> {
         let mut steps = Vec::new();
-        // This step tells the operator to plan again, so it comes before anything is paused.
+        // These steps tell the operator to plan again, so they come before anything is paused.
+        if let Some(source) = self.selection.copied_from() {
+            steps.push(PlannedStep::Rendered(failover::stop_source_step(source)));
+            if !self.has_cluster_volumes() {
+                steps.push(PlannedStep::Rendered(failover::create_cluster_step()));
+            }
+        }
         if let Some(changed) = &self.changed_members {
             steps.extend(into_planned_steps(changed.step_before()));
         }
@@ -185,7 +198,8 @@ impl CutoverStepBuilder<'_> {
         let sources = &self.selection.sources;
         let is_routine = sources.members.len() == sources.expected.len()
             && self.changed_members.is_none()
-            && self.resized.is_none();
+            && self.resized.is_none()
+            && self.selection.copied_from().is_none();
         if !is_routine {
             return self.steps_after_apply();
         }
@@ -221,6 +235,9 @@ impl CutoverStepBuilder<'_> {
             )));
             steps.extend(clients);
         }
+        if self.selection.copied_from().is_some() {
+            steps.push(PlannedStep::Rendered(failover::stop_copying_step()));
+        }
         steps.extend(into_planned_steps(keep_retired_volumes_step(self.plans)));
         steps
     }
@@ -239,7 +256,10 @@ impl CutoverStepBuilder<'_> {
                 ));
             }
             if self.layout != Some(Layout::Protokube) {
-                steps.push(PlannedStep::Rendered(prepare_store_step()));
+                steps.push(PlannedStep::Rendered(match self.selection.copied_from() {
+                    Some(_) => failover::write_marker_step(),
+                    None => prepare_store_step(),
+                }));
             }
             steps.push(PlannedStep::Rendered(self.start_nodes_step()));
             steps.extend(into_planned_steps(self.stranded.remove_members_step()));
@@ -267,6 +287,8 @@ impl CutoverStepBuilder<'_> {
         let stranded_zones = self.stranded.zones();
         let mut step = if !stranded_zones.is_empty() {
             self.nodes.start_other_zones_step(&stranded_zones)
+        } else if self.selection.copied_from().is_some() {
+            failover::start_nodes_step()
         } else if self.selection.sources.expected.len() > 1 {
             self.nodes.start_all_step()
         } else {
@@ -289,6 +311,9 @@ impl CutoverStepBuilder<'_> {
             steps.push(PlannedStep::Rendered(
                 resized.update_spec_step(etcd_cluster),
             ));
+        }
+        if self.selection.copied_from().is_some() {
+            steps.push(PlannedStep::Rendered(failover::restore_group_sizes_step()));
         }
         steps.push(PlannedStep::Terraform(TerraformStateUpdate::new(
             self.plans,

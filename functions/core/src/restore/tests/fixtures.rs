@@ -1,6 +1,6 @@
 //! Fixtures for restore tests: resources, requests and result summaries.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -264,6 +264,8 @@ impl RestoreRequest {
     /// Creates a request for all members of a point, with no risks allowed.
     pub(super) fn for_point(point: RestorePointSelector) -> Self {
         Self {
+            source_region: None,
+            zones: BTreeMap::new(),
             is_main_implied: false,
             next_at: None,
             id: id(),

@@ -277,11 +277,19 @@ fn mode_defaults_to_list_or_plan() {
     );
     assert_eq!(
         parse_event(json!({})),
-        Ok(RestoreOperation::List(everything.clone(), 10))
+        Ok(RestoreOperation::List(ListRequest {
+            scope: everything.clone(),
+            limit: 10,
+            source_region: None
+        }))
     );
     assert_eq!(
         parse_event(json!({"mode": "list", "limit": 3})),
-        Ok(RestoreOperation::List(everything, 3))
+        Ok(RestoreOperation::List(ListRequest {
+            scope: everything,
+            limit: 3,
+            source_region: None
+        }))
     );
     let main = main_etcd_cluster();
     let main = Scope {
@@ -290,7 +298,11 @@ fn mode_defaults_to_list_or_plan() {
     };
     assert_eq!(
         parse_event(base_event("list")),
-        Ok(RestoreOperation::List(main, 10))
+        Ok(RestoreOperation::List(ListRequest {
+            scope: main,
+            limit: 10,
+            source_region: None
+        }))
     );
     assert!(matches!(
         parse_event(with_fields(&base_event("plan"), &json!({"mode": null}))),

@@ -68,6 +68,7 @@ pub(super) fn surplus_snapshot() -> Snapshot {
 /// Returns a request for the latest recovery point.
 pub(super) fn latest_request() -> VerifyRequest {
     VerifyRequest::Point {
+        source_region: None,
         etcd_cluster: main_etcd_cluster(),
         point: PointSelector::Latest,
         at: None,
@@ -79,6 +80,7 @@ pub(super) fn latest_request() -> VerifyRequest {
 pub(super) fn slot_request(slot: &str) -> VerifyRequest {
     let point = PointSelector::Slot(Slot::parse(slot).expect("a slot"));
     VerifyRequest::Point {
+        source_region: None,
         etcd_cluster: main_etcd_cluster(),
         point,
         at: None,

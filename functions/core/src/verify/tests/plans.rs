@@ -203,6 +203,7 @@ fn manual_request_rereads_verified_snapshots() {
     let at = PointSelector::Slot(Slot::parse(SLOT).expect("a slot"));
     let plan = expect_inspections(
         &VerifyRequest::Point {
+            source_region: None,
             etcd_cluster: main_etcd_cluster(),
             point: at,
             at: None,

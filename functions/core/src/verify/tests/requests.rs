@@ -23,6 +23,7 @@ fn accept(event: Value) -> Result<VerifyRequest, Text> {
 #[test]
 fn manual_event_selects_snapshot_or_point() {
     let deep = VerifyRequest::Point {
+        source_region: None,
         etcd_cluster: main_etcd_cluster(),
         point: PointSelector::Latest,
         at: None,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use aws_sdk_ec2::types::{Filter, Snapshot as SdkSnapshot, Tag};
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId, Zone};
 use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::ec2::tags;
@@ -376,8 +376,8 @@ impl Ec2Client {
         Ok((volumes, snapshots))
     }
 
-    /// Returns an Availability Zone in which volumes can currently be created.
-    pub async fn available_zone(&self) -> Result<String, AwsError> {
+    /// Returns the Availability Zones in which volumes can currently be created, at least one.
+    pub async fn available_zones(&self) -> Result<Vec<Zone>, AwsError> {
         const CALL: &str = "DescribeAvailabilityZones";
         let filters = [
             filter("zone-type", ["availability-zone".to_owned()]),
@@ -390,12 +390,13 @@ impl Ec2Client {
             .send()
             .await;
         let zones = zones.map_err(|error| AwsError::from_sdk(CALL, &error))?;
-        let zone = zones
-            .availability_zones()
-            .first()
-            .and_then(|zone| zone.zone_name());
-        zone.map(str::to_owned)
-            .ok_or_else(|| AwsError::invalid_response(CALL, "no zone"))
+        let zones = zones.availability_zones().iter();
+        let names = zones.filter_map(|zone| Zone::parse(zone.zone_name()?).ok());
+        let names: Vec<Zone> = names.collect();
+        if names.is_empty() {
+            return Err(AwsError::invalid_response(CALL, "no zone"));
+        }
+        Ok(names)
     }
 
     /// Lists the snapshots that a volume has for a slot.

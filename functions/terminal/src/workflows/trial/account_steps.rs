@@ -111,7 +111,12 @@ impl TrialAccount<'_> {
         let event = Event {
             snapshot: Some(first.to_string()),
             member: Some("a/a".to_owned()),
-            zone: Some(self.ec2.available_zone().await?),
+            zone: self
+                .ec2
+                .available_zones()
+                .await?
+                .first()
+                .map(ToString::to_string),
             allow_foreign: Some(true),
             ..plan
         };

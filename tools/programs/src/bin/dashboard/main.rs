@@ -2,8 +2,9 @@
 //! binaries and simulated AWS.
 //!
 //! `dashboard clicks FOLDER` clicks through a restore of lost volumes, its undo, a recovery of
-//! real etcd members and a member replacement, and fails if any of them goes wrong. `dashboard
-//! pictures FOLDER` takes the manual's screenshots. Run both through the Makefile.
+//! real etcd members, a member replacement and a restore in a standby region, and fails if any of
+//! them goes wrong. `dashboard pictures FOLDER` takes the manual's screenshots. Run both through
+//! the Makefile.
 
 #![allow(
     clippy::print_stdout,
@@ -15,6 +16,7 @@ mod recovery;
 mod replacement;
 mod restore;
 mod server;
+mod standby;
 
 use std::error::Error;
 use std::panic;
@@ -61,11 +63,13 @@ async fn run() -> DashboardResult {
     let result = if takes_screenshots {
         lost_quorum.run_browser_task("pictures", directory).await
     } else {
-        // A replacement mostly waits between snapshots, so it runs beside the recovery.
+        // A replacement mostly waits between snapshots, so it runs beside the others.
         let other_account = LocalAws::real_time_account();
+        let standby_account = LocalAws::real_time_account();
         tokio::try_join!(
             Box::pin(lost_quorum.recover_in_browser(directory)),
-            Box::pin(replacement::replace_in_browser(&other_account, directory))
+            Box::pin(replacement::replace_in_browser(&other_account, directory)),
+            Box::pin(standby::restore_in_browser(&standby_account, directory))
         )
         .map(drop)
     };

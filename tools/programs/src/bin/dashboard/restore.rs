@@ -132,7 +132,7 @@ fn vary_point(builder: PastPointBuilder<'_>, age: i64) -> PastPointBuilder<'_> {
 }
 
 /// Returns the start of the hour `hours` hours ago.
-fn slot(hours: i64) -> DashboardResult<String> {
+pub(crate) fn slot(hours: i64) -> DashboardResult<String> {
     let now = Timestamp::now().as_second();
     Ok((Timestamp::from_second(now - now % 3600)? - SignedDuration::from_hours(hours)).to_string())
 }

@@ -8,6 +8,8 @@ use super::cleanup_marks::cleanup_mark_warnings;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::shared_warning::{AffectedMembers, SharedWarnings};
 use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::claiming_volumes;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
@@ -27,6 +29,7 @@ enum VolumeDifference {
 /// key.
 pub(crate) fn volume_difference_warnings(
     sources: &RestoreSources<'_>,
+    volumes: &[Volume],
     overrides: &VolumeOverrides,
 ) -> Vec<Warning> {
     let mut differences = SharedWarnings::new();
@@ -41,7 +44,7 @@ pub(crate) fn volume_difference_warnings(
         if let Some(value) = unreadable_settings(source) {
             differences.add(VolumeDifference::UnknownSettings, member, value);
         }
-        if let Some(change) = describe_zone_change(source) {
+        if let Some(change) = describe_zone_change(source, &sources.member_ref(member), volumes) {
             differences.add(VolumeDifference::Zone, member, change);
         }
     }
@@ -108,8 +111,16 @@ fn unreadable_settings(source: &RestoreSource<'_>) -> Option<String> {
     ))
 }
 
-fn describe_zone_change(source: &RestoreSource<'_>) -> Option<String> {
-    let old_zone = &source.recorded.as_ref()?.zone;
+fn describe_zone_change(
+    source: &RestoreSource<'_>,
+    member_ref: &MemberRef,
+    volumes: &[Volume],
+) -> Option<String> {
+    // A scheduled copy always leaves its original's zone.
+    let old_zone = match source.snapshot.copied_from {
+        Some(_) => &claiming_volumes(volumes, member_ref).next()?.zone,
+        None => &source.recorded.as_ref()?.zone,
+    };
     let new_zone = &source.zone;
     if old_zone == new_zone {
         return None;

@@ -8,8 +8,9 @@ use etcd_backup_contract::findings::{EtcdId, Findings};
 use etcd_backup_contract::point::Verdict;
 use jiff::{SignedDuration, Timestamp};
 
-use super::case::{Backup, HOURS, Incident, Volumes};
-use crate::model::ec2::ids::{Member, SnapshotId, Zone};
+use super::case::{Backup, HOURS, Incident, LocalState, Place, Volumes};
+use crate::model::ec2::ids::{SnapshotId, Zone};
+use crate::model::ec2::slot::SlotInterval;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{etcd_cluster, managed_snapshot};
@@ -19,6 +20,11 @@ use crate::restore::tests::fixtures::{kops_tags, member};
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
 pub(super) const REGION: &str = "eu-central-1";
+/// The region that all copies come from.
+pub(super) const SOURCE_REGION: &str = "us-east-1";
+
+/// The end of a scheduled copy's snapshot ID.
+const COPY_SUFFIX: &str = "-copy";
 
 /// The cluster ID of the etcd that has the operator's data.
 const REAL_ETCD: u64 = 0xc1;
@@ -32,8 +38,22 @@ pub(super) fn now() -> Timestamp {
     time(12, 45)
 }
 
-pub(super) fn snapshot_id(etcd: &str, hour: u8, member: &str) -> String {
-    format!("snap-{etcd}-{hour}-{member}")
+pub(super) fn hourly() -> SlotInterval {
+    SlotInterval::new(SignedDuration::from_hours(1)).expect("an interval")
+}
+
+/// Returns the ID under which the operator finds one of an incident's backups.
+pub(super) fn snapshot_id(place: Place, etcd: &str, hour: u8, member: &str) -> String {
+    let suffix = if place.is_standby() { COPY_SUFFIX } else { "" };
+    format!("snap-{etcd}-{hour}-{member}{suffix}")
+}
+
+pub(super) fn is_scheduled_copy(id: &str) -> bool {
+    id.ends_with(COPY_SUFFIX)
+}
+
+fn zone(region: &str, member: &str) -> Zone {
+    Zone::parse(&format!("{region}{member}")).expect("a zone")
 }
 
 /// Returns the hour in an ID from [`snapshot_id`].
@@ -49,27 +69,39 @@ pub(super) struct Account {
     pub snapshots: Rc<Vec<Snapshot>>,
     /// What `verify` would find in each snapshot.
     pub disks: Rc<BTreeMap<SnapshotId, Findings>>,
+    /// The region's zones. Empty if they are not looked up.
+    pub zones: Vec<Zone>,
 }
 
 /// One etcd cluster's volumes at some time, and the etcd that runs on them.
 struct Generation<'a> {
     etcd: &'a str,
     members: &'a [&'a str],
+    region: &'a str,
     volumes: Vec<Volume>,
     cluster_id: u64,
+    backup_minute: u8,
 }
 
 impl Account {
     pub(super) fn new(incident: &Incident) -> Self {
         let mut account = Self::default();
-        let mut main = Generation::new("main", incident.members());
-        let mut events = Generation::new("events", &["a"]);
+        let region = if incident.place.is_standby() {
+            SOURCE_REGION
+        } else {
+            REGION
+        };
+        let [mut main, mut events] = Generation::main_and_events(incident, region, time(0, 0));
         for (hour, backup) in incident.history() {
             main.advance_to(hour, backup);
             account.back_up(&main, hour, backup);
         }
         for hour in HOURS {
             account.back_up(&events, hour, Backup::Whole);
+        }
+        if let Place::Standby(state) = incident.place {
+            account.add_local_state(incident, state);
+            return account;
         }
         main.damage(incident.volumes);
         if incident.is_events_lost {
@@ -79,13 +111,38 @@ impl Account {
         account
     }
 
+    /// Adds what a standby has besides the copies.
+    fn add_local_state(&mut self, incident: &Incident, state: LocalState) {
+        self.zones = ["a", "b", "c"].map(|letter| zone(REGION, letter)).into();
+        let after_copies = time(HOURS[2], 20);
+        let (created, backups) = match state {
+            LocalState::Nothing => return,
+            LocalState::Blank => (after_copies, Vec::new()),
+            LocalState::BlankUnverified => {
+                (after_copies, vec![(HOURS[2], Backup::UnverifiedCorrupt)])
+            }
+            LocalState::BlankCorrupt => (after_copies, vec![(HOURS[2], Backup::Corrupt)]),
+            LocalState::Stale => (time(1, 0), HOURS.map(|hour| (hour, Backup::Whole)).to_vec()),
+        };
+        for mut generation in Generation::main_and_events(incident, REGION, created) {
+            generation.backup_minute = incident.place.local_backup_minute();
+            for &(hour, backup) in &backups {
+                self.back_up(&generation, hour, backup);
+            }
+            self.volumes.extend(generation.volumes);
+        }
+    }
+
     fn back_up(&mut self, generation: &Generation<'_>, hour: u8, backup: Backup) {
         for (name, volume) in generation.members.iter().zip(&generation.volumes) {
             if backup == Backup::Absent || (backup == Backup::Quorum && *name == "b") {
                 continue;
             }
             let disk = generation.disk(name, hour, backup);
-            let snapshot = generation.snapshot(name, volume, hour, backup);
+            let mut snapshot = generation.snapshot(name, volume, hour, backup);
+            if generation.region == SOURCE_REGION {
+                snapshot = snapshot.into_scheduled_copy();
+            }
             let snapshot = match backup {
                 Backup::Unverified | Backup::UnverifiedCorrupt | Backup::Recreated => snapshot,
                 Backup::OtherTool => Snapshot {
@@ -100,8 +157,8 @@ impl Account {
         }
     }
 
-    pub(super) fn is_known_corrupt(&self, hour: u8) -> bool {
-        let id = snapshot_id("main", hour, "a");
+    pub(super) fn is_known_corrupt(&self, place: Place, hour: u8) -> bool {
+        let id = snapshot_id(place, "main", hour, "a");
         self.snapshots.iter().any(|snapshot| {
             let verdict = snapshot.tags.get(tags::VERIFIED);
             snapshot.id.as_str() == id && verdict.is_some_and(|tag| tag.starts_with("corrupt"))
@@ -110,19 +167,28 @@ impl Account {
 }
 
 impl<'a> Generation<'a> {
-    fn new(etcd: &'a str, members: &'a [&'a str]) -> Self {
+    fn main_and_events(incident: &Incident, region: &'a str, created: Timestamp) -> [Self; 2] {
+        [
+            Self::new("main", incident.members(), region, created),
+            Self::new("events", &["a"], region, created),
+        ]
+    }
+
+    fn new(etcd: &'a str, members: &'a [&'a str], region: &'a str, created: Timestamp) -> Self {
         let mut generation = Self {
             etcd,
             members,
+            region,
             volumes: Vec::new(),
             cluster_id: REAL_ETCD,
+            backup_minute: 0,
         };
-        generation.replace_volumes(time(0, 0), None);
+        generation.replace_volumes(created, None);
         generation
     }
 
     fn replace_volumes(&mut self, created: Timestamp, source: Option<&str>) {
-        let (etcd, members) = (self.etcd, self.members.join(","));
+        let (etcd, region, members) = (self.etcd, self.region, self.members.join(","));
         let new_volume = |name: &&str| {
             let mut tags = kops_tags(name);
             tags.remove("k8s.io/etcd/main");
@@ -130,6 +196,7 @@ impl<'a> Generation<'a> {
             tags.insert("Name".to_owned(), format!("{name}.etcd-{etcd}.{CLUSTER}"));
             Volume {
                 tags,
+                zone: zone(region, name),
                 created,
                 attached_since: Some(created),
                 snapshot: source.map(|id| SnapshotId::parse(id).expect("an id")),
@@ -208,18 +275,18 @@ impl<'a> Generation<'a> {
     }
 
     fn snapshot(&self, name: &str, volume: &Volume, hour: u8, backup: Backup) -> Snapshot {
-        let slot = time(hour, 0).to_string();
+        let slot = time(hour, self.backup_minute).to_string();
         let mut managed = managed_snapshot(&slot, name, SnapshotState::Completed);
-        managed.id = SnapshotId::parse(&snapshot_id(self.etcd, hour, name)).expect("an id");
+        let id = snapshot_id(Place::Local, self.etcd, hour, name);
+        managed.id = SnapshotId::parse(&id).expect("an id");
+        managed.manual = self.backup_minute != 0;
         managed.members = Arc::new(self.members.iter().copied().map(member).collect());
         managed.volume = Arc::new(volume.to_recorded());
         Arc::make_mut(&mut managed.member_ref).etcd_cluster = etcd_cluster(CLUSTER, self.etcd);
         if backup != Backup::Copy {
             return managed.to_ec2_snapshot();
         }
-        let member: &Member = &managed.member_ref.member;
-        let zone = Zone::parse(&format!("us-east-1{member}")).expect("a zone");
-        Arc::make_mut(&mut managed.volume).zone = zone;
+        Arc::make_mut(&mut managed.volume).zone = zone(SOURCE_REGION, name);
         Snapshot {
             started: now() - SignedDuration::from_mins(hour.into()),
             ..managed

@@ -7,6 +7,9 @@ pub(super) const HOURS: [u8; 3] = [10, 11, 12];
 /// The hour of the backup that a request names, or that its time limit of 11:30 allows.
 pub(super) const NAMED_HOUR: u8 = 11;
 
+/// The minute of a standby's backup of blank volumes, in the last of the [`HOURS`].
+const BLANK_BACKUP_MINUTE: u8 = 30;
+
 /// What exists of one backup.
 ///
 /// A trusted point with etcd's data that follows `Wiped` or `Recreated` is of restored volumes.
@@ -47,8 +50,32 @@ pub(super) enum Volumes {
     Untagged,
 }
 
+/// Where the operator finds the backups.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Place {
+    Local,
+    /// The backups are scheduled copies from another region, whose volumes are out of reach.
+    Standby(LocalState),
+}
+
+/// What a standby region itself has of `main` and `events`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum LocalState {
+    Nothing,
+    /// kops has created blank volumes since the last copy.
+    Blank,
+    /// Like `Blank`, with an unverified backup of those volumes.
+    BlankUnverified,
+    /// Like `Blank`, with a backup in which `verify` found no etcd.
+    BlankCorrupt,
+    /// A failback: the cluster's earlier volumes look healthy, and have a verified point at each of
+    /// the [`HOURS`].
+    Stale,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Incident {
+    pub place: Place,
     pub size: usize,
     pub backups: [Backup; 3],
     pub volumes: Volumes,
@@ -79,10 +106,46 @@ pub(super) enum Way {
     SnapshotOfEvents,
 }
 
+/// The `source_region` in the operator's first event.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SourceRegion {
+    Omitted,
+    /// The region that the copies came from.
+    Other,
+    Own,
+}
+
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Question {
     pub way: Way,
     pub replace: bool,
+    pub source_region: SourceRegion,
+}
+
+impl Place {
+    pub(super) const FAILBACK: Self = Self::Standby(LocalState::Stale);
+
+    pub(super) fn is_standby(self) -> bool {
+        self != Self::Local
+    }
+
+    /// Returns the minute at which the operator's own region took its backups.
+    pub(super) fn local_backup_minute(self) -> u8 {
+        match self {
+            Self::Local | Self::Standby(LocalState::Stale) => 0,
+            Self::Standby(_) => BLANK_BACKUP_MINUTE,
+        }
+    }
+}
+
+impl LocalState {
+    const ALL: [Self; 5] = [
+        Self::Nothing,
+        Self::Blank,
+        Self::BlankUnverified,
+        Self::BlankCorrupt,
+        Self::Stale,
+    ];
 }
 
 impl Backup {
@@ -146,6 +209,13 @@ impl Way {
     pub(super) fn names_backup(self) -> bool {
         matches!(self, Self::PointButton | Self::Snapshot | Self::Snapshots)
     }
+
+    pub(super) fn names_snapshot(self) -> bool {
+        matches!(
+            self,
+            Self::Snapshot | Self::Snapshots | Self::SnapshotOfEvents
+        )
+    }
 }
 
 impl Incident {
@@ -157,10 +227,11 @@ impl Incident {
             }
         }
         let mut incidents = Vec::new();
-        for backups in histories {
+        for &backups in &histories {
             for volumes in Volumes::ALL {
                 for (size, is_events_lost) in [(1, false), (1, true), (3, false), (3, true)] {
                     incidents.push(Self {
+                        place: Place::Local,
                         size,
                         backups,
                         volumes,
@@ -169,11 +240,29 @@ impl Incident {
                 }
             }
         }
+        for backups in histories {
+            for state in LocalState::ALL {
+                incidents.extend([1, 3].map(|size| Self {
+                    place: Place::Standby(state),
+                    size,
+                    backups,
+                    volumes: Volumes::AllLost,
+                    is_events_lost: true,
+                }));
+            }
+        }
         incidents.retain(Self::is_possible);
         incidents
     }
 
     fn is_possible(&self) -> bool {
+        // Only trusted snapshots are copied, and a standby has at least one copy.
+        let is_untrusted = |backup: &Backup| matches!(backup, Backup::Copy | Backup::OtherTool);
+        if self.place.is_standby()
+            && (self.backups.iter().any(is_untrusted) || self.backups == [Backup::Absent; 3])
+        {
+            return false;
+        }
         let needs_peers = self.backups.contains(&Backup::Quorum)
             || matches!(self.volumes, Volumes::OneLost | Volumes::TwoLost);
         self.size > 1 || !needs_peers
@@ -204,10 +293,27 @@ impl Incident {
             for replace in [false, true] {
                 let takes_replace = !matches!(way, Way::Empty | Way::SnapshotOfEvents);
                 if is_possible && (takes_replace || !replace) {
-                    questions.push(Question { way, replace });
+                    let regions = self.source_regions(way).iter();
+                    questions.extend(regions.map(|&source_region| Question {
+                        way,
+                        replace,
+                        source_region,
+                    }));
                 }
             }
         }
         questions
+    }
+
+    fn source_regions(&self, way: Way) -> &'static [SourceRegion] {
+        match (self.place, way) {
+            (Place::Local, _) => &[SourceRegion::Omitted],
+            (Place::Standby(LocalState::Stale), Way::EtcdCluster | Way::TimeFlag) => &[
+                SourceRegion::Omitted,
+                SourceRegion::Other,
+                SourceRegion::Own,
+            ],
+            (Place::Standby(_), _) => &[SourceRegion::Omitted, SourceRegion::Other],
+        }
     }
 }

@@ -9,10 +9,9 @@ use etcd_backup_contract::restore::{Event, ListResult, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::Warning;
 
-use super::account::{Account, REGION, now};
+use super::account::{Account, REGION, hourly, now};
 use crate::backup::BackupRunRequest;
-use crate::model::ec2::scope::{ClusterSet, Scope};
-use crate::model::ec2::slot::SlotInterval;
+use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::inventory::list::{ListOptions, list_points};
@@ -21,7 +20,8 @@ use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 use crate::restore::tests::fixtures::{self, volume_id};
 use crate::restore::{
-    self, ApplyProgress, Refusal, RestoreObservation, RestoreOperation, RestorePlan, RestoreRequest,
+    self, ApplyProgress, ListRequest, Refusal, RegionZones, RestoreObservation, RestoreOperation,
+    RestorePlan, RestoreRequest,
 };
 use crate::verify::{self, InspectionOutcome, VerifyPlan, VerifyPolicy, VerifyRequest};
 use crate::{status, summary};
@@ -143,8 +143,8 @@ impl Account {
 
     fn invoke_restore(&mut self, event: &Event) -> Result<Reply, Refusal> {
         let result = match parse(event) {
-            RestoreOperation::List(scope, limit) => {
-                let response = Response::List(self.list(&scope, limit));
+            RestoreOperation::List(request) => {
+                let response = Response::List(self.list(&request));
                 return Ok(Reply {
                     summary: summary::restore::summarize(&response, event, now()),
                     result: None,
@@ -175,19 +175,23 @@ impl Account {
         tagged.cloned().collect()
     }
 
-    pub(super) fn list(&self, scope: &Scope, limit: usize) -> ListResult {
+    pub(super) fn list(&self, request: &ListRequest) -> ListResult {
+        let scope = &request.scope;
         let listing = Ec2Listing {
             volumes: self.tagged_volumes(),
             snapshots: self.snapshots.iter().collect(),
             ..Ec2Listing::default()
         };
-        let hourly = SlotInterval::new(jiff::SignedDuration::from_hours(1)).expect("an interval");
-        let etcd_clusters = status::list_statuses(&listing, scope, hourly, now());
+        let etcd_clusters = status::list_statuses(&listing, scope, hourly(), now());
+        let zones = RegionZones {
+            region: Some(REGION),
+            zones: &self.zones,
+        };
         let suggestion =
-            restore::suggest_restore(&listing, &etcd_clusters, Some(REGION), &settings(), now());
+            restore::suggest_restore(&listing, &etcd_clusters, request, zones, &settings(), now());
         let options = ListOptions {
             scope,
-            limit,
+            limit: request.limit,
             max_skew: settings().max_skew,
         };
         let list = ListResult {
@@ -207,6 +211,7 @@ impl Account {
             volumes: self.tagged_volumes(),
             snapshots: self.snapshots.to_vec(),
             region: Some(REGION.to_owned()),
+            zones: self.zones.clone(),
             ..RestoreObservation::default()
         };
         let by_id = |ids: BTreeSet<_>| {

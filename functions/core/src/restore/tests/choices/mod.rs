@@ -21,7 +21,7 @@ use self::reference::Expected;
 use crate::model::fixtures::env_number;
 
 /// A prime, so that the sample varies every circumstance.
-const DEFAULT_STEP: usize = 397;
+const DEFAULT_STEP: usize = 557;
 
 /// How many transcripts are printed for each kind of failure.
 const EXAMPLES: usize = 3;
@@ -98,15 +98,21 @@ fn check_main(
 ) -> Result<(), String> {
     let expected = reference::expected(incident, question);
     let failure = match (&expected, operator.restored.get("main")) {
-        (Expected::Untouched | Expected::UntouchedOrRestored(_), None) => return Ok(()),
+        (Expected::Restored(_), None) => "main is not restored",
+        (_, None) => return Ok(()),
         (Expected::Restored(wanted) | Expected::UntouchedOrRestored(wanted), Some(actual)) => {
             if wanted == actual {
                 return Ok(());
             }
             "main gets other data"
         }
+        (Expected::UntouchedOrLocal, Some(actual)) => {
+            if !actual.is_scheduled_copy {
+                return Ok(());
+            }
+            "main gets an unusable copy"
+        }
         (Expected::Untouched, Some(_)) => "main is restored needlessly",
-        (Expected::Restored(_), None) => "main is not restored",
     };
     Err(format!("{failure}: expected {expected:?}"))
 }
@@ -116,8 +122,9 @@ fn check_events(
     question: Question,
     operator: &Operator<'_>,
 ) -> Result<(), String> {
+    let needs_events = reference::needs_events(incident, question);
     let Some(restored) = operator.restored.get("events") else {
-        if incident.is_events_lost && operator.restored.contains_key("main") {
+        if needs_events && operator.restored.contains_key("main") {
             return Err("events is forgotten".to_owned());
         }
         return Ok(());
@@ -128,8 +135,11 @@ fn check_events(
         && matches!(incident.volumes, Volumes::AllLost | Volumes::Untagged);
     let is_rollback = (question.way == Way::SnapshotOfEvents || is_only_choice)
         && !operator.restored.contains_key("main");
-    if !incident.is_events_lost && !is_rollback {
+    if !needs_events && !is_rollback {
         return Err("events is restored needlessly".to_owned());
+    }
+    if restored.is_scheduled_copy != incident.place.is_standby() {
+        return Err(format!("events gets the other region's data: {restored:?}"));
     }
     // A named backup limits `events` only if `main` has a later one, which the manual leaves open.
     let hour = if question.way.has_time_limit() {

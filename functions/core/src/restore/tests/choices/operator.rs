@@ -3,16 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::Request;
+use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Mode, Outcome, ResolvedRequest, RestoreResult};
 use etcd_backup_contract::summary::READ_WARNINGS;
+use etcd_backup_contract::warning::WarningType;
+use jiff::Timestamp;
 
-use super::account::{Account, CLUSTER, snapshot_hour, snapshot_id, time};
-use super::case::{Backup, HOURS, Incident, NAMED_HOUR, Question, Way};
+use super::account::{
+    Account, CLUSTER, REGION, SOURCE_REGION, is_scheduled_copy, snapshot_hour, snapshot_id, time,
+};
+use super::case::{Backup, HOURS, Incident, NAMED_HOUR, Question, SourceRegion, Way};
 use super::functions::{Invocations, Reply};
 use super::reference::{self, Choice};
 use crate::model::ec2::scope::Scope;
 use crate::model::fixtures::main_etcd_cluster;
 use crate::model::point::by_time;
+use crate::restore::ListRequest;
 
 /// More events than two etcd clusters need, even if every point must be verified.
 const MAX_EVENTS: usize = 20;
@@ -79,8 +85,15 @@ impl<'a> Operator<'a> {
     }
 
     fn first_event(&mut self) -> Event {
+        let place = self.incident.place;
+        let source_region = match self.question.source_region {
+            SourceRegion::Omitted => None,
+            SourceRegion::Other => Some(SOURCE_REGION.to_owned()),
+            SourceRegion::Own => Some(REGION.to_owned()),
+        };
         let main = Event {
             replace: self.question.replace.then_some(true),
+            source_region: source_region.clone(),
             ..main_etcd_cluster().event(Mode::Plan)
         };
         let limit = time(NAMED_HOUR, 30);
@@ -90,10 +103,11 @@ impl<'a> Operator<'a> {
         };
         let by_id = Event {
             replace: main.replace,
+            source_region,
             ..Event::default()
         };
         match self.question.way {
-            Way::Empty => Event::default(),
+            Way::Empty => by_id,
             Way::Cluster => Event {
                 cluster: Some(CLUSTER.to_owned()),
                 ..by_id
@@ -104,11 +118,7 @@ impl<'a> Operator<'a> {
                 ..main
             },
             Way::TimeLimit => limited,
-            Way::TimeFlag => {
-                let scope = Scope::from(&main_etcd_cluster());
-                let points = self.account.list(&scope, usize::MAX).recovery_points;
-                by_time::limit_plan(main, &points, limit)
-            }
+            Way::TimeFlag => self.limit_as_cli(main, limit),
             Way::PlanAgainButton => match self
                 .invocations
                 .invoke(&mut self.account, &limited.clone().into())
@@ -123,7 +133,7 @@ impl<'a> Operator<'a> {
                 ..main
             },
             Way::Snapshot => Event {
-                snapshot: Some(snapshot_id("main", NAMED_HOUR, "a")),
+                snapshot: Some(snapshot_id(place, "main", NAMED_HOUR, "a")),
                 ..by_id
             },
             Way::Snapshots => Event {
@@ -131,10 +141,30 @@ impl<'a> Operator<'a> {
                 ..by_id
             },
             Way::SnapshotOfEvents => Event {
-                snapshot: Some(snapshot_id("events", HOURS[2], "a")),
+                snapshot: Some(snapshot_id(place, "events", HOURS[2], "a")),
                 ..by_id
             },
         }
+    }
+
+    /// Returns the event that the CLI sends for `--at`.
+    fn limit_as_cli(&self, event: Event, limit: Timestamp) -> Event {
+        let list = self.account.list(&ListRequest {
+            scope: Scope::from(&main_etcd_cluster()),
+            limit: usize::MAX,
+            source_region: None,
+        });
+        let points = match (self.question.source_region, list.copies.first()) {
+            (SourceRegion::Omitted, Some(_)) => {
+                return Event {
+                    at: Some(limit.to_string()),
+                    ..event
+                };
+            }
+            (SourceRegion::Other, Some(copies)) => &copies.recovery_points,
+            _ => &list.recovery_points,
+        };
+        by_time::limit_plan(event, points, limit)
     }
 
     fn named_snapshots(&self) -> BTreeMap<String, String> {
@@ -145,7 +175,7 @@ impl<'a> Operator<'a> {
             .map(|member| {
                 (
                     (*member).to_owned(),
-                    snapshot_id("main", NAMED_HOUR, member),
+                    snapshot_id(self.incident.place, "main", NAMED_HOUR, member),
                 )
             })
             .collect()
@@ -177,6 +207,7 @@ impl<'a> Operator<'a> {
         let Some(result) = result else {
             return Ok(next);
         };
+        self.check_history(result);
         if result.outcome == Outcome::Applied {
             let previous = self
                 .restored
@@ -194,6 +225,54 @@ impl<'a> Operator<'a> {
         Ok(next)
     }
 
+    /// Checks what a plan or an apply says about the region that its data comes from.
+    fn check_history(&mut self, result: &RestoreResult) {
+        let is_copy = choice(result).is_scheduled_copy;
+        if is_copy != (result.source_region.as_deref() == Some(SOURCE_REGION)) {
+            self.complaints
+                .insert("a result has the wrong `source_region`");
+        }
+        let mut restored = result
+            .members
+            .iter()
+            .filter(|member| member.snapshot.is_some());
+        let is_misplaced =
+            restored.any(|member| member.zone != Some(format!("{REGION}{}", member.member)));
+        if is_copy && result.apply.is_some() && is_misplaced {
+            self.complaints
+                .insert("a copy is restored in the wrong zone");
+        }
+
+        let has_two_histories = reference::has_two_histories(self.incident);
+        let is_warned = result
+            .warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::OtherHistory);
+        let needs_warning =
+            has_two_histories && !is_copy && self.question.source_region == SourceRegion::Omitted;
+        if needs_warning && result.apply.is_some() && !is_warned {
+            self.complaints
+                .insert("a plan of local data does not warn of the copies");
+        }
+        for refusal in &result.refusals {
+            if refusal.kind != RefusalKind::AmbiguousHistory {
+                continue;
+            }
+            let offered: BTreeSet<&str> = refusal
+                .message
+                .requests()
+                .filter_map(|request| match request {
+                    Request::Restore(event) => event.source_region.as_deref(),
+                    _ => None,
+                })
+                .collect();
+            if offered != BTreeSet::from([REGION, SOURCE_REGION]) {
+                self.complaints
+                    .insert("an ambiguous plan does not offer both regions");
+            }
+        }
+    }
+
     fn check_plan(&mut self, plan: &RestoreResult, summary: &str) {
         let ending = if plan.warnings.is_empty() {
             ""
@@ -207,12 +286,22 @@ impl<'a> Operator<'a> {
             self.complaints
                 .insert("a summary has no room for its advice");
         }
-        let hour = choice(plan).hour;
-        if !summary.contains(&format!(" {hour}:00 UTC (")) {
+        let (place, data) = (self.incident.place, choice(plan));
+        let hour = data.hour;
+        let minute = if data.is_scheduled_copy {
+            0
+        } else {
+            place.local_backup_minute()
+        };
+        if !summary.contains(&format!(" {hour}:{minute:02} UTC (")) {
             self.complaints
                 .insert("a plan does not state its data's time and age");
         }
-        let is_corrupt = |hour| self.account.is_known_corrupt(hour);
+        // A standby's own backups are not among the incident's.
+        if data.is_scheduled_copy != place.is_standby() {
+            return;
+        }
+        let is_corrupt = |hour| self.account.is_known_corrupt(place, hour);
         let skipped = reference::skipped(self.incident, self.question.way, hour, is_corrupt);
         let is_named = |hour: &u8| summary.contains(&time(*hour, 0).to_string());
         let is_final =
@@ -227,14 +316,18 @@ impl<'a> Operator<'a> {
 fn choice(result: &RestoreResult) -> Choice {
     let mut hours = Vec::new();
     let mut members = Vec::new();
+    let mut are_copies = BTreeSet::new();
     for member in &result.members {
         if let Some(snapshot) = &member.snapshot {
             hours.push(snapshot_hour(snapshot));
             members.push(member.member.clone());
+            are_copies.insert(is_scheduled_copy(snapshot));
         }
     }
+    assert_eq!(are_copies.len(), 1, "the data should come from one region");
     Choice {
         hour: hours[0],
         members,
+        is_scheduled_copy: are_copies.contains(&true),
     }
 }

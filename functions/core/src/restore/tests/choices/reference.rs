@@ -1,12 +1,13 @@
 //! The data that each question must lead to. This model shares no code with the product.
 
-use super::case::{Backup, Incident, NAMED_HOUR, Question, Volumes, Way};
+use super::case::{Backup, Incident, NAMED_HOUR, Place, Question, SourceRegion, Volumes, Way};
 
 /// A backup of `main`, and the members that are restored from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Choice {
     pub hour: u8,
     pub members: Vec<String>,
+    pub is_scheduled_copy: bool,
 }
 
 /// What following the summaries must do to `main`.
@@ -16,6 +17,8 @@ pub(super) enum Expected {
     Restored(Choice),
     /// The summaries may end at a repair or at `recover` instead, but never restore other data.
     UntouchedOrRestored(Choice),
+    /// No copy is usable, so the standby's own backups may be restored.
+    UntouchedOrLocal,
 }
 
 /// The kinds of data, most preferred first.
@@ -27,6 +30,51 @@ enum Rank {
 }
 
 pub(super) fn expected(incident: &Incident, question: Question) -> Expected {
+    if !incident.place.is_standby() {
+        return expected_locally(incident, question);
+    }
+    let is_failback = incident.place == Place::FAILBACK;
+    let names_copies = names_copies(question);
+    let names_local_data =
+        question.source_region == SourceRegion::Own || question.way == Way::PointButton;
+    if is_failback && names_local_data && !names_copies {
+        let stale = Incident {
+            place: Place::Local,
+            backups: [Backup::Whole; 3],
+            volumes: Volumes::Healthy,
+            is_events_lost: false,
+            ..*incident
+        };
+        return expected_locally(&stale, question);
+    }
+    match choose(incident, question.way) {
+        // Only the operator knows which region has the later writes.
+        Some(_) if is_failback && !names_copies => Expected::Untouched,
+        Some(choice) => Expected::Restored(choice),
+        None if names_copies => Expected::Untouched,
+        None => Expected::UntouchedOrLocal,
+    }
+}
+
+/// Returns whether a question in a standby selects the copies by itself.
+fn names_copies(question: Question) -> bool {
+    question.source_region == SourceRegion::Other || question.way.names_snapshot()
+}
+
+/// Returns whether a restore of `main` must be followed by one of `events`.
+pub(super) fn needs_events(incident: &Incident, question: Question) -> bool {
+    if incident.place == Place::FAILBACK {
+        return names_copies(question);
+    }
+    incident.is_events_lost
+}
+
+/// Returns whether both the local points and the copies of `main` are usable.
+pub(super) fn has_two_histories(incident: &Incident) -> bool {
+    incident.place == Place::FAILBACK && choose(incident, Way::EtcdCluster).is_some()
+}
+
+fn expected_locally(incident: &Incident, question: Question) -> Expected {
     let Some(choice) = choose(incident, question.way) else {
         return Expected::Untouched;
     };
@@ -118,6 +166,7 @@ fn choose(incident: &Incident, way: Way) -> Option<Choice> {
     Some(Choice {
         hour,
         members: members.into_iter().map(str::to_owned).collect(),
+        is_scheduled_copy: incident.place.is_standby(),
     })
 }
 

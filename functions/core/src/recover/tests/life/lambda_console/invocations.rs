@@ -5,7 +5,7 @@ use std::time::Duration;
 use etcd_backup_contract::restore::{Event, ListResult, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
 
-use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::scope::ClusterSet;
 use crate::model::inventory::list::{ListOptions, list_points};
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::tests::life::functions::settings;
@@ -29,8 +29,8 @@ impl ClusterLifecycle {
         let observed = self.observed_by_restore();
         let plan = |request| restore::plan(&observed, &request, &operator::settings().restore, now);
         let result = match operation.expect("a suggested event should be valid") {
-            RestoreOperation::List(scope, limit) => {
-                let response = Response::List(self.list(&scope, limit));
+            RestoreOperation::List(request) => {
+                let response = Response::List(self.list(&request));
                 return Ok(Reply {
                     summary: summary::restore::summarize(&response, event, now),
                     result: None,
@@ -56,11 +56,12 @@ impl ClusterLifecycle {
         })
     }
 
-    fn list(&self, scope: &Scope, limit: usize) -> ListResult {
+    fn list(&self, request: &restore::ListRequest) -> ListResult {
+        let scope = &request.scope;
         let (listing, now) = (self.listing(), self.sim.now);
         let options = ListOptions {
             scope,
-            limit,
+            limit: request.limit,
             max_skew: settings().max_skew,
         };
         let etcd_clusters = status::list_statuses(&listing, scope, self.period, now);
@@ -68,7 +69,11 @@ impl ClusterLifecycle {
             suggestion: restore::suggest_restore(
                 &listing,
                 &etcd_clusters,
-                None,
+                request,
+                restore::RegionZones {
+                    region: None,
+                    zones: &[],
+                },
                 &operator::settings().restore,
                 now,
             ),

@@ -1,0 +1,294 @@
+//! Decides between an etcd cluster's own data and its scheduled copies from another region.
+//!
+//! Times cannot decide that, because a region that returns after a failover goes on taking
+//! snapshots of its stale volumes. Within each history, the usual rule recommends the data.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
+
+use super::{DataCatalog, DataEntry, DataNeed, DataRequest};
+use crate::model::ec2::ids::{EtcdClusterId, Region, SnapshotId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::kops::discovery::live_member_volumes;
+use crate::model::members::data::is_blank;
+use crate::model::point::deletion::accepted_at;
+use crate::model::point::grouping::group_points;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::scheduled_copy::copies_by_region;
+use crate::model::snapshot::{ManagedSnapshot, Snapshot};
+
+/// One region's scheduled copies of an etcd cluster, and how this region's data relates to them.
+#[derive(Clone)]
+pub(crate) struct CopiedHistory {
+    pub region: Region,
+    /// The copied points, newest first.
+    pub points: Vec<RecoveryPoint>,
+    pub catalog: DataCatalog,
+    /// Whether the members' current volumes continue these copies.
+    pub is_restored: bool,
+    /// Whether every current volume, if there is any, was created blank since the first copy.
+    pub(super) has_only_blank_volumes: bool,
+    /// When this region's data was restored from these copies.
+    restores: BTreeSet<Timestamp>,
+    /// The local points that are unverified, and of volumes created blank since the first copy.
+    blank_points: BTreeSet<Slot>,
+    /// Whether an operator confirmed that the cluster in this region was deleted.
+    is_local_deleted: bool,
+    local_revision: Option<LastRevision>,
+}
+
+/// The history from which to restore.
+#[derive(Clone, Copy)]
+pub(crate) enum HistoryChoice<'a> {
+    Local,
+    Copies(&'a CopiedHistory),
+    /// Both are usable, and only the operator knows which has the writes that matter.
+    Both(&'a CopiedHistory),
+}
+
+impl<'a> HistoryChoice<'a> {
+    /// Returns the copies, if they are the only choice.
+    pub(crate) fn copies(self) -> Option<&'a CopiedHistory> {
+        match self {
+            Self::Copies(copies) => Some(copies),
+            Self::Local | Self::Both(_) => None,
+        }
+    }
+}
+
+impl DataCatalog {
+    pub(crate) fn copies_from(&self, region: &Region) -> Option<&CopiedHistory> {
+        self.copies.iter().find(|copies| copies.region == *region)
+    }
+
+    /// Compares this region's data with the copies. Of several regions, the newest copy counts.
+    pub(crate) fn choose_history(&self, request: &DataRequest) -> HistoryChoice<'_> {
+        let choices = self.copies.iter().filter_map(|copies| {
+            let best = copies.catalog.recommend(request)?.entry;
+            Some((best.time, self.compare(copies, best, request)?))
+        });
+        let newest = choices.max_by_key(|(time, _)| *time);
+        newest.map_or(HistoryChoice::Local, |(_, choice)| choice)
+    }
+
+    /// Returns `None` if this region's data wins over the best of the copies.
+    fn compare<'a>(
+        &self,
+        copies: &'a CopiedHistory,
+        best_copy: &DataEntry,
+        request: &DataRequest,
+    ) -> Option<HistoryChoice<'a>> {
+        let may_hold_data = |entry: &DataEntry| {
+            let is_blank = |slot| copies.blank_points.contains(&slot);
+            !entry.point.is_some_and(is_blank)
+        };
+        let Some(local) = self.recommend_among(may_hold_data, request) else {
+            return Some(HistoryChoice::Copies(copies));
+        };
+        let local = local.entry;
+        // Untrusted copies are a last resort, like any untrusted data.
+        best_copy.point?;
+        if local.point.is_none() || (copies.is_local_deleted && best_copy.time > local.time) {
+            return Some(HistoryChoice::Copies(copies));
+        }
+        match copies.last_restore(request.as_of()) {
+            Some(restored) if local.last_start >= restored => None,
+            // The restore left this data behind.
+            Some(_) => Some(HistoryChoice::Copies(copies)),
+            None => Some(HistoryChoice::Both(copies)),
+        }
+    }
+}
+
+impl CopiedHistory {
+    /// Returns when this region's data was last restored from these copies, unless the source's
+    /// volumes have been restored since. That is what a failback does.
+    fn last_restore(&self, limit: Option<Timestamp>) -> Option<Timestamp> {
+        let is_within = |time: Timestamp| limit.is_none_or(|limit| time <= limit);
+        let restored = self
+            .restores
+            .iter()
+            .copied()
+            .rfind(|time| is_within(*time))?;
+        let copies = self.points.iter().flat_map(|point| &point.snapshots);
+        let (before, since): (Vec<_>, Vec<_>) = copies.partition(|copy| copy.started <= restored);
+        let known: BTreeSet<&VolumeId> = before.iter().map(|copy| &copy.volume.id).collect();
+        let has_failed_back = since.iter().any(|copy| {
+            is_within(copy.started)
+                && !copy.volume.created_blank
+                && !known.contains(&copy.volume.id)
+        });
+        (!has_failed_back).then_some(restored)
+    }
+
+    /// Says when each history's revision last advanced, in one sentence without a final period.
+    pub(crate) fn describe_revisions(&self) -> String {
+        let describe = |last: Option<LastRevision>| match last {
+            Some(LastRevision { number, since }) => format!("{number} since {since}"),
+            None => "unverified".to_owned(),
+        };
+        format!(
+            "etcd's revision is {} in this region's backups, and {} in the copies from {}",
+            describe(self.local_revision),
+            describe(LastRevision::find(&self.points)),
+            self.region
+        )
+    }
+
+    /// Returns the event that plans a restore from these copies.
+    pub(crate) fn plan_event(&self, id: &EtcdClusterId) -> Event {
+        Event {
+            source_region: Some(self.region.to_string()),
+            ..id.event(Mode::Plan)
+        }
+    }
+
+    /// Returns the warning for a restore of this region's data.
+    pub(crate) fn skipped_warning(&self, id: &EtcdClusterId, limit: Option<Timestamp>) -> Warning {
+        let plan = Event {
+            at: limit.map(|limit| limit.to_string()),
+            ..self.plan_event(id)
+        };
+        let message = text![
+            "this region's data of {id} may be stale: ",
+            self.describe_revisions(),
+            ". To plan a restore from the copies instead, ",
+            Remedy::send(plan)
+        ];
+        id.warning(WarningType::OtherHistory, message)
+    }
+}
+
+/// The revision in the newest verified point.
+#[derive(Clone, Copy)]
+struct LastRevision {
+    number: i64,
+    /// The first point that has this revision.
+    since: Slot,
+}
+
+impl LastRevision {
+    fn find(newest_first: &[RecoveryPoint]) -> Option<Self> {
+        let mut revisions = newest_first.iter().filter_map(|point| {
+            let snapshots = point.snapshots.iter();
+            let numbers = snapshots.filter_map(|snapshot| snapshot.position()?.revision);
+            Some(Self {
+                number: numbers.max()?,
+                since: point.slot,
+            })
+        });
+        let newest = revisions.next()?;
+        let unchanged = revisions.take_while(|earlier| earlier.number == newest.number);
+        unchanged.last().or(Some(newest))
+    }
+}
+
+/// What this region has of an etcd cluster.
+pub(super) struct LocalHistory<'a> {
+    pub id: &'a EtcdClusterId,
+    /// Newest first.
+    pub points: &'a [RecoveryPoint],
+    pub catalog: &'a DataCatalog,
+    /// May include other etcd clusters' volumes.
+    pub volumes: &'a [Volume],
+}
+
+impl LocalHistory<'_> {
+    /// `copies` are as EC2 lists them, and may include other etcd clusters'.
+    pub(super) fn copied_histories(
+        &self,
+        copies: &[Snapshot],
+        now: Timestamp,
+    ) -> Vec<CopiedHistory> {
+        let id = self.id;
+        let own = copies.iter().filter(|copy| {
+            tags::has_value(&copy.tags, tags::SNAPSHOT_CLUSTER, id.cluster.as_str())
+                && tags::has_value(&copy.tags, tags::SNAPSHOT_ETCD_CLUSTER, id.name.as_str())
+        });
+        let mut histories = Vec::new();
+        for (region, originals) in copies_by_region(own) {
+            let snapshots: ClassifiedSnapshots = originals.into_iter().collect();
+            let mut points = group_points(snapshots.trusted.clone());
+            let points = points.remove(id).unwrap_or_default();
+            let first_copy = points.last().map_or(now, RecoveryPoint::started);
+            let live = || live_member_volumes(self.volumes, id).map(|(volume, _)| volume);
+            let mut history = CopiedHistory {
+                region,
+                // This region's volumes say nothing about what happened in the source.
+                catalog: DataCatalog::new(id, &points, &snapshots, &[], now),
+                is_restored: false,
+                has_only_blank_volumes: live().all(|volume| is_blank(volume, first_copy)),
+                restores: self.restores_from(&points),
+                blank_points: self.unverified_points_of_blank_volumes(first_copy),
+                is_local_deleted: self.points.first().and_then(accepted_at).is_some(),
+                local_revision: LastRevision::find(self.points),
+                points,
+            };
+            history.is_restored = history.last_restore(None).is_some()
+                && live().any(|volume| volume.snapshot.is_some());
+            histories.push(history);
+        }
+        histories
+    }
+
+    /// Returns the first time at which a volume from each copied point existed. Only the current
+    /// volumes count, and those of points that were not discarded.
+    fn restores_from(&self, copied_points: &[RecoveryPoint]) -> BTreeSet<Timestamp> {
+        let copies = copied_points.iter().flat_map(RecoveryPoint::all_snapshots);
+        let slots: BTreeMap<&SnapshotId, Slot> = copies.map(|copy| (&copy.id, copy.slot)).collect();
+        let discarded = self.slots_where(|entry| entry.is_discarded(None));
+        let backed_up = self
+            .points
+            .iter()
+            .filter(|point| !discarded.contains(&point.slot))
+            .flat_map(|point| &point.snapshots)
+            .map(|snapshot| (&snapshot.volume.source, snapshot.started));
+        let live = live_member_volumes(self.volumes, self.id)
+            .map(|(volume, _)| (&volume.snapshot, volume.created));
+
+        let mut restores = BTreeMap::new();
+        for (source, time) in backed_up.chain(live) {
+            if let Some(slot) = source.as_ref().and_then(|source| slots.get(source)) {
+                let first = restores.entry(*slot).or_insert(time);
+                *first = time.min(*first);
+            }
+        }
+        restores.into_values().collect()
+    }
+
+    fn unverified_points_of_blank_volumes(&self, created_after: Timestamp) -> BTreeSet<Slot> {
+        // A volume that is gone is dated by its first snapshot.
+        let snapshots = self.points.iter().flat_map(|point| &point.snapshots);
+        let created: BTreeMap<&VolumeId, Timestamp> = snapshots
+            .map(|snapshot| (&snapshot.volume.id, snapshot.started))
+            .chain(
+                self.volumes
+                    .iter()
+                    .map(|volume| (&volume.id, volume.created)),
+            )
+            .collect();
+        let is_of_new_blank_volume = |snapshot: &ManagedSnapshot| {
+            snapshot.volume.created_blank && created[&snapshot.volume.id] > created_after
+        };
+        let unverified = self.slots_where(|entry| entry.need == DataNeed::Verification);
+        self.points
+            .iter()
+            .filter(|point| point.snapshots.iter().all(is_of_new_blank_volume))
+            .map(|point| point.slot)
+            .filter(|slot| unverified.contains(slot))
+            .collect()
+    }
+
+    fn slots_where(&self, is_wanted: impl Fn(&DataEntry) -> bool) -> BTreeSet<Slot> {
+        let entries = self.catalog.entries.iter().filter(|entry| is_wanted(entry));
+        entries.filter_map(|entry| entry.point).collect()
+    }
+}

@@ -1,0 +1,69 @@
+//! Operator steps for a restore from scheduled copies. The cluster may never have run in this
+//! region.
+
+use etcd_backup_contract::advice::{Remedy, Step};
+use etcd_backup_contract::{links, text};
+
+use crate::model::ec2::ids::Region;
+
+pub(super) fn stop_source_step(source: &Region) -> Step {
+    Step::new(text![
+        "If you can reach {source}, stop the cluster's control plane there. Do not run `kops \
+         delete cluster` for it"
+    ])
+    .with_details("IAM and DNS are global, so the clusters in both regions share roles and records")
+}
+
+/// kops must run before the first stage. Between the stages, it would tag the second one early.
+pub(super) fn create_cluster_step() -> Step {
+    Step::new(text![
+        "Unless this region has the cluster's control-plane groups, move its state store and spec \
+         here, and let kops create the groups with no node (",
+        links::FAIL_OVER,
+        "). Then ",
+        Remedy::plan_again(),
+    ])
+    .with_details("kops also creates blank volumes, whose zones the restored volumes then take")
+}
+
+/// In a new store, kops writes only `etcd-cluster-spec` (run with kops 1.36.2).
+pub(super) fn write_marker_step() -> Step {
+    Step::new(text![
+        "If etcd-manager runs this etcd cluster, write `control/etcd-cluster-created` to its store \
+         before any control-plane node starts, and delete any `control/<time>/_command.json` (",
+        links::DESTRUCTIVE_ACTIONS,
+        ")",
+    ])
+    .with_details(
+        "kops does not write that marker. Without it, etcd-manager discards the restored data",
+    )
+}
+
+pub(super) fn start_nodes_step() -> Step {
+    Step::new(
+        "Start all control-plane nodes together, without kops: set the minimum, maximum and \
+         desired capacity of each one's Auto Scaling group to 1",
+    )
+}
+
+pub(super) fn restore_group_sizes_step() -> Step {
+    Step::new("Put the instance groups' sizes back in the cluster spec")
+        .with_details("Otherwise kops stops the control plane again")
+}
+
+pub(super) fn remove_source_objects_step(source: &Region) -> Step {
+    Step::new(text![
+        "Delete the Nodes and VolumeAttachments from {source}. Start the workers only after you \
+         have replaced the PersistentVolumes, which still name EBS volumes there (",
+        links::FAIL_OVER,
+        ")"
+    ])
+}
+
+pub(super) fn stop_copying_step() -> Step {
+    Step::new(text![
+        "When every etcd cluster is restored and backed up, clear this stack's `CopyFromRegion` (",
+        links::FAIL_OVER,
+        ")"
+    ])
+}
