@@ -34,7 +34,9 @@ impl Diagnosis {
                 FindingKind::UnreadVolumes => {
                     ("Volumes unverified", "has new volumes that may be blank")
                 }
-                FindingKind::CopiesNotRestored => ("Not restored", "has only blank volumes"),
+                FindingKind::CopiesNotRestored => {
+                    ("Not restored", "is not restored from its copies")
+                }
             };
         }
         match self.need {

@@ -77,7 +77,7 @@ names! {
         NoProgress = "no-progress",
         /// New, attached volumes count as blank only because `verify` has not read them.
         UnreadVolumes = "unread-volumes",
-        /// The volumes are blank, and the data is in the copies from another region.
+        /// The volumes are blank or stale, and the data is in the copies from another region.
         CopiesNotRestored = "copies-not-restored",
     }
 }

@@ -6,8 +6,8 @@ use scenarios::clock;
 use scenarios::contract::has_warning;
 
 use super::regions::{
-    Operator, assert_restored_from, back_up, destroy_volumes, events_by_source, main_event,
-    mark_verified, refusal_message, run_copy, seed_points, seed_standby,
+    Operator, assert_restored_from, back_up, destroy_volumes, events_by_source, live_volumes,
+    main_event, mark_verified, refusal_message, run_copy, seed_points, seed_standby,
 };
 use super::*;
 use crate::backup::hours_ago;
@@ -116,4 +116,28 @@ async fn recover_warns_if_copies_hold_another_history() {
     assert_eq!(warned["outcome"], "planned", "{warned:#}");
     assert!(has_warning(&warned, "OtherHistory", &[]), "{warned:#}");
     original.close().await;
+}
+
+#[tokio::test]
+async fn failback_with_stopped_nodes_asks_and_then_leads_to_every_etcd_cluster() {
+    let original = LocalAws::account();
+    let standby = original.in_region(STANDBY_REGION);
+    fail_over_and_copy_back(&original, &standby).await;
+    for volume in live_volumes(&original).await.into_values() {
+        if volume.instance.is_some() {
+            original.detach(&volume.id).await;
+        }
+    }
+    let operator = Operator::start(&original).await;
+
+    let asked = operator.follow_to_plan(json!({})).await;
+    let choices = events_by_source(refusal_message(&asked, "AmbiguousHistory"));
+    let plan = operator
+        .follow_to_plan(choices[STANDBY_REGION].clone())
+        .await;
+    operator.send("restore", &plan["apply"]).await;
+
+    let next = operator.follow_to_plan(json!({})).await;
+    assert_eq!(next["apply"]["etcd_cluster"], "events", "{next:#}");
+    assert_eq!(next["apply"]["source_region"], STANDBY_REGION);
 }

@@ -336,3 +336,63 @@ async fn recover_with_only_copies_refuses_and_names_plan_event() {
     assert_eq!(plan["apply"]["source_region"], REGION, "{plan:#}");
     assert!(standby.writes().await.is_empty());
 }
+
+#[tokio::test]
+async fn etcd_cluster_without_copies_holds_back_the_nodes() {
+    let source = LocalAws::account();
+    let standby = source.in_region(STANDBY_REGION);
+    seed_standby(
+        &source,
+        &standby,
+        KopsCluster::builder(CLUSTER).etcd(["main"]),
+    )
+    .await;
+    let blank = KopsCluster::builder(CLUSTER).zones(["eu-west-1a", "eu-west-1b", "eu-west-1c"]);
+    create_cluster(&standby, blank, 0).await;
+    let operator = Operator::start(&standby).await;
+
+    let plan = operator.follow_to_plan(json!({})).await;
+    let applied = operator.send("restore", &plan["apply"]).await;
+
+    let suggestion = applied["suggestion"].as_str().unwrap_or_default();
+    assert!(suggestion.contains("events"), "{applied:#}");
+}
+
+#[tokio::test]
+async fn interrupted_restore_of_main_holds_back_the_nodes() {
+    let source = LocalAws::account();
+    let standby = source.in_region(STANDBY_REGION);
+    seed_standby(&source, &standby, KopsCluster::builder(CLUSTER)).await;
+    let operator = Operator::start(&standby).await;
+    let main = operator.follow_to_plan(json!({})).await;
+    let copy = main["apply"]["snapshots"]["c"].as_str().unwrap();
+    let calls = standby.fail_next("CreateVolume").on_snapshot(copy);
+    calls
+        .always()
+        .with_error("UnauthorizedOperation", 403)
+        .await;
+    let interrupted = operator.restore.invoke(main["apply"].clone()).await;
+    assert_eq!(interrupted.unwrap_err().error_type, "RestoreInterrupted");
+
+    let events = operator.follow_to_plan(json!({})).await;
+    let applied = operator.send("restore", &events["apply"]).await;
+
+    assert_eq!(applied["etcd_cluster"], "events");
+    assert_eq!(applied["plan"]["etcd_cluster"], "main", "{applied:#}");
+}
+
+#[tokio::test]
+async fn readiness_check_fails_without_a_usable_copy() {
+    let source = LocalAws::account();
+    let standby = source.in_region(STANDBY_REGION);
+    let main = create_cluster(&source, KopsCluster::builder(CLUSTER).etcd(["main"]), 48).await;
+    seed_copies(&main, &source, &standby, 30).await;
+    for copy in snapshots(&standby).await {
+        standby.change_snapshots(&copy.id).state("error").await;
+    }
+    let restore = standby_function("restore", &standby).start().await;
+
+    let checked = restore.invoke(json!({"check": true})).await.unwrap();
+
+    assert_eq!(checked["outcome"], "not_ready", "{checked:#}");
+}

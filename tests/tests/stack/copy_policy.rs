@@ -326,15 +326,15 @@ fn reading_and_restoring_roles_can_use_copies() {
         json!({"Clusters": CLUSTER, "Objects": "on", "Store": super::STORE}),
     );
     let on_copy = |action: &str| {
-        let request = snapshot_request(STANDBY_REGION, action, &copy_tags(CLUSTER), &TagMap::new());
-        with_condition(request, "ec2:Owner", ACCOUNT_ID)
+        snapshot_request(STANDBY_REGION, action, &copy_tags(CLUSTER), &TagMap::new())
     };
     let reads = ["ebs:GetSnapshotBlock", "ebs:ListSnapshotBlocks"].map(on_copy);
     for role in ["ExportRole", "ObjectsRole", "VerifyRole"] {
         assert_eq!(stack.role(role).allows(&reads), [true; 2], "{role}");
     }
     let restore = stack.role("RestoreRole");
-    assert_eq!(restore.allows(&[on_copy("ec2:CreateVolume")]), [true]);
+    let create = with_condition(on_copy("ec2:CreateVolume"), "ec2:Owner", ACCOUNT_ID);
+    assert_eq!(restore.allows(&[create]), [true]);
 }
 
 #[test]

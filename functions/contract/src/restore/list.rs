@@ -117,11 +117,18 @@ names! {
 }
 
 impl ListResult {
-    /// Returns the suggestion, if it is to verify or restore scheduled copies.
+    /// Returns the suggestion, if it is to verify or restore scheduled copies, or to choose between
+    /// them and this region's data.
     #[must_use]
     pub fn copies_suggestion(&self) -> Option<&Text> {
         let advice = self.suggestion.as_ref()?;
         let region = match advice.requests().next()? {
+            // Only that choice is suggested without any data.
+            Request::Restore(event)
+                if event.recovery_point.is_none() && event.snapshots.is_none() =>
+            {
+                return Some(advice);
+            }
             Request::Restore(event) => event.source_region.as_ref()?,
             Request::Verify(event) => event.source_region.as_ref()?,
             _ => return None,
@@ -134,8 +141,9 @@ impl ListResult {
 
     /// Puts the copies from `region` in the place of this region's etcd clusters, if it has any.
     pub fn select_copies(&mut self, region: &str) {
-        self.copies.retain(|copies| copies.source_region == region);
-        if !self.copies.is_empty() {
+        let is_selected = |copies: &CopyStatus| copies.source_region == region;
+        if self.copies.iter().any(is_selected) {
+            self.copies.retain(is_selected);
             let copies = self.copies.iter();
             let points = copies.flat_map(|copies| &copies.recovery_points);
             self.recovery_points = points.cloned().collect();

@@ -154,6 +154,9 @@ impl ResolvedRequest {
                 let mut event = decision
                     .clone()
                     .or(self.plan_point(decision.recovery_point.as_ref()?));
+                if event.zones.is_some() {
+                    event.zone = None;
+                }
                 if event.cut_over == Some(false) {
                     // Inspection volumes replace nothing.
                     event.replace = None;

@@ -140,10 +140,13 @@ pub(super) fn replaced_volume(
         etcd_cluster: state.etcd_cluster.clone(),
         member: member.member.clone()?,
     };
+    let origin = match &member.volume?.snapshot {
+        Some(source) => format!("It was created from {source}"),
+        None => "kops creates a blank volume when it finds none".to_owned(),
+    };
     let mut message = Text::from(format!(
-        "{member_ref}: volume {before} was replaced by {current}. kops creates a blank volume \
-         when it finds none, so check that the new one has etcd's data. Recovery point {point} is \
-         kept for 30 days"
+        "{member_ref}: volume {before} was replaced by {current}. {origin}, so check that the new \
+         one has etcd's data. Recovery point {point} is kept for 30 days"
     ));
     if let Some(lost) = &state.lost
         && lost.members.contains(&member_ref.member)

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 
 use super::observed::ObservedCluster;
 use crate::model::catalog::timeline::DataTimeline;
-use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
+use crate::model::catalog::{DataCatalog, DataRequest};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -78,12 +78,9 @@ impl<'a> PointCatalog<'a> {
             limit,
             ..DataRequest::default()
         };
-        match self.data(now).choose_history(&wanted) {
-            HistoryChoice::Local => None,
-            HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => {
-                Some(copies.skipped_warning(&self.etcd_cluster, limit))
-            }
-        }
+        let data = self.data(now);
+        let copies = data.skipped_copies(&wanted)?;
+        Some(copies.skipped_warning(&self.etcd_cluster, limit))
     }
 
     /// Returns the usable recovery points with no data from after `at`, newest first.

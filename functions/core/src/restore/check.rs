@@ -20,7 +20,7 @@ use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters}
 use crate::model::catalog::{DataRequest, Recommendation};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::{Slot, SlotInterval};
-use crate::model::point::advice::{no_copies_refusal, verify_event};
+use crate::model::point::advice::verify_event;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::readiness::{self, NoPlanReason, point_to_check};
 use crate::model::restore_tags::id::RestoreId;
@@ -50,7 +50,10 @@ impl RollbackCheck {
         let now = id.planned_at();
         let snapshots = observed.snapshots.iter().collect();
         let standby = standby_etcd_clusters(&snapshots, &observed.volumes, now);
-        if let Some(standby) = standby.iter().find(|standby| standby.id == *etcd_cluster) {
+        if let Some(standby) = standby
+            .iter()
+            .find(|standby| standby.id == *etcd_cluster && !standby.has_local_data)
+        {
             return Self::plan_failover(observed, standby, settings, id);
         }
         let point = point_to_check(
@@ -87,7 +90,14 @@ impl RollbackCheck {
     ) -> Result<Self, NoPlanReason> {
         let (copies, wanted) = (&standby.copies, DataRequest::default());
         let Some(best) = copies.catalog.recommend(&wanted) else {
-            return Err(no_copies_refusal(&standby.id, &copies.region).into());
+            let message = text![
+                format!(
+                    "{} has no usable copy from {}. To see why, ",
+                    standby.id, copies.region
+                ),
+                Remedy::send(standby.id.event(Mode::List))
+            ];
+            return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).into());
         };
         let options = Event {
             replace: Some(true),

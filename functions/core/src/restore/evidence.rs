@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::observed::RestoreObservation;
-use crate::model::catalog::{CopiedHistory, DataCatalog, LiveData};
-use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
+use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, LiveData};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::{ClusterRemains, is_recent};
@@ -109,6 +110,26 @@ impl EtcdClusterEvidence<'_> {
             && (self.health.needs_recovery()
                 || self.catalog.live_data != LiveData::Continues
                 || copies.is_some_and(|copies| !copies.is_restored))
+    }
+
+    /// Returns the members in this region, or else those of the newest copy.
+    pub(crate) fn members(&self) -> BTreeSet<Member> {
+        let names = self.health.names();
+        match self.latest_history().first() {
+            Some(copy) if names.is_empty() => {
+                copy.expected_members().into_iter().cloned().collect()
+            }
+            _ => names,
+        }
+    }
+
+    /// Returns whether the etcd cluster has no data to restore, and only blank, detached volumes.
+    pub(crate) fn has_never_run(&self) -> bool {
+        let volumes = &self.health.member_list.volumes;
+        let is_unused = |volume: &Volume| volume.snapshot.is_none() && !volume.is_attached();
+        !volumes.is_empty()
+            && volumes.iter().all(|(_, volume)| is_unused(volume))
+            && self.catalog.recommend(&DataRequest::default()).is_none()
     }
 
     fn latest_history(&self) -> &[RecoveryPoint] {

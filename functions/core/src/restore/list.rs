@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::restore::{Event, ListResult, Mode, ResolvedRequest};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
@@ -11,10 +12,11 @@ use jiff::Timestamp;
 use super::offer::Advisor;
 use super::request::validated::ListRequest;
 use super::selection::zones::{RegionZones, ZoneGuesser};
-use crate::model::catalog::failover::standby_etcd_clusters;
+use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use crate::model::inventory::listing::Ec2Listing;
+use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
 use crate::model::settings::RestoreSettings;
 
@@ -29,7 +31,11 @@ pub fn suggest_restore(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Option<Text> {
-    let (id, newest) = most_urgent(listing, statuses, list, now)?;
+    let standby = urgent_standby(listing, statuses, list, now);
+    let (id, newest) = match &standby {
+        Some(standby) => (standby.id.clone(), None),
+        None => most_urgent(statuses, list)?,
+    };
     let trusted = listing.snapshots.trusted.iter();
     let own = trusted.filter(|snapshot| snapshot.member_ref.etcd_cluster == id);
     let points = group_points(own.cloned().collect())
@@ -40,7 +46,11 @@ pub fn suggest_restore(
     let history = match &list.source_region {
         Some(region) if here.region == Some(region.as_str()) => HistoryChoice::Local,
         Some(region) => HistoryChoice::Copies(catalog.copies_from(region)?),
-        None => catalog.choose_history(&wanted),
+        None => match &standby {
+            Some(standby) if standby.is_undecided() => HistoryChoice::Both(&standby.copies),
+            Some(standby) => HistoryChoice::Copies(&standby.copies),
+            None => catalog.choose_history(&wanted),
+        },
     };
     let options = Event {
         source_region: list.source_region.as_ref().map(ToString::to_string),
@@ -61,6 +71,13 @@ pub fn suggest_restore(
         foreign: settings.foreign,
         now,
     };
+    // Volumes that were just restored need a backup, not the same copies again.
+    let is_lost = statuses
+        .first()
+        .is_some_and(|first| first.need == Need::Restore);
+    if history.copies().is_some_and(|copies| copies.is_restored) && !is_lost {
+        return None;
+    }
     match history {
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise(),
         HistoryChoice::Both(copies) => Some(text![
@@ -80,27 +97,57 @@ pub fn suggest_restore(
     }
 }
 
-/// Returns the etcd cluster to restore first, and its newest point in this region. A failover that
-/// has begun comes before any other problem, and one that has not comes before a rollback.
-fn most_urgent(
+impl ListRequest {
+    /// Refuses a `source_region` that is not `own_region`, and from which `listed` has no copies.
+    pub fn check_source_region(
+        &self,
+        listed: &ListResult,
+        own_region: Option<&str>,
+    ) -> Result<(), Refusal> {
+        let Some(region) = &self.source_region else {
+            return Ok(());
+        };
+        let copied = listed
+            .copies
+            .iter()
+            .map(|copies| copies.source_region.as_str());
+        if copied
+            .chain(own_region)
+            .any(|known| known == region.as_str())
+        {
+            return Ok(());
+        }
+        Err(no_copies_refusal(region))
+    }
+}
+
+/// Returns the etcd cluster to restore from its copies, unless another problem comes first. Only a
+/// failover that has begun comes before another cluster's urgent problem.
+fn urgent_standby(
     listing: &Ec2Listing,
     statuses: &[EtcdClusterStatus],
     list: &ListRequest,
     now: Timestamp,
-) -> Option<(EtcdClusterId, Option<Timestamp>)> {
-    let is_urgent = statuses
-        .first()
-        .is_some_and(|status| status.need.is_urgent());
+) -> Option<StandbyEtcdCluster> {
+    let urgent = statuses.first().filter(|status| status.need.is_urgent());
     let mut standby = standby_etcd_clusters(&listing.snapshots, &listing.volumes, now).into_iter();
-    if let Some(standby) = standby.find(|standby| list.scope.contains(&standby.id))
-        && (standby.is_failing_over || !is_urgent)
-    {
-        return Some((standby.id, None));
-    }
+    standby.find(|standby| {
+        let comes_first = standby.is_failing_over
+            || urgent.is_none_or(|urgent| urgent.cluster == standby.id.cluster.as_str());
+        let usable = standby.copies.catalog.recommend(&DataRequest::default());
+        comes_first && usable.is_some() && list.scope.contains(&standby.id)
+    })
+}
+
+/// Returns the first etcd cluster and its newest point, unless it needs a repair.
+fn most_urgent(
+    statuses: &[EtcdClusterStatus],
+    list: &ListRequest,
+) -> Option<(EtcdClusterId, Option<Timestamp>)> {
     let status = statuses.first()?;
-    // Whoever names a region wants a restore, even of volumes that only need to be attached.
+    // Whoever names a region wants a restore, even of volumes that only need a repair.
     let is_wanted = list.source_region.is_some() && status.need != Need::FinishRestore;
-    if is_urgent && status.need != Need::Restore && !is_wanted {
+    if status.need.is_urgent() && status.need != Need::Restore && !is_wanted {
         return None;
     }
     let id = EtcdClusterId {

@@ -57,7 +57,8 @@ impl<'a> Advisor<'a> {
         let mut offer = self.offer(&best);
         let mut description = describe(&best);
         if let Some(region) = self.copied_from {
-            description = text!["Use the copies from {region}. ", description];
+            let id = self.etcd_cluster;
+            description = text!["For {id}, use the copies from {region}. ", description];
         }
         offer.explanations.insert(0, description);
         if let Some(skipped) = self
@@ -201,15 +202,21 @@ impl Offer {
             return;
         }
         let replace = field!(restore.replace);
-        self.explanations.push(if needs_restore {
-            text![replace, " discards the current volumes' newer data"]
-        } else {
-            text![
-                "Only a rollback needs ",
-                replace,
-                ", which discards newer data"
-            ]
-        });
+        self.explanations
+            .push(if needs_restore && self.event.source_region.is_some() {
+                text![
+                    replace,
+                    " retires the current volumes, with any data on them"
+                ]
+            } else if needs_restore {
+                text![replace, " discards the current volumes' newer data"]
+            } else {
+                text![
+                    "Only a rollback needs ",
+                    replace,
+                    ", which discards newer data"
+                ]
+            });
     }
 
     pub(super) fn into_advice(self, id: &EtcdClusterId) -> Text {

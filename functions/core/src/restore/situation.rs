@@ -60,7 +60,7 @@ impl<'a> Situation<'a> {
         let id = &evidence.own.health.etcd_cluster;
         let members = match selection {
             Some(selection) => selection.sources.restored_members().cloned().collect(),
-            None => evidence.own.health.names(),
+            None => evidence.own.members(),
         };
         Self {
             observed,
@@ -104,8 +104,11 @@ impl<'a> Situation<'a> {
     /// Returns whether the data to restore is in copies that the current volumes do not continue.
     /// The health of those volumes is then beside the point.
     pub(crate) fn is_failover(&self) -> bool {
-        let copies = self.history().copies();
-        copies.is_some_and(|copies| !copies.is_restored)
+        let own = &self.evidence.own;
+        match self.history().copies() {
+            Some(copies) => !copies.is_restored,
+            None => !own.catalog.copies.is_empty() && own.has_never_run(),
+        }
     }
 
     pub(crate) fn needs_restore(&self) -> bool {
@@ -147,9 +150,8 @@ impl<'a> Situation<'a> {
         };
         let is_stopped_for_rollback =
             self.request.replace && diagnosis.need == Some(Need::Attach) && self.lost().is_none();
-        if diagnosis.treatment != Some(Treatment::Repair)
-            || is_stopped_for_rollback
-            || self.is_failover()
+        let may_be_stale = self.is_failover() || matches!(self.history(), HistoryChoice::Both(_));
+        if diagnosis.treatment != Some(Treatment::Repair) || is_stopped_for_rollback || may_be_stale
         {
             return Vec::new();
         }

@@ -121,7 +121,7 @@ impl<'a> HealthAssessor<'a> {
         let diagnoses = diagnose(all_states.map(|state| (&state.health, self.lifecycle(state))));
         let mut standby =
             standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
-        standby.retain(|standby| standby.is_failing_over);
+        standby.retain(|standby| standby.is_failing_over || standby.has_local_data);
         let mut reports = Vec::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
@@ -294,8 +294,8 @@ fn verify_first_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
     ]
 }
 
-/// Puts the restore of the cluster's copies before any other step. Nodes that start earlier form an
-/// empty etcd.
+/// Puts the restore of the cluster's copies before any other step. Nodes that start earlier run an
+/// empty or stale etcd.
 fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
     let id = &report.etcd_cluster;
     let own = standby.iter().find(|standby| standby.id == *id);
@@ -303,14 +303,18 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
         let mut standby = standby.iter();
         standby.find(|standby| standby.id.cluster == id.cluster)
     };
-    if let Some(own) = own {
+    if let Some(own) = own.filter(|own| own.is_failing_over) {
         let has_volumes = report.members.iter().any(|member| member.volume.is_some());
         report.need = Need::Restore;
         report.urgency.need = Need::Restore;
         report.finding = has_volumes.then_some(FindingKind::CopiesNotRestored);
         report.steps = vec![Step::new(own.advice())];
-    } else if let Some(sibling) = sibling() {
-        report.steps.insert(0, Step::new(sibling.advice()));
+    } else if let Some(first) = own.or_else(sibling) {
+        if matches!(report.need, Need::Start | Need::Attach) {
+            // These steps would advise against a restore, and start the nodes.
+            report.steps.clear();
+        }
+        report.steps.insert(0, Step::new(first.advice()));
     }
 }
 

@@ -29,6 +29,7 @@ pub struct UnfinishedRestore {
 pub(super) struct RestoreIndex<'a> {
     /// The volumes whose tags are [trusted](trusted_volumes).
     volumes: Vec<Volume>,
+    listed_volumes: &'a [Volume],
     in_progress: Vec<InProgressRestore>,
     managed: &'a [ManagedSnapshot],
 }
@@ -40,6 +41,7 @@ impl<'a> RestoreIndex<'a> {
         Self {
             in_progress: restores_in_progress(&volumes),
             volumes,
+            listed_volumes: &listing.volumes,
             managed,
         }
     }
@@ -81,6 +83,12 @@ impl<'a> RestoreIndex<'a> {
             .managed
             .iter()
             .find(|snapshot| restore.source_snapshots().any(|id| *id == snapshot.id));
+        let mut next = restore.next_events(&self.volumes, self.managed);
+        if next.undo != restore.next_events(self.listed_volumes, self.managed).undo {
+            // No backup confirms a retired volume, such as a blank one. Without the list, the undo
+            // asks the operator to check it.
+            next.undo.old_volumes = None;
+        }
         UnfinishedRestore {
             id: restore.id.clone(),
             point: source.map(|snapshot| snapshot.slot),
@@ -89,7 +97,7 @@ impl<'a> RestoreIndex<'a> {
                 .iter()
                 .map(|(member, (volume, _))| (member.clone(), volume.clone()))
                 .collect(),
-            next: restore.next_events(&self.volumes, self.managed),
+            next,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Step, Text};
-use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
+use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
 
@@ -114,6 +114,11 @@ fn add_risks(state: &mut EtcdClusterStatus, risks: &[Warning]) {
             state.need = Need::CorrectStore;
         }
     }
+    let risk_count = steps.len();
     steps.extend(state.next_steps.iter().cloned());
+    // The store may be corrected only once the volumes have data, which is the first step then.
+    if state.finding == Some(FindingKind::CopiesNotRestored) {
+        steps.rotate_left(risk_count);
+    }
     state.next_steps = steps.into_iter().collect();
 }

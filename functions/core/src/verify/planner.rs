@@ -77,11 +77,10 @@ fn requested_copies<'a>(
             .iter()
             .find(|(_, copies)| copies.find(id).is_some())),
         VerifyRequest::Point {
-            etcd_cluster,
             source_region: Some(region),
             ..
         } => match histories.get_key_value(region) {
-            None => Err(no_copies_refusal(etcd_cluster, region)),
+            None => Err(no_copies_refusal(region)),
             copies => Ok(copies),
         },
         VerifyRequest::Point { .. } | VerifyRequest::Sweep => Ok(None),

@@ -11,6 +11,7 @@ use etcd_backup_core::model::ec2::ids::VolumeId;
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::list::{ListOptions, list_points};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
+use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::restore::{
     self, Event, ListRequest, ListResult, Mode, Refusal, RefusalKind, RegionZones,
     RestoreOperation, RestorePlan, RestoreRequest, RestoreResult, SourceSelector, UndoOutcome,
@@ -140,6 +141,7 @@ impl RestoreRunner<'_> {
             },
             now,
         );
+        request.check_source_region(&listed, region.as_deref())?;
         Ok(ListResult {
             etcd_clusters,
             suggestion,
@@ -192,8 +194,16 @@ impl RestoreRunner<'_> {
             Request::Verify(event) => event.source_region.is_some(),
             _ => false,
         });
+        let is_in_copies = request.source_region.as_ref().is_some_and(|region| {
+            let mut copies = observed
+                .snapshots
+                .iter()
+                .filter_map(Snapshot::copy_description);
+            copies.any(|copy| copy.region == *region)
+        });
         if let SourceSelector::Point { etcd_cluster, .. } = &request.selector
             && !offers_other_snapshots
+            && !is_in_copies
         {
             let until = self.run.deadline.stop_waiting;
             let limit = request.selector.time_limit();

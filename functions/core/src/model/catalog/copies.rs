@@ -9,7 +9,7 @@ use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::{DataCatalog, DataEntry, DataNeed, DataRequest};
 use crate::model::ec2::ids::{EtcdClusterId, Region, SnapshotId, VolumeId};
@@ -25,6 +25,10 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::scheduled_copy::copies_by_region;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
+/// How long the source's revision may advance without this region's before a failover counts as
+/// abandoned. `verify` may read only one point a day.
+const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
 /// One region's scheduled copies of an etcd cluster, and how this region's data relates to them.
 #[derive(Clone)]
 pub(crate) struct CopiedHistory {
@@ -34,11 +38,11 @@ pub(crate) struct CopiedHistory {
     pub catalog: DataCatalog,
     /// Whether the members' current volumes continue these copies.
     pub is_restored: bool,
-    /// Whether every current volume, if there is any, was created blank since the first copy.
+    /// Whether every current volume, if there is any, was created blank since the oldest copy.
     pub(super) has_only_blank_volumes: bool,
     /// When this region's data was restored from these copies.
     restores: BTreeSet<Timestamp>,
-    /// The local points that are unverified, and of volumes created blank since the first copy.
+    /// The local points that are unverified, and of volumes created blank since the oldest copy.
     blank_points: BTreeSet<Slot>,
     /// Whether an operator confirmed that the cluster in this region was deleted.
     is_local_deleted: bool,
@@ -79,6 +83,16 @@ impl DataCatalog {
         newest.map_or(HistoryChoice::Local, |(_, choice)| choice)
     }
 
+    /// Returns the copies that a restore of this region's data would skip. A time limit hides none,
+    /// because a point from before a failover is stale whenever it was taken.
+    pub(crate) fn skipped_copies(&self, request: &DataRequest) -> Option<&CopiedHistory> {
+        let skipped = |request: &DataRequest| match self.choose_history(request) {
+            HistoryChoice::Local => None,
+            HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => Some(copies),
+        };
+        skipped(request).or_else(|| skipped(&DataRequest::default()))
+    }
+
     /// Returns `None` if this region's data wins over the best of the copies.
     fn compare<'a>(
         &self,
@@ -94,9 +108,13 @@ impl DataCatalog {
             return Some(HistoryChoice::Copies(copies));
         };
         let local = local.entry;
-        // Untrusted copies are a last resort, like any untrusted data.
-        best_copy.point?;
-        if local.point.is_none() || (copies.is_local_deleted && best_copy.time > local.time) {
+        // Untrusted data is a last resort, wherever it is from.
+        let (is_local_trusted, is_copy_trusted) =
+            (local.point.is_some(), best_copy.point.is_some());
+        if !is_copy_trusted {
+            return None;
+        }
+        if !is_local_trusted || (copies.is_local_deleted && best_copy.time > local.time) {
             return Some(HistoryChoice::Copies(copies));
         }
         match copies.last_restore(request.as_of()) {
@@ -109,8 +127,8 @@ impl DataCatalog {
 }
 
 impl CopiedHistory {
-    /// Returns when this region's data was last restored from these copies, unless the source's
-    /// volumes have been restored since. That is what a failback does.
+    /// Returns when this region's data was last restored from these copies, unless the cluster
+    /// has returned to the source: on restored volumes, as in a failback, or on its old ones.
     fn last_restore(&self, limit: Option<Timestamp>) -> Option<Timestamp> {
         let is_within = |time: Timestamp| limit.is_none_or(|limit| time <= limit);
         let restored = self
@@ -126,7 +144,14 @@ impl CopiedHistory {
                 && !copy.volume.created_blank
                 && !known.contains(&copy.volume.id)
         });
-        (!has_failed_back).then_some(restored)
+        let last_write = self
+            .local_revision
+            .map_or(restored, |last| restored.max(last.since.time()));
+        let is_abandoned = LastRevision::find(&self.points).is_some_and(|copied| {
+            let advanced = copied.since.time();
+            is_within(advanced) && advanced.duration_since(last_write) > ABANDONED_AFTER
+        });
+        (!has_failed_back && !is_abandoned).then_some(restored)
     }
 
     /// Says when each history's revision last advanced, in one sentence without a final period.
@@ -153,8 +178,12 @@ impl CopiedHistory {
 
     /// Returns the warning for a restore of this region's data.
     pub(crate) fn skipped_warning(&self, id: &EtcdClusterId, limit: Option<Timestamp>) -> Warning {
+        let within_limit = self.catalog.recommend(&DataRequest {
+            limit,
+            ..DataRequest::default()
+        });
         let plan = Event {
-            at: limit.map(|limit| limit.to_string()),
+            at: within_limit.and(limit).map(|limit| limit.to_string()),
             ..self.plan_event(id)
         };
         let message = text![
@@ -218,16 +247,16 @@ impl LocalHistory<'_> {
             let snapshots: ClassifiedSnapshots = originals.into_iter().collect();
             let mut points = group_points(snapshots.trusted.clone());
             let points = points.remove(id).unwrap_or_default();
-            let first_copy = points.last().map_or(now, RecoveryPoint::started);
+            let oldest_copy = points.last().map_or(now, RecoveryPoint::started);
             let live = || live_member_volumes(self.volumes, id).map(|(volume, _)| volume);
             let mut history = CopiedHistory {
                 region,
                 // This region's volumes say nothing about what happened in the source.
                 catalog: DataCatalog::new(id, &points, &snapshots, &[], now),
                 is_restored: false,
-                has_only_blank_volumes: live().all(|volume| is_blank(volume, first_copy)),
+                has_only_blank_volumes: live().all(|volume| is_blank(volume, oldest_copy)),
                 restores: self.restores_from(&points),
-                blank_points: self.unverified_points_of_blank_volumes(first_copy),
+                blank_points: self.unverified_points_of_blank_volumes(oldest_copy),
                 is_local_deleted: self.points.first().and_then(accepted_at).is_some(),
                 local_revision: LastRevision::find(self.points),
                 points,
@@ -239,29 +268,27 @@ impl LocalHistory<'_> {
         histories
     }
 
-    /// Returns the first time at which a volume from each copied point existed. Only the current
-    /// volumes count, and those of points that were not discarded.
+    /// Returns when volumes from these points were created: the current ones, and those of the
+    /// points that were not discarded. The latter are dated by their first snapshot.
     fn restores_from(&self, copied_points: &[RecoveryPoint]) -> BTreeSet<Timestamp> {
         let copies = copied_points.iter().flat_map(RecoveryPoint::all_snapshots);
         let slots: BTreeMap<&SnapshotId, Slot> = copies.map(|copy| (&copy.id, copy.slot)).collect();
+        let copied_slot = |source: &Option<SnapshotId>| slots.get(source.as_ref()?).copied();
         let discarded = self.slots_where(|entry| entry.is_discarded(None));
-        let backed_up = self
+        let kept = self
             .points
             .iter()
-            .filter(|point| !discarded.contains(&point.slot))
-            .flat_map(|point| &point.snapshots)
-            .map(|snapshot| (&snapshot.volume.source, snapshot.started));
-        let live = live_member_volumes(self.volumes, self.id)
-            .map(|(volume, _)| (&volume.snapshot, volume.created));
-
-        let mut restores = BTreeMap::new();
-        for (source, time) in backed_up.chain(live) {
-            if let Some(slot) = source.as_ref().and_then(|source| slots.get(source)) {
-                let first = restores.entry(*slot).or_insert(time);
-                *first = time.min(*first);
+            .filter(|point| !discarded.contains(&point.slot));
+        let mut first_snapshots = BTreeMap::new();
+        for snapshot in kept.rev().flat_map(|point| &point.snapshots) {
+            if let Some(slot) = copied_slot(&snapshot.volume.source) {
+                first_snapshots.entry(slot).or_insert(snapshot.started);
             }
         }
-        restores.into_values().collect()
+        let current = live_member_volumes(self.volumes, self.id)
+            .filter(|(volume, _)| copied_slot(&volume.snapshot).is_some())
+            .map(|(volume, _)| volume.created);
+        first_snapshots.into_values().chain(current.min()).collect()
     }
 
     fn unverified_points_of_blank_volumes(&self, created_after: Timestamp) -> BTreeSet<Slot> {

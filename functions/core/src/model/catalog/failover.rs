@@ -1,10 +1,11 @@
-//! Finds the etcd clusters whose data this region has only as scheduled copies.
+//! Finds the etcd clusters that are not running in this region, and could start from their copies.
 
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::text;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::EtcdClusterId;
@@ -12,23 +13,41 @@ use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::ClusterRemains;
+use crate::model::kops::discovery::live_member_volumes;
 use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::restores::in_progress::restores_in_progress;
 
+/// How long a new standby may take to get its first usable copy.
+const FIRST_COPY_GRACE: SignedDuration = SignedDuration::from_hours(24);
+
 /// An etcd cluster that a failover to this region must restore.
 pub(crate) struct StandbyEtcdCluster {
     pub id: EtcdClusterId,
     pub copies: CopiedHistory,
-    /// Whether its kops cluster has volumes in this region, so that nodes could start without it.
+    /// Whether this region has data of its own, as in a failback.
+    pub has_local_data: bool,
+    /// Whether the failover has begun, so that nodes could start without this etcd cluster.
     pub is_failing_over: bool,
 }
 
 impl StandbyEtcdCluster {
+    /// Returns whether the operator has yet to choose between this region's data and the copies.
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.has_local_data && !self.is_failing_over
+    }
+
     /// Returns the advice for an operator who may be about to start the nodes.
     pub(crate) fn advice(&self) -> Text {
-        let name = &self.id.name;
+        let (name, region) = (&self.id.name, &self.copies.region);
+        if self.is_undecided() {
+            return text![
+                "etcd {name} also has copies from {region}, so this region's data may be stale. To \
+                 compare them before a node starts, ",
+                Remedy::send(self.id.event(Mode::Plan))
+            ];
+        }
         text![
             "Start no control-plane node until etcd {name} is restored from its copies. To plan \
              that, ",
@@ -54,48 +73,72 @@ pub(crate) fn standby_etcd_clusters(
     let local = group_points(trusted);
     let local_points = |id: &EtcdClusterId| local.get(id).map_or(&[][..], Vec::as_slice);
     let mut catalogs = BTreeMap::new();
-    for id in with_copies.into_keys() {
-        let catalog = DataCatalog::new(&id, local_points(&id), snapshots, volumes, now);
+    for id in with_copies.keys() {
+        let catalog = DataCatalog::new(id, local_points(id), snapshots, volumes, now);
         catalogs.insert(id, catalog);
     }
     let latest = catalogs
         .iter()
-        .map(|(id, catalog)| (id, catalog.latest_history(local_points(id))));
+        .map(|(id, catalog)| (*id, catalog.latest_history(local_points(id))));
     let remains = ClusterRemains::new(latest, volumes, &snapshots.recoveries, now);
     let restores = restores_in_progress(volumes);
 
     let mut standby = Vec::new();
-    for (id, catalog) in catalogs {
-        let HistoryChoice::Copies(copies) = catalog.choose_history(&DataRequest::default()) else {
+    for (&id, catalog) in &catalogs {
+        let Some((copies, has_local_data)) = catalog.standby_copies(now) else {
             continue;
         };
-        let Some(last) = copies.points.first() else {
-            continue;
-        };
-        let is_deleted =
-            accepted_at(last).is_some() || remains.was_removed(&id, Some(last.slot.time()));
-        let is_being_restored = restores.iter().any(|restore| restore.etcd_cluster == id);
-        if is_deleted || is_being_restored || !copies.has_only_blank_volumes {
+        let is_deleted = copies.points.first().is_none_or(|last| {
+            accepted_at(last).is_some() || remains.was_removed(id, Some(last.slot.time()))
+        });
+        let is_being_restored = restores.iter().any(|restore| restore.etcd_cluster == *id);
+        let is_running = has_local_data
+            && live_member_volumes(volumes, id).any(|(volume, _)| volume.is_attached());
+        if is_deleted || is_being_restored || is_running {
             continue;
         }
-        let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
+        let is_failing_over = if has_local_data {
+            let same_cluster = catalogs
+                .iter()
+                .filter(|(other, _)| other.cluster == id.cluster);
+            same_cluster
+                .filter_map(|(_, other)| other.copies_from(&copies.region))
+                .any(|other| other.is_restored)
+        } else {
+            let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
+            with_volumes.any(|other| other.cluster == id.cluster)
+        };
         standby.push(StandbyEtcdCluster {
+            id: id.clone(),
             copies: copies.clone(),
-            is_failing_over: with_volumes.any(|other| other.cluster == id.cluster),
-            id,
+            has_local_data,
+            is_failing_over,
         });
     }
-    standby.sort_by_cached_key(
-        |StandbyEtcdCluster {
-             id,
-             is_failing_over,
-             ..
-         }| { (!is_failing_over, id.cluster.clone(), !id.is_main()) },
-    );
+    standby.sort_by_cached_key(|standby| {
+        let id = &standby.id;
+        (!standby.is_failing_over, id.cluster.clone(), !id.is_main())
+    });
     standby
 }
 
 impl DataCatalog {
+    /// Returns the copies that a failover would restore, even if none is usable, and whether this
+    /// region has data of its own.
+    fn standby_copies(&self, now: Timestamp) -> Option<(&CopiedHistory, bool)> {
+        let newest = DataRequest::default();
+        let copies = match self.choose_history(&newest) {
+            HistoryChoice::Both(copies) => return Some((copies, true)),
+            HistoryChoice::Copies(copies) => copies,
+            HistoryChoice::Local if self.recommend(&newest).is_some() => return None,
+            HistoryChoice::Local => self.copies.iter().find(|copies| {
+                let oldest = copies.points.last();
+                oldest.is_some_and(|oldest| now.duration_since(oldest.started()) > FIRST_COPY_GRACE)
+            })?,
+        };
+        (!copies.is_restored).then_some((copies, !copies.has_only_blank_volumes))
+    }
+
     /// Returns the points that show best whether the etcd cluster still exists: `local`, or those
     /// of a region with a newer copy.
     pub(crate) fn latest_history<'a>(&'a self, local: &'a [RecoveryPoint]) -> &'a [RecoveryPoint] {

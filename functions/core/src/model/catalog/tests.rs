@@ -353,12 +353,12 @@ fn member_that_missed_the_backup_after_a_restore_hides_no_later_wipe() {
 /// Returns the history to restore from, given this region's points and the source's copied ones.
 fn history(
     local: &[RecoveryPoint],
-    copied: &[RecoveryPoint],
+    source: &[RecoveryPoint],
     volumes: &[Volume],
     limit: Option<&str>,
 ) -> &'static str {
     let points: Vec<_> = local.iter().rev().cloned().collect();
-    let originals = copied.iter().flat_map(RecoveryPoint::to_ec2_snapshots);
+    let originals = source.iter().flat_map(RecoveryPoint::to_ec2_snapshots);
     let copies = originals.map(Snapshot::into_scheduled_copy).collect();
     let now = time("11-30T00:00");
     let catalog = DataCatalog::new(&main_etcd_cluster(), &points, &copies, volumes, now);
@@ -465,7 +465,38 @@ fn revision_is_dated_by_the_first_point_that_has_it() {
     let now = time("11-23T14:00");
     let catalog = DataCatalog::new(&main_etcd_cluster(), &local, &copies, &[], now);
     let sentence = catalog.copies[0].describe_revisions();
-    let (here, copied) = sentence.split_once(", ").expect("two parts");
+    let (here, there) = sentence.split_once(", ").expect("two parts");
     assert!(here.contains("70 since 2026-11-23T11:00"), "{sentence}");
-    assert!(copied.contains("100 since 2026-11-23T10:00"), "{sentence}");
+    assert!(there.contains("100 since 2026-11-23T10:00"), "{sentence}");
+}
+
+#[test]
+fn failover_is_abandoned_once_only_the_source_has_written_for_a_day() {
+    let restored = in_source("11-23T10:00");
+    let local = [after_failover("11-23T12:00", &restored)];
+    let with_writes_at = |slot| {
+        let written = on_volumes(verified(slot, "c1", 900), "blank-source", &MEMBERS);
+        history(&local, &[restored.clone(), written], &[], None)
+    };
+    assert_eq!(with_writes_at("11-24T12:00"), "local");
+    assert_eq!(with_writes_at("11-24T13:00"), "both");
+}
+
+#[test]
+fn point_from_before_every_copy_still_skips_the_copies() {
+    let originals = in_source("11-23T10:00").to_ec2_snapshots().into_iter();
+    let copies = originals.map(Snapshot::into_scheduled_copy).collect();
+    let local = [verified("11-22T09:00", "c1", 60)];
+    let catalog = DataCatalog::new(
+        &main_etcd_cluster(),
+        &local,
+        &copies,
+        &[],
+        time("11-23T14:00"),
+    );
+    let request = DataRequest {
+        named: Some(time("11-22T09:00")),
+        ..DataRequest::default()
+    };
+    assert!(catalog.skipped_copies(&request).is_some());
 }

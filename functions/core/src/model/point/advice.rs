@@ -108,8 +108,8 @@ fn unverified_plan_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> Event {
 }
 
 /// Refuses a `source_region` from which there are no scheduled copies.
-pub(crate) fn no_copies_refusal(etcd_cluster: &EtcdClusterId, region: &Region) -> Refusal {
-    let reason = format!("this region has no copies of {etcd_cluster} from {region}");
+pub(crate) fn no_copies_refusal(region: &Region) -> Refusal {
+    let reason = format!("this region has no matching copies from {region}");
     let message = field_error(field!(restore.source_region), reason);
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }

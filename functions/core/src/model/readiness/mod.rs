@@ -125,8 +125,10 @@ pub fn select(
         ..Report::default()
     };
     let standby = standby_etcd_clusters(&listing.snapshots, &listing.volumes, now).into_iter();
-    let mut standby: Vec<EtcdClusterId> = standby.map(|standby| standby.id).collect();
-    standby.retain(|id| scope.contains(id));
+    let standby: Vec<EtcdClusterId> = standby
+        .filter(|standby| !standby.has_local_data && scope.contains(&standby.id))
+        .map(|standby| standby.id)
+        .collect();
     for state in &states {
         let id = &state.etcd_cluster;
         if standby.contains(id) {

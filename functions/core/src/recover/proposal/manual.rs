@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
+use jiff::Timestamp;
 
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
@@ -32,10 +33,26 @@ pub fn manual_recovery_advice(record: &RecoveryRecord) -> Text {
 
 /// Describes how to manually restore one etcd cluster to `point`, or to the latest point if `None`.
 pub(super) fn manual_restore_advice(etcd_cluster: &EtcdClusterId, point: Option<Slot>) -> Text {
-    let plan = Event {
+    let selection = Event {
         recovery_point: point.map(|point| point.to_string()),
+        ..Event::default()
+    };
+    describe_plan(etcd_cluster, selection)
+}
+
+/// Describes how to manually restore one etcd cluster to its best data within a time limit.
+pub(super) fn manual_restore_up_to(etcd_cluster: &EtcdClusterId, limit: Option<Timestamp>) -> Text {
+    let selection = Event {
+        at: limit.map(|limit| limit.to_string()),
+        ..Event::default()
+    };
+    describe_plan(etcd_cluster, selection)
+}
+
+fn describe_plan(etcd_cluster: &EtcdClusterId, selection: Event) -> Text {
+    let plan = Event {
         replace: Some(true),
-        ..etcd_cluster.event(Mode::Plan)
+        ..etcd_cluster.event(Mode::Plan).or(selection)
     };
     let name = &etcd_cluster.name;
     text!["To restore {name} manually, ", Remedy::send(plan)]

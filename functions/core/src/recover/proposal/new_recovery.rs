@@ -123,12 +123,16 @@ pub(super) fn propose_new_recovery(
 fn refuse_failover(proposer: &Proposer<'_>) -> Result<(), Refusal> {
     let snapshots = proposer.snapshots.iter().collect();
     let standby = standby_etcd_clusters(&snapshots, &proposer.observed.volumes, proposer.now);
-    let Some(main) = standby.into_iter().find(|standby| standby.id.is_main()) else {
+    let Some(main) = standby
+        .into_iter()
+        .find(|standby| standby.id.is_main() && !standby.has_local_data)
+    else {
         return Ok(());
     };
     let id = &main.id;
     let message = text![
-        "{id} has only copies from another region, which `recover` does not use. To fail over (",
+        "the data of {id} is in copies from another region, which `recover` does not use. To fail \
+         over (",
         links::FAIL_OVER,
         "), ",
         Remedy::send(main.copies.plan_event(id))

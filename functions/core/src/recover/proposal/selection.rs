@@ -9,7 +9,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use super::manual::{manual_restore_advice, quorum_plan_event};
+use super::manual::{manual_restore_up_to, quorum_plan_event};
 use super::outcome::{ProposalError, request_reads};
 use super::request::RecoveryRequest;
 use crate::model::catalog::{DataNeed, DataRequest};
@@ -144,7 +144,7 @@ impl PointCatalog<'_> {
                 recover_exact_point
             ]);
         } else {
-            message.push(manual_restore_advice(etcd_cluster, None));
+            message.push(manual_restore_up_to(etcd_cluster, request.at));
         }
         Ok(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
     }

@@ -50,7 +50,7 @@ pub(super) fn warning(situation: &Situation<'_>) -> Option<Warning> {
         return Some(copies.skipped_warning(id, situation.wanted.as_of()));
     }
     let message = format!(
-        "this region has its own data of {id}, which may be newer than the copies: {}",
+        "this region also has its own data of {id}, which the restore leaves behind: {}",
         copies.describe_revisions()
     );
     Some(id.warning(WarningType::OtherHistory, message))
@@ -61,13 +61,13 @@ fn rival<'a>(situation: &Situation<'a>) -> Option<&'a CopiedHistory> {
     if situation.request.apply.is_some() {
         return None;
     }
-    let Some(selected) = situation.copies else {
-        return match situation.history() {
-            HistoryChoice::Local => None,
-            HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => Some(copies),
-        };
-    };
     let catalog = &situation.evidence.own.catalog;
+    let Some(selected) = situation.copies else {
+        let has_chosen = situation.request.source_region.is_some();
+        return catalog
+            .skipped_copies(&situation.wanted)
+            .filter(|_| !has_chosen);
+    };
     let newest = DataRequest::default();
     let has_local_data =
         catalog.choose_history(&newest).copies().is_none() && catalog.recommend(&newest).is_some();

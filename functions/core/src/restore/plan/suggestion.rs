@@ -35,14 +35,15 @@ pub(super) fn suggest(
             Remedy::send(plan.etcd_cluster.event(Mode::List))
         ]);
     }
+    // A repair would also start etcd on what may be stale data.
+    if is_refused(plan, RefusalKind::AmbiguousHistory) {
+        return None;
+    }
     if let Some(advice) = instead_of_restore(situation, others) {
         return Some(advice);
     }
     if let Some(advice) = use_copies(situation) {
         return Some(advice);
-    }
-    if is_refused(plan, RefusalKind::AmbiguousHistory) {
-        return None;
     }
     let offer = match better_data(plan, situation, selection) {
         Some(best) => offer_better_data(&best, situation, selection),
@@ -53,11 +54,11 @@ pub(super) fn suggest(
 
 /// Returns the same advice for a request that selects no snapshots.
 pub(super) fn suggest_without_plan(situation: &Situation<'_>) -> Option<Text> {
-    if let Some(advice) = instead_of_restore(situation, &OtherEtcdClusters::find(situation, None)) {
-        return Some(advice);
-    }
     if let HistoryChoice::Both(copies) = situation.history() {
         return Some(other_history::question(situation, copies));
+    }
+    if let Some(advice) = instead_of_restore(situation, &OtherEtcdClusters::find(situation, None)) {
+        return Some(advice);
     }
     use_copies(situation).or_else(|| {
         situation.diagnosis.as_ref()?;
@@ -92,6 +93,11 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
             "Do not start any node yet, because etcd {names} {reason}. Keep these steps for later. ",
             advice
         ]);
+    }
+    if plan.stage == 1
+        && let Some(advice) = others.finish_interrupted()
+    {
+        return Some(advice);
     }
     if plan.next_stage.is_some() {
         return None;

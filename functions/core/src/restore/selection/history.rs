@@ -64,7 +64,7 @@ impl<'a> SelectedHistory<'a> {
         if !copies.iter().any(is_own) {
             // Only an implied region may have no copies: their tags have then been changed.
             return match request.source_region {
-                Some(_) => Err(no_copies_refusal(id, &region)),
+                Some(_) => Err(no_copies_refusal(&region)),
                 None => Ok(history),
             };
         }

@@ -66,4 +66,5 @@ pub(super) fn stop_copying_step() -> Step {
         links::FAIL_OVER,
         ")"
     ])
+    .with_details("Nothing prunes the copies then, so delete them once you no longer need them")
 }

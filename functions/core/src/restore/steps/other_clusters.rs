@@ -8,7 +8,7 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use crate::model::catalog::{DataRequest, HistoryChoice};
-use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::restore::evidence::EtcdClusterEvidence;
@@ -23,6 +23,8 @@ pub(crate) struct OtherEtcdClusters {
     lost: Vec<(EtcdCluster, Option<Offer>)>,
     /// The etcd clusters that are between two stages, each with the event for the second.
     waiting: Vec<(EtcdCluster, Event)>,
+    /// The etcd clusters whose restore stopped before the end of its first stage.
+    interrupted: Vec<EtcdClusterId>,
     /// The time after which their points must have no data.
     limit: Option<Timestamp>,
     /// Whether this restore uses scheduled copies.
@@ -48,8 +50,10 @@ impl OtherEtcdClusters {
             let id = &other.health.etcd_cluster;
             if let Some(restore) = restores.iter().find(|restore| restore.etcd_cluster == *id) {
                 let next = restore.next_events(volumes, &evidence.snapshots.trusted);
-                let waiting = next.second_stage.map(|event| (id.name.clone(), event));
-                others.waiting.extend(waiting);
+                match next.second_stage {
+                    Some(event) => others.waiting.push((id.name.clone(), event)),
+                    None => others.interrupted.push(id.clone()),
+                }
                 continue;
             }
             let wanted = DataRequest {
@@ -57,7 +61,8 @@ impl OtherEtcdClusters {
                 ..DataRequest::default()
             };
             let history = history(other, situation, &wanted);
-            if other.needs_restore(history.copies()) {
+            if other.needs_restore(history.copies()) || (others.is_copied && other.has_never_run())
+            {
                 let offer = offer(other, situation, history, &wanted);
                 others.lost.push((id.name.clone(), offer));
             }
@@ -72,7 +77,7 @@ impl OtherEtcdClusters {
     /// Says why the etcd clusters in [`Self::lost_names`] need a restore.
     pub(crate) fn reason(&self) -> &'static str {
         if self.is_copied {
-            "is not restored yet"
+            "must be restored too"
         } else {
             "also lost quorum"
         }
@@ -80,6 +85,9 @@ impl OtherEtcdClusters {
 
     /// Returns the condition for starting the nodes.
     pub(super) fn before_start(&self) -> Text {
+        if let Some(EtcdClusterId { name, .. }) = self.interrupted.first() {
+            return text!["First finish the interrupted restore of etcd {name}"];
+        }
         if self.lost.is_empty() {
             return "First restore any other etcd cluster that needs it".into();
         }
@@ -106,6 +114,12 @@ impl OtherEtcdClusters {
         let Some((name, Some(offer))) = self.lost.iter().find(|(_, offer)| offer.is_some()) else {
             let names = self.lost_names();
             let limit = describe_time_limit(self.limit);
+            if self.is_copied {
+                return Some(text![
+                    "No copy{limit} of {names} is usable. It starts empty only if its store has no \
+                     `etcd-cluster-created`"
+                ]);
+            }
             return Some(text![
                 "No recovery point{limit} is usable. Decide which snapshots to restore {names} from"
             ]);
@@ -120,6 +134,17 @@ impl OtherEtcdClusters {
             Remedy::send(offer.event.clone())
         ]);
         Some(Text::join(sentences, ". "))
+    }
+
+    /// Returns the advice to finish another etcd cluster's interrupted restore.
+    pub(crate) fn finish_interrupted(&self) -> Option<Text> {
+        let id = self.interrupted.first()?;
+        let name = &id.name;
+        Some(text![
+            "Do not start any node yet, because the restore of etcd {name} was interrupted. Keep \
+             these steps for later. To see how to finish it, ",
+            Remedy::send(id.event(Mode::List))
+        ])
     }
 
     /// Returns the advice to apply the next second stage that is waiting.
@@ -154,8 +179,8 @@ fn time_limit(
     situation.request.next_at.or_else(chosen)
 }
 
-/// Returns the history from which to restore another etcd cluster. The operator's choice of a
-/// region holds for the whole kops cluster, until that etcd cluster has been restored from it.
+/// Returns the history from which to restore another etcd cluster. Chosen copies are used for
+/// it too, unless it already continues them. Choosing this region only settles a tie.
 fn history<'a>(
     other: &'a EtcdClusterEvidence<'_>,
     situation: &Situation<'_>,
