@@ -424,23 +424,23 @@ Parameters:
     ConstraintDescription: must be a tag value, or empty
 
 Rules:
-  AllOrNamed:
+  ClustersAreWildcardOrNames:
     Assertions:
       - Assert: !Or [!EachMemberEquals [!Ref Clusters, "*"], !Not [!Contains [!Ref Clusters, "*"]]]
         AssertDescription: "Clusters: specify either * or cluster names, not both"
   # Without these rules, a misconfigured stack would silently export nothing.
-  ExportsByItself:
+  ExportRequiresStoreAndEventBus:
     RuleCondition: !Not [!Equals [!Ref Export, "off"]]
     Assertions:
       - Assert: !Not [!Equals [!Ref Store, ""]]
         AssertDescription: "Export: automatic exports require the Store parameter. Set Store, or set Export to off"
       - Assert: !Not [!Equals [!Ref EventBus, ""]]
         AssertDescription: "Export: automatic exports are started by events from verify, so they require the EventBus parameter. Set EventBus, or set Export to off"
-  SeparateExportStore:
+  ExportStoreRequiresStore:
     Assertions:
       - Assert: !Or [!Equals [!Ref ExportStore, ""], !Not [!Equals [!Ref Store, ""]]]
         AssertDescription: "ExportStore: requires the Store parameter, which is etcd-manager's own store"
-  ExportStoreKey:
+  ExportStoreKeyRequiresExportStore:
     RuleCondition: !Not [!Equals [!Ref ExportStoreKmsKeyArn, ""]]
     Assertions:
       - Assert: !Not [!Or [!Equals [!Ref ExportStore, ""], !Equals [!Ref ExportStore, !Ref Store]]]
@@ -482,20 +482,20 @@ Mappings:
 
 Conditions:
   IsScheduled: !Equals [!Ref Schedule, "on"]
-  HasObjects: !Equals [!Ref Objects, "on"]
-  HasRecover: !Equals [!Ref Recover, "on"]
+  IsObjectsEnabled: !Equals [!Ref Objects, "on"]
+  IsRecoverEnabled: !Equals [!Ref Recover, "on"]
   HasStore: !Not [!Equals [!Ref Store, ""]]
-  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
+  IsCopyEnabled: !Not [!Equals [!Ref CopyFromRegion, ""]]
   HasCopyKey: !Not [!Equals [!Ref CopyKmsKeyArn, ""]]
   HasVolumeKeys: !Not [!Equals [!Join ["", !Ref KmsKeyArns], ""]]
   # A bus given by ARN may belong to another account, where this stack cannot create a rule.
-  ExportsByItself: !And
+  ExportsAutomatically: !And
     - !Not [!Equals [!Ref Export, "off"]]
     - !Not [!Equals [!Ref EventBus, ""]]
     - !Not [!Equals [!Select [0, !Split [":", !Sub "${EventBus}:"]], arn]]
   HasMemoryLimit: !Equals [!Ref MemoryLimit, "512"]
-  IsReserved: !Equals [!Ref ReserveConcurrency, "on"]
-  IsSigned: !Not [!Equals [!Ref CodeSigningConfigArn, ""]]
+  ReservesConcurrency: !Equals [!Ref ReserveConcurrency, "on"]
+  HasCodeSigningConfig: !Not [!Equals [!Ref CodeSigningConfigArn, ""]]
   HasRecycleBin: !Not [!Equals [!Ref RecycleBinDays, 0]]
   HasDocs: !Not [!Equals [!Ref Docs, ""]]
 
@@ -507,7 +507,7 @@ Globals:
     # Lambda allocates CPU in proportion to memory, and a run with 100,000 snapshots needs seconds of CPU time.
     MemorySize: 512
     Tracing: Active
-    ReservedConcurrentExecutions: !If [IsReserved, 1, !Ref AWS::NoValue]
+    ReservedConcurrentExecutions: !If [ReservesConcurrency, 1, !Ref AWS::NoValue]
     Environment:
       Variables:
         CLUSTERS: !Join [",", !Ref Clusters]
@@ -526,7 +526,7 @@ Resources:
       Handler: backup
       Description: Snapshots the etcd volumes of kops clusters, and deletes old recovery points
       Role: !GetAtt Roles.Outputs.BackupRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       # The shortest slot is 15 minutes, so a run ends before the next one begins. With longer slots, so does the first
       # retry, which starts a minute after the run.
       Timeout: 840
@@ -566,7 +566,7 @@ Resources:
 
   CopyFunction:
     Type: AWS::Serverless::Function
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Metadata:
       BuildMethod: rust-cargolambda
       BuildProperties: {Binary: etcd-backup-bootstrap}
@@ -575,7 +575,7 @@ Resources:
       Handler: copy
       Description: Copies recovery points from another region to this one, and deletes old copies
       Role: !GetAtt Roles.Outputs.CopyRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       # EventBridge and Lambda may each hold an event for a minute. Overlapping runs could copy a snapshot twice.
       Timeout: 780
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref CopyLog}
@@ -608,7 +608,7 @@ Resources:
 
   CopyLog:
     Type: AWS::Logs::LogGroup
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Properties:
       LogGroupName: !Sub /aws/lambda/${NamePrefix}-copy
       RetentionInDays: !Ref LogRetentionDays
@@ -623,7 +623,7 @@ Resources:
       Handler: restore
       Description: Restores etcd volumes from snapshots according to a plan, and can undo a restore
       Role: !GetAtt Roles.Outputs.RestoreRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref RestoreLog}
       Environment:
@@ -649,7 +649,7 @@ Resources:
 
   RecoverFunction:
     Type: AWS::Serverless::Function
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Metadata:
       BuildMethod: rust-cargolambda
       BuildProperties: {Binary: etcd-backup-bootstrap}
@@ -658,7 +658,7 @@ Resources:
       Handler: recover
       Description: Recovers a lost etcd and replaces the control-plane nodes. Invoke it with {} to get the plan.
       Role: !GetAtt Roles.Outputs.RecoverRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # More than one full vCPU, because the function reads databases while the Kubernetes API is down.
       MemorySize: !If [HasMemoryLimit, 512, 2048]
@@ -688,7 +688,7 @@ Resources:
 
   RecoverLog:
     Type: AWS::Logs::LogGroup
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       LogGroupName: !Sub /aws/lambda/${NamePrefix}-recover
       RetentionInDays: !Ref LogRetentionDays
@@ -739,7 +739,7 @@ Resources:
 
   RecoverCheckAlias:
     Type: AWS::Lambda::Alias
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       FunctionName: !Ref RecoverFunction
       FunctionVersion: $LATEST
@@ -748,7 +748,7 @@ Resources:
 
   RecoverCheckInvokeConfig:
     Type: AWS::Lambda::EventInvokeConfig
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     DependsOn: [RecoverCheckAlias, RecoverFunctionEventInvokeConfig]
     Properties:
       FunctionName: !Ref RecoverFunction
@@ -760,7 +760,7 @@ Resources:
 
   RecoverCheckSchedule:
     Type: AWS::Events::Rule
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       Description: Checks every day that the recover function would work
       ScheduleExpression: cron(35 9 * * ? *)
@@ -774,7 +774,7 @@ Resources:
 
   RecoverCheckPermission:
     Type: AWS::Lambda::Permission
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       FunctionName: !Ref RecoverCheckAlias
       Action: lambda:InvokeFunction
@@ -792,7 +792,7 @@ Resources:
       Handler: plan
       Description: Lists recovery points and plans restores. Read-only. Invoke it with {} to get the list.
       Role: !GetAtt Roles.Outputs.PlanRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 300
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref PlanLog}
       Environment:
@@ -831,7 +831,7 @@ Resources:
       Handler: console
       Description: Shows the recovery points in the dashboard, and guides you through a restore. Read-only.
       Role: !GetAtt Roles.Outputs.ConsoleRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       # EC2 may take seconds for each thousand snapshots, and an account may have fifty thousand.
       Timeout: 300
       # One full vCPU, because a user is waiting for the response.
@@ -851,8 +851,8 @@ Resources:
           COPY_LABELS: !Ref CopyLabels
           COPY_FROM_REGION: !Ref CopyFromRegion
           EVENT_BUS: ""
-          RECOVER_FUNCTION: !If [HasRecover, !Ref RecoverFunction, ""]
-          STATE_MACHINE: !If [HasRecover, !GetAtt Recovery.Outputs.StateMachineArn, ""]
+          RECOVER_FUNCTION: !If [IsRecoverEnabled, !Ref RecoverFunction, ""]
+          STATE_MACHINE: !If [IsRecoverEnabled, !GetAtt Recovery.Outputs.StateMachineArn, ""]
       # The next scheduled run comes in two minutes, so a failed one is neither retried nor queued.
       EventInvokeConfig:
         MaximumRetryAttempts: 0
@@ -883,12 +883,12 @@ Resources:
       Handler: verify
       Description: Verifies that completed etcd volume snapshots can be restored
       Role: !GetAtt Roles.Outputs.VerifyRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # Verification spends as much time on CPU as on I/O, and Lambda allocates CPU in proportion to memory.
       MemorySize: !If [HasMemoryLimit, 512, 1024]
       # Two batches plus the hourly sweep. Runs may overlap, and Lambda would throttle batches beyond this limit.
-      ReservedConcurrentExecutions: !If [IsReserved, 3, !Ref AWS::NoValue]
+      ReservedConcurrentExecutions: !If [ReservesConcurrency, 3, !Ref AWS::NoValue]
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref VerifyLog}
       Environment:
         Variables:
@@ -938,7 +938,7 @@ Resources:
       Handler: export
       Description: Copies snapshots into etcd-manager's backup store in S3, and checks etcd-manager's own backups there
       Role: !GetAtt Roles.Outputs.ExportRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # One full vCPU, because the function hashes and compresses every byte.
       MemorySize: !If [HasMemoryLimit, 512, 1769]
@@ -965,8 +965,8 @@ Resources:
         Verified:
           Type: EventBridgeRule
           Properties:
-            EventBusName: !If [ExportsByItself, !Ref EventBus, default]
-            State: !If [ExportsByItself, ENABLED, DISABLED]
+            EventBusName: !If [ExportsAutomatically, !Ref EventBus, default]
+            State: !If [ExportsAutomatically, ENABLED, DISABLED]
             Pattern:
               source: [etcd-volume-backup]
               detail-type: [Etcd Snapshot Verified]
@@ -991,7 +991,7 @@ Resources:
 
   ObjectsFunction:
     Type: AWS::Serverless::Function
-    Condition: HasObjects
+    Condition: IsObjectsEnabled
     Metadata:
       BuildMethod: rust-cargolambda
       BuildProperties: {Binary: etcd-backup-bootstrap}
@@ -1000,7 +1000,7 @@ Resources:
       Handler: objects
       Description: Returns individual Kubernetes objects from a snapshot. Read-only.
       Role: !GetAtt Roles.Outputs.ObjectsRoleArn
-      CodeSigningConfigArn: !If [IsSigned, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
+      CodeSigningConfigArn: !If [HasCodeSigningConfig, !Ref CodeSigningConfigArn, !Ref AWS::NoValue]
       Timeout: 900
       # One full vCPU, because the function reads every object.
       MemorySize: !If [HasMemoryLimit, 512, 1769]
@@ -1014,7 +1014,7 @@ Resources:
 
   ObjectsLog:
     Type: AWS::Logs::LogGroup
-    Condition: HasObjects
+    Condition: IsObjectsEnabled
     Properties:
       LogGroupName: !Sub /aws/lambda/${NamePrefix}-objects
       RetentionInDays: !Ref LogRetentionDays
@@ -1029,7 +1029,7 @@ Resources:
         source: [aws.ec2]
         detail-type: [EBS Snapshot Notification]
         detail:
-          event: !If [HasCopy, [createSnapshot, copySnapshot], [createSnapshot]]
+          event: !If [IsCopyEnabled, [createSnapshot, copySnapshot], [createSnapshot]]
           result: [succeeded, failed]
       Targets:
         - {Id: queue, Arn: !GetAtt Notifications.Arn}
@@ -1056,13 +1056,13 @@ Resources:
       PolicyDocument:
         Version: "2012-10-17"
         Statement:
-          - Sid: WhatEc2Says
+          - Sid: AllowSnapshotNotifications
             Effect: Allow
             Principal: {Service: events.amazonaws.com}
             Action: sqs:SendMessage
             Resource: !GetAtt Notifications.Arn
             Condition: {ArnEquals: {aws:SourceArn: !GetAtt SnapshotNotifications.Arn}}
-          - Sid: OnlyOverTls
+          - Sid: DenyUnencryptedTransport
             Effect: Deny
             Principal: "*"
             Action: sqs:*
@@ -1084,7 +1084,7 @@ Resources:
       PolicyDocument:
         Version: "2012-10-17"
         Statement:
-          - Sid: WhatTheRulesCouldNotDeliver
+          - Sid: AllowUndeliveredEvents
             Effect: Allow
             Principal: {Service: events.amazonaws.com}
             Action: sqs:SendMessage
@@ -1095,11 +1095,11 @@ Resources:
                   - !GetAtt BackupFunctionSchedule.Arn
                   - !GetAtt VerifyFunctionSweep.Arn
                   - !GetAtt RestoreCheckSchedule.Arn
-                  - !If [HasRecover, !GetAtt RecoverCheckSchedule.Arn, !Ref AWS::NoValue]
+                  - !If [IsRecoverEnabled, !GetAtt RecoverCheckSchedule.Arn, !Ref AWS::NoValue]
                   - !If [HasStore, !GetAtt ExportFunctionVerified.Arn, !Ref AWS::NoValue]
                   - !If [HasStore, !GetAtt ExportFunctionWatch.Arn, !Ref AWS::NoValue]
-                  - !If [HasRecover, !GetAtt Recovery.Outputs.CutShortRuleArn, !Ref AWS::NoValue]
-          - Sid: OnlyOverTls
+                  - !If [IsRecoverEnabled, !GetAtt Recovery.Outputs.CutShortRuleArn, !Ref AWS::NoValue]
+          - Sid: DenyUnencryptedTransport
             Effect: Deny
             Principal: "*"
             Action: sqs:*
@@ -1181,7 +1181,7 @@ Resources:
 
   Recovery:
     Type: AWS::CloudFormation::Stack
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       TemplateURL: infra/recover.yaml
       Parameters:
@@ -1212,7 +1212,7 @@ Outputs:
     Description: The Lambda function that takes recovery points and deletes old ones
     Value: !Ref BackupFunction
   CopyFunctionName:
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Description: The Lambda function that copies recovery points from CopyFromRegion and deletes old copies
     Value: !Ref CopyFunction
   PlanFunctionName:
@@ -1225,11 +1225,11 @@ Outputs:
     Description: The Lambda function that applies a restore plan or undoes a restore
     Value: !Ref RestoreFunction
   RecoverFunctionName:
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Description: The Lambda function that plans and starts the recovery of a control plane
     Value: !Ref RecoverFunction
   RecoverStateMachineArn:
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Description: The Step Functions state machine that invokes the recover function until a recovery ends
     Value: !GetAtt Recovery.Outputs.StateMachineArn
   VerifyFunctionName:
@@ -1242,7 +1242,7 @@ Outputs:
       backup from it
     Value: !Ref ExportFunction
   ObjectsFunctionName:
-    Condition: HasObjects
+    Condition: IsObjectsEnabled
     Description: The Lambda function that reads individual Kubernetes objects from a snapshot (read-only)
     Value: !Ref ObjectsFunction
   FirstBackup:
@@ -1268,7 +1268,7 @@ Outputs:
       this role in that key policy
     Value: !GetAtt Roles.Outputs.RestoreRoleArn
   RecoverRoleArn:
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Description: >-
       The IAM role of the recover function. If the policy of a key in KmsKeyArns does not delegate access to IAM, or the
       bucket in Store belongs to another account, allow this role in the key policy or the bucket policy
@@ -1279,7 +1279,7 @@ Outputs:
       this role in that key policy
     Value: !GetAtt Roles.Outputs.VerifyRoleArn
   CopyRoleArn:
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Description: >-
       The IAM role of the copy function. If the policy of CopyKmsKeyArn or of a key in KmsKeyArns does not delegate
       access to IAM, allow this role in that key policy

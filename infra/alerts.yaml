@@ -72,13 +72,13 @@ Conditions:
   MakesTopic: !Equals [!Ref AlarmTopicArn, ""]
   HasEmail: !Not [!Equals [!Ref AlarmEmail, ""]]
   ExpectsBackups: !Equals [!Ref Schedule, "on"]
-  ExpectsVerified: !Not [!Equals [!Ref Verify, "off"]]
-  HasRecover: !Equals [!Ref Recover, "on"]
-  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
+  IsVerifyEnabled: !Not [!Equals [!Ref Verify, "off"]]
+  IsRecoverEnabled: !Equals [!Ref Recover, "on"]
+  IsCopyEnabled: !Not [!Equals [!Ref CopyFromRegion, ""]]
   HasStore: !Not [!Equals [!Ref Store, ""]]
   ExpectsStoreBackups: !And [!Condition HasStore, !Not [!Equals [!Ref StoreBackupMaxAgeMinutes, 0]]]
   # A bus given by ARN may belong to another account, where this stack cannot create a rule.
-  MailsFailures: !And
+  SendsFailureEmails: !And
     - !Equals [!Ref FailureText, "on"]
     - !Not [!Equals [!Ref EventBus, ""]]
     - !Not [!Equals [!Select [0, !Split [":", !Sub "${EventBus}:"]], arn]]
@@ -103,7 +103,7 @@ Resources:
       PolicyDocument:
         Version: "2012-10-17"
         Statement:
-          - Sid: Alarms
+          - Sid: AllowCloudWatchAlarms
             Effect: Allow
             Principal: {Service: cloudwatch.amazonaws.com}
             Action: sns:Publish
@@ -208,7 +208,7 @@ Resources:
   # The alarm waits for three runs, because the next hourly `verify` run catches up on a missed one.
   VerifiedPointTooOld:
     Type: AWS::CloudWatch::Alarm
-    Condition: ExpectsVerified
+    Condition: IsVerifyEnabled
     Properties:
       AlarmName: !Sub ${Prefix}-verified-point-too-old
       AlarmDescription: !Sub >-
@@ -231,7 +231,7 @@ Resources:
   # The alarm waits for two runs, because the next run does the work of a failed one.
   CopyFailed:
     Type: AWS::CloudWatch::Alarm
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Properties:
       AlarmName: !Sub ${Prefix}-copy-failed
       AlarmDescription: !Sub >-
@@ -255,7 +255,7 @@ Resources:
   # whenever the source cannot be listed, the copies of long-deleted clusters count again.
   CopyTooOld:
     Type: AWS::CloudWatch::Alarm
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Properties:
       AlarmName: !Sub ${Prefix}-copy-too-old
       AlarmDescription: !Sub >-
@@ -279,7 +279,7 @@ Resources:
   # the first run, so a new stack has time to make its first copies.
   CopyMissing:
     Type: AWS::CloudWatch::Alarm
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Properties:
       AlarmName: !Sub ${Prefix}-copy-missing
       AlarmDescription: !Sub >-
@@ -672,7 +672,7 @@ Resources:
   # Counts only errors of the `check` alias. The state machine retries and reports errors during a recovery.
   RecoverCheckFailed:
     Type: AWS::CloudWatch::Alarm
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       AlarmName: !Sub ${Prefix}-recover-check-failed
       AlarmDescription: !Sub >-
@@ -718,7 +718,7 @@ Resources:
   # rules from any account.
   FailedBackupRole:
     Type: AWS::IAM::Role
-    Condition: MailsFailures
+    Condition: SendsFailureEmails
     Properties:
       Description: Lets EventBridge send a message about each failed backup to the alarm topic
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
@@ -734,16 +734,16 @@ Resources:
           PolicyDocument:
             Version: "2012-10-17"
             Statement:
-              - Sid: Tell
+              - Sid: PublishToTopic
                 Effect: Allow
                 Action: sns:Publish
                 Resource: !If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]
-              # Without this, SNS refuses messages to a topic that is encrypted with a customer managed key (its developer
-              # guide, "Enable compatibility between event sources from AWS services and encrypted topics").
+              # Required if the topic is encrypted with a customer managed key. See the SNS Developer
+              # Guide, "Enable compatibility between event sources from AWS services and encrypted topics".
               - !If
                 - MakesTopic
                 - !Ref AWS::NoValue
-                - Sid: EncryptForTheTopic
+                - Sid: EncryptThroughSns
                   Effect: Allow
                   Action: [kms:Decrypt, kms:GenerateDataKey*]
                   Resource: !Sub arn:${AWS::Partition}:kms:${AWS::Region}:*:key/*
@@ -753,7 +753,7 @@ Resources:
   # its own line, because it contains names from untrusted tags.
   FailedBackup:
     Type: AWS::Events::Rule
-    Condition: MailsFailures
+    Condition: SendsFailureEmails
     Properties:
       Description: Sends a message with the cause of each failed backup to the alarm topic
       EventBusName: !Ref EventBus

@@ -40,11 +40,11 @@ Parameters:
 Conditions:
   IsChina: !Equals [!Ref AWS::Partition, aws-cn]
   IsGovCloud: !Equals [!Ref AWS::Partition, aws-us-gov]
-  ExpectsVerified: !Not [!Equals [!Ref Verify, "off"]]
+  IsVerifyEnabled: !Not [!Equals [!Ref Verify, "off"]]
   IsScheduled: !Equals [!Ref Schedule, "on"]
-  HasObjects: !Equals [!Ref Objects, "on"]
-  HasRecover: !Equals [!Ref Recover, "on"]
-  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
+  IsObjectsEnabled: !Equals [!Ref Objects, "on"]
+  IsRecoverEnabled: !Equals [!Ref Recover, "on"]
+  IsCopyEnabled: !Not [!Equals [!Ref CopyFromRegion, ""]]
   HasStore: !Not [!Equals [!Ref Store, ""]]
   ExpectsStoreBackups: !And [!Condition HasStore, !Not [!Equals [!Ref StoreBackupMaxAgeMinutes, 0]]]
 
@@ -153,14 +153,14 @@ Resources:
         # `console` gets its own table, because the quorum check can log every two minutes and would crowd out the rest.
         - LastErrors: "filter level in ['ERROR', 'WARN'] or record.status in ['error', 'failure', 'timeout'] | fields @timestamp, @log, coalesce(level, record.status) as what, `fields.message` as message | sort @timestamp desc | limit 50"
           # Optional widgets and alarms.
-          VerifiedAlarm: !If [ExpectsVerified, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-verified-point-too-old",', ""]
+          VerifiedAlarm: !If [IsVerifyEnabled, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-verified-point-too-old",', ""]
           QuorumAlarms: !If
             - IsScheduled
             - !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-quorum-lost", "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-quorum-check-silent",'
             - ""
-          RecoverAlarm: !If [HasRecover, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recover-check-failed",', ""]
+          RecoverAlarm: !If [IsRecoverEnabled, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recover-check-failed",', ""]
           CopyAlarms: !If
-            - HasCopy
+            - IsCopyEnabled
             - !Sub |-
               "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-copy-too-old",
               "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-copy-missing",
@@ -171,14 +171,14 @@ Resources:
             - !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-export-failed", "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-store-backup-unsound",'
             - ""
           StoreAgeAlarm: !If [ExpectsStoreBackups, !Sub '"arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-store-backup-too-old",', ""]
-          CopyDuration: !If [HasCopy, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-copy", {"label": "copy"}],', ""]
-          CopySource: !If [HasCopy, !Sub "SOURCE '/aws/lambda/${Prefix}-copy' |", ""]
+          CopyDuration: !If [IsCopyEnabled, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-copy", {"label": "copy"}],', ""]
+          CopySource: !If [IsCopyEnabled, !Sub "SOURCE '/aws/lambda/${Prefix}-copy' |", ""]
           ExportDuration: !If [HasStore, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-export", {"label": "export"}],', ""]
           ExportSource: !If [HasStore, !Sub "SOURCE '/aws/lambda/${Prefix}-export' |", ""]
-          ObjectsDuration: !If [HasObjects, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-objects", {"label": "objects"}],', ""]
-          ObjectsSource: !If [HasObjects, !Sub "SOURCE '/aws/lambda/${Prefix}-objects' |", ""]
-          RecoverDuration: !If [HasRecover, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-recover", {"label": "recover"}],', ""]
-          RecoverSource: !If [HasRecover, !Sub "SOURCE '/aws/lambda/${Prefix}-recover' |", ""]
+          ObjectsDuration: !If [IsObjectsEnabled, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-objects", {"label": "objects"}],', ""]
+          ObjectsSource: !If [IsObjectsEnabled, !Sub "SOURCE '/aws/lambda/${Prefix}-objects' |", ""]
+          RecoverDuration: !If [IsRecoverEnabled, !Sub '["AWS/Lambda", "Duration", "FunctionName", "${Prefix}-recover", {"label": "recover"}],', ""]
+          RecoverSource: !If [IsRecoverEnabled, !Sub "SOURCE '/aws/lambda/${Prefix}-recover' |", ""]
           StoreWidget: !If
             - HasStore
             - !Sub |-
@@ -192,7 +192,7 @@ Resources:
                   ["EtcdVolumeBackup", "StoreBackupsUnsound", {"label": "backups that cannot be restored", "yAxis": "right", "color": "#d62728"}]]}}
             - ""
           CopyWidget: !If
-            - HasCopy
+            - IsCopyEnabled
             - !Sub |-
               , {"type": "metric", "x": 0, "y": 50, "width": 24, "height": 6, "properties": {
                 "title": "Copies from ${CopyFromRegion}: age of the data in seconds (left axis), and missing copies (right axis)", "region": "${AWS::Region}",

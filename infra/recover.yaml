@@ -194,7 +194,7 @@ Resources:
                 Effect: Allow
                 Action: lambda:InvokeFunction
                 Resource: !Ref FunctionArn
-              - Sid: QueueTheMail
+              - Sid: SendToFailureQueue
                 Effect: Allow
                 Action: sqs:SendMessage
                 Resource: !Ref FailuresArn
@@ -220,12 +220,12 @@ Resources:
       PolicyDocument:
         Version: "2012-10-17"
         Statement:
-          - Sid: Tell
+          - Sid: PublishToTopic
             Effect: Allow
             Action: sns:Publish
             Resource: !Ref TopicArn
-          # The stack does not know the key of an encrypted topic. SNS uses a key only for a message that it accepts.
-          - Sid: EncryptForTheTopic
+          # The stack does not know which key encrypts the topic, so this allows any key, but only through SNS.
+          - Sid: EncryptThroughSns
             Effect: Allow
             Action: [kms:Decrypt, kms:GenerateDataKey*]
             Resource: !Sub arn:${AWS::Partition}:kms:${AWS::Region}:*:key/*

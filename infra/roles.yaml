@@ -64,13 +64,13 @@ Parameters:
 
 Conditions:
   HasBoundary: !Not [!Equals [!Ref PermissionsBoundaryArn, ""]]
-  HasCopy: !Not [!Equals [!Ref CopyFromRegion, ""]]
-  HasKeys: !Or [!Not [!Equals [!Join ["", !Ref KmsKeyArns], ""]], !Not [!Equals [!Ref CopyKmsKeyArn, ""]]]
+  IsCopyEnabled: !Not [!Equals [!Ref CopyFromRegion, ""]]
+  HasKmsKeys: !Or [!Not [!Equals [!Join ["", !Ref KmsKeyArns], ""]], !Not [!Equals [!Ref CopyKmsKeyArn, ""]]]
   SendsEvents: !Not [!Equals [!Ref EventBus, ""]]
-  RestoresMarkedAlone: !Equals [!Ref ForeignSnapshots, "off"]
-  RestoresAnybodys: !Equals [!Ref ForeignSnapshots, any]
-  HasObjects: !Equals [!Ref Objects, "on"]
-  HasRecover: !Equals [!Ref Recover, "on"]
+  RestoresOnlyBackupSnapshots: !Equals [!Ref ForeignSnapshots, "off"]
+  RestoresAnySnapshot: !Equals [!Ref ForeignSnapshots, any]
+  IsObjectsEnabled: !Equals [!Ref Objects, "on"]
+  IsRecoverEnabled: !Equals [!Ref Recover, "on"]
   HasStore: !Not [!Equals [!Ref Store, ""]]
   HasStoreKey: !Not [!Equals [!Ref StoreKmsKeyArn, ""]]
   HasExportStore: !Not [!Equals [!Ref ExportStore, ""]]
@@ -106,19 +106,19 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # These actions support no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action: [ec2:DescribeLockedSnapshots, ec2:DescribeSnapshots, ec2:DescribeVolumes]
                 Resource: "*"
               # IAM checks CreateSnapshot twice: for the volume, and for the new snapshot.
-              - Sid: SnapshotVolumesOfClusters
+              - Sid: SnapshotClusterVolumes
                 Effect: Allow
                 Action: ec2:CreateSnapshot
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
                 Condition: {StringLike: {aws:ResourceTag/KubernetesCluster: !Ref Clusters}}
-              # Snapshot ARNs contain no account ID. Besides the backup tags, the snapshot may get copied custom tags
-              # and SnapshotTags, but no kops tags.
-              - Sid: AsMarkedSnapshots
+              # Snapshot ARNs contain no account ID. The snapshot must get this tool's tags. It may also get the
+              # volume's custom tags and SnapshotTags, but no kops tags.
+              - Sid: CreateTaggedSnapshots
                 Effect: Allow
                 Action: ec2:CreateSnapshot
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
@@ -126,21 +126,21 @@ Resources:
                   "Null": {aws:RequestTag/etcd-backup/recovery-point: "false", aws:RequestTag/KubernetesCluster: "true"}
                   ForAllValues:StringNotLike: {aws:TagKeys: [k8s.io/*, "*.k8s.io/*", kubernetes.io/*]}
                   StringLike: {aws:RequestTag/etcd-backup/cluster: !Ref Clusters}
-              - Sid: TagInTheCreateCall
+              - Sid: TagOnCreate
                 Effect: Allow
                 Action: ec2:CreateTags
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition: {StringEquals: {ec2:CreateAction: CreateSnapshot}}
               # Only version 0.1 snapshots have kops tags, until they are migrated (docs/upgrade.md#from-01).
-              - Sid: TakeOverSnapshotsOfVersion01
+              - Sid: MigrateLegacySnapshotTags
                 Effect: Allow
                 Action: [ec2:CreateTags, ec2:DeleteTags]
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:ResourceTag/etcd-backup/copied-from: "true"}
                   StringLike: {aws:ResourceTag/KubernetesCluster: !Ref Clusters}
-              # For accept_deletion and accept_data. ForAllValues is also true for a request without tags.
-              - Sid: RecordAcceptances
+              # For accept_deletion and accept_data. "Null" rejects a request without tags, which ForAllValues allows.
+              - Sid: WriteAcceptanceTags
                 Effect: Allow
                 Action: ec2:CreateTags
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
@@ -148,8 +148,8 @@ Resources:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:TagKeys: "false"}
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
                   ForAllValues:StringEquals: {aws:TagKeys: [etcd-backup/data-accepted, etcd-backup/deletion-accepted]}
-              # Honors a pin even if it is set during a run. StringEqualsIfExists is also true if the tag is missing.
-              - Sid: DeleteMarkedSnapshotsThatAreNotPinned
+              # The keep tag pins a snapshot, even if set during a run. StringEqualsIfExists also matches a missing tag.
+              - Sid: DeleteUnpinnedSnapshots
                 Effect: Allow
                 Action: ec2:DeleteSnapshot
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
@@ -157,14 +157,14 @@ Resources:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:ResourceTag/etcd-backup/copied-from: "true"}
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
                   StringEqualsIfExists: {aws:ResourceTag/etcd-backup/keep: "false"}
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-backup:*
 
   CopyRole:
     Type: AWS::IAM::Role
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Properties:
       Path: /etcd-volume-backup/
       Description: Lets the copy function copy this tool's snapshots from another region, and delete the copies
@@ -224,14 +224,14 @@ Resources:
                   StringEqualsIfExists: {aws:ResourceTag/etcd-backup/keep: "false"}
               # AWS Backup's own policy for copying snapshots also allows this action without conditions.
               - !If
-                - HasKeys
+                - HasKmsKeys
                 - Sid: DescribeKeys
                   Effect: Allow
                   Action: kms:DescribeKey
                   Resource: !Ref SnapshotKeyArns
                 - !Ref AWS::NoValue
               - !If
-                - HasKeys
+                - HasKmsKeys
                 - Sid: UseKeysThroughEc2
                   Effect: Allow
                   Action: [kms:Decrypt, kms:GenerateDataKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
@@ -241,7 +241,7 @@ Resources:
                       kms:ViaService: [!Sub "ec2.${CopyFromRegion}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
                 - !Ref AWS::NoValue
               - !If
-                - HasKeys
+                - HasKmsKeys
                 - Sid: CreateGrantsForEc2
                   Effect: Allow
                   Action: kms:CreateGrant
@@ -276,7 +276,7 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # These actions support no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action:
                   - ec2:DescribeAvailabilityZones
@@ -286,7 +286,7 @@ Resources:
                   - ec2:GetEbsDefaultKmsKeyId
                   - ec2:GetEbsEncryptionByDefault
                 Resource: "*"
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-plan:*
@@ -311,7 +311,7 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # These actions support no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action:
                   - autoscaling:DescribeAutoScalingGroups
@@ -321,7 +321,7 @@ Resources:
                   - ec2:DescribeVolumeStatus
                   - ec2:DescribeVolumes
                 Resource: "*"
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-console:*
@@ -329,7 +329,7 @@ Resources:
                 Effect: Allow
                 Action: states:ListExecutions
                 Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:stateMachine:${Prefix}-recover
-              - Sid: SeeWhetherTheyRun
+              - Sid: DescribeRecoveries
                 Effect: Allow
                 Action: states:DescribeExecution
                 Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${Prefix}-recover:*
@@ -353,7 +353,7 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # These actions support no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action:
                   - ec2:DescribeAvailabilityZones
@@ -365,7 +365,7 @@ Resources:
                 Resource: "*"
               # The new volume may get copied custom tags and VolumeTags, because policies may require them. It must not
               # get the tags that kops components use to discover volumes.
-              - Sid: MakeMarkedVolumesOfSnapshots
+              - Sid: CreateTaggedVolumes
                 Effect: Allow
                 Action: ec2:CreateVolume
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
@@ -376,35 +376,35 @@ Resources:
               # Depending on ForeignSnapshots, the source may be only this tool's snapshots, any snapshot in this
               # account, or also one shared by another account. ec2:Owner is an account ID, or an alias if AWS owns the
               # snapshot.
-              - Sid: OfSnapshots
+              - Sid: UseSnapshots
                 Effect: Allow
                 Action: ec2:CreateVolume
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition: !If
-                  - RestoresAnybodys
+                  - RestoresAnySnapshot
                   - !Ref AWS::NoValue
                   - StringEquals: {ec2:Owner: !Ref AWS::AccountId}
                     "Null": !If
-                      - RestoresMarkedAlone
+                      - RestoresOnlyBackupSnapshots
                       - {aws:ResourceTag/etcd-backup/recovery-point: "false"}
                       - !Ref AWS::NoValue
                     StringLike: !If
-                      - RestoresMarkedAlone
+                      - RestoresOnlyBackupSnapshots
                       - {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
                       - !Ref AWS::NoValue
-              - Sid: TagInTheCreateCall
+              - Sid: TagOnCreate
                 Effect: Allow
                 Action: ec2:CreateTags
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
                 Condition: {StringEquals: {ec2:CreateAction: CreateVolume}}
-              - Sid: TagVolumesOfClusters
+              - Sid: TagClusterVolumes
                 Effect: Allow
                 Action: [ec2:CreateTags, ec2:DeleteTags]
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
                 Condition:
                   StringLike: {aws:ResourceTag/KubernetesCluster: !Ref Clusters}
                   StringLikeIfExists: {aws:RequestTag/KubernetesCluster: !Ref Clusters}
-              # A retired volume has no cluster tag any more.
+              # A retired volume (one that a restore replaced) has no cluster tag.
               - Sid: TagRetiredVolumes
                 Effect: Allow
                 Action: [ec2:CreateTags, ec2:DeleteTags]
@@ -415,7 +415,7 @@ Resources:
               # Prevents privilege escalation: the role cannot gain control of an unrelated volume by adding one of
               # these two tags. This Deny overrides all of the role's other policies. IAM condition keys are
               # case-insensitive.
-              - Sid: NeverClaimAStrangersVolume
+              - Sid: DenyTaggingOtherVolumes
                 Effect: Deny
                 Action: ec2:CreateTags
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
@@ -426,16 +426,16 @@ Resources:
                     aws:ResourceTag/etcd-backup/retired-at: "true"
                     ec2:CreateAction: "true"
               - !If
-                - HasKeys
-                - Sid: ReadAndWriteEncryptedBlocksThroughEc2
+                - HasKmsKeys
+                - Sid: UseKeysThroughEc2
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
                   Resource: !Ref SnapshotKeyArns
                   Condition: {StringEquals: {kms:ViaService: !Sub "ec2.${AWS::Region}.amazonaws.com"}}
                 - !Ref AWS::NoValue
               - !If
-                - HasKeys
-                - Sid: LetEc2UseTheKeys
+                - HasKmsKeys
+                - Sid: CreateGrantsForEc2
                   Effect: Allow
                   Action: kms:CreateGrant
                   Resource: !Ref SnapshotKeyArns
@@ -443,14 +443,14 @@ Resources:
                     StringEquals: {kms:ViaService: !Sub "ec2.${AWS::Region}.amazonaws.com"}
                     Bool: {kms:GrantIsForAWSResource: "true"}
                 - !Ref AWS::NoValue
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-restore:*
 
   RecoverRole:
     Type: AWS::IAM::Role
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Properties:
       Path: /etcd-volume-backup/
       Description: Lets the function recover stop and start the control-plane nodes of kops clusters, and restore their etcd
@@ -469,43 +469,43 @@ Resources:
             Statement:
               # RecoverPolicy covers all clusters. These four statements deny access to resources that are, or would be,
               # tagged with another cluster's name. Without "Null", they would also deny every call without such a tag.
-              - Sid: NeverTouchOtherClusters
+              - Sid: DenyOtherClusterResources
                 Effect: Deny
                 Action: [autoscaling:*, ec2:*]
                 Resource: "*"
                 Condition:
                   "Null": {aws:ResourceTag/KubernetesCluster: "false"}
                   StringNotLike: {aws:ResourceTag/KubernetesCluster: !Ref Clusters}
-              - Sid: NeverTouchTheirSnapshots
+              - Sid: DenyOtherClusterSnapshots
                 Effect: Deny
                 Action: [ebs:*, ec2:*]
                 Resource: "*"
                 Condition:
                   "Null": {aws:ResourceTag/etcd-backup/cluster: "false"}
                   StringNotLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
-              - Sid: NeverGiveThemAVolume
+              - Sid: DenyTaggingVolumesForOtherClusters
                 Effect: Deny
                 Action: ec2:*
                 Resource: "*"
                 Condition:
                   "Null": {aws:RequestTag/KubernetesCluster: "false"}
                   StringNotLike: {aws:RequestTag/KubernetesCluster: !Ref Clusters}
-              - Sid: NeverGiveThemASnapshot
+              - Sid: DenyTaggingSnapshotsForOtherClusters
                 Effect: Deny
                 Action: ec2:*
                 Resource: "*"
                 Condition:
                   "Null": {aws:RequestTag/etcd-backup/cluster: "false"}
                   StringNotLike: {aws:RequestTag/etcd-backup/cluster: !Ref Clusters}
-              - Sid: StartTheStateMachine
+              - Sid: StartAndListRecoveries
                 Effect: Allow
                 Action: [states:ListExecutions, states:StartExecution]
                 Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:stateMachine:${Prefix}-recover
-              - Sid: FollowItsExecutions
+              - Sid: DescribeRecoveries
                 Effect: Allow
                 Action: states:DescribeExecution
                 Resource: !Sub arn:${AWS::Partition}:states:${AWS::Region}:${AWS::AccountId}:execution:${Prefix}-recover:*
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-recover:*
@@ -529,18 +529,18 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # This action supports no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action: ec2:DescribeSnapshots
                 Resource: "*"
-              - Sid: ReadMarkedSnapshots
+              - Sid: ReadBackupSnapshots
                 Effect: Allow
                 Action: [ebs:GetSnapshotBlock, ebs:ListSnapshotBlocks]
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
                 Condition:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
-              - Sid: WriteTheVerdict
+              - Sid: WriteVerificationTag
                 Effect: Allow
                 Action: ec2:CreateTags
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
@@ -549,8 +549,8 @@ Resources:
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
                   ForAllValues:StringEquals: {aws:TagKeys: etcd-backup/verified}
               - !If
-                - HasKeys
-                - Sid: ReadEncryptedBlocksThroughEbs
+                - HasKmsKeys
+                - Sid: DecryptThroughEbs
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey]
                   Resource: !Ref SnapshotKeyArns
@@ -559,18 +559,18 @@ Resources:
                       kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
                 - !Ref AWS::NoValue
               # Lambda reads the queue with the function's role.
-              - Sid: TakeNotifications
+              - Sid: ReceiveSnapshotNotifications
                 Effect: Allow
                 Action: [sqs:DeleteMessage, sqs:GetQueueAttributes, sqs:ReceiveMessage]
                 Resource: !Ref NotificationsArn
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-verify:*
 
   ObjectsRole:
     Type: AWS::IAM::Role
-    Condition: HasObjects
+    Condition: IsObjectsEnabled
     Properties:
       Path: /etcd-volume-backup/
       Description: Lets the function objects read this tool's snapshots
@@ -588,11 +588,11 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # This action supports no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action: ec2:DescribeSnapshots
                 Resource: "*"
-              - Sid: ReadMarkedSnapshots
+              - Sid: ReadBackupSnapshots
                 Effect: Allow
                 Action: [ebs:GetSnapshotBlock, ebs:ListSnapshotBlocks]
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
@@ -600,8 +600,8 @@ Resources:
                   "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
                   StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
               - !If
-                - HasKeys
-                - Sid: ReadEncryptedBlocksThroughEbs
+                - HasKmsKeys
+                - Sid: DecryptThroughEbs
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey]
                   Resource: !Ref SnapshotKeyArns
@@ -609,7 +609,7 @@ Resources:
                     StringEquals:
                       kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
                 - !Ref AWS::NoValue
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-objects:*
@@ -634,11 +634,11 @@ Resources:
             Version: "2012-10-17"
             Statement:
               # This action supports no resource-level permissions.
-              - Sid: Look
+              - Sid: DescribeResources
                 Effect: Allow
                 Action: ec2:DescribeSnapshots
                 Resource: "*"
-              - Sid: ReadMarkedSnapshots
+              - Sid: ReadBackupSnapshots
                 Effect: Allow
                 Action: [ebs:GetSnapshotBlock, ebs:ListSnapshotBlocks]
                 Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
@@ -649,7 +649,7 @@ Resources:
               # access denied. CloudFormation cannot strip the bucket from a string, so the condition builds the prefix
               # from the first path segment (unless it has a placeholder) and the text between and after the
               # placeholders.
-              - Sid: ListTheStores
+              - Sid: ListStore
                 Effect: Allow
                 Action: s3:ListBucket
                 Resource: !Sub
@@ -664,7 +664,7 @@ Resources:
                         After: !Select [2, !Split ["*", !Sub "${Stores}**"]]
               # `list` mode discovers stores by listing the path segments that match the two placeholders. The delimiter
               # keeps S3 from listing anything below them.
-              - Sid: FindTheStores
+              - Sid: DiscoverStores
                 Effect: Allow
                 Action: s3:ListBucket
                 Resource: !Sub
@@ -684,7 +684,7 @@ Resources:
                           Between: !Select [1, !Split ["*", !Sub "${Stores}**"]]
               # Limited to these files, so that the role cannot read kops state in the same bucket, wherever the
               # placeholders are in Store.
-              - Sid: ReadTheStores
+              - Sid: ReadStoreFiles
                 Effect: Allow
                 Action: s3:GetObject
                 Resource:
@@ -692,7 +692,7 @@ Resources:
                   - !Sub arn:${AWS::Partition}:s3:::${Stores}/*/etcd.backup.gz
                   - !Sub arn:${AWS::Partition}:s3:::${Stores}/etcd-volume-backup-applied/*
                   - !Sub arn:${AWS::Partition}:s3:::${Stores}/control/etcd-cluster-spec
-              # Excludes etcd-manager's own backups and control files.
+              # The role cannot overwrite etcd-manager's own backups or cluster spec.
               - Sid: WriteExportsAndCommands
                 Effect: Allow
                 Action: s3:PutObject
@@ -701,7 +701,7 @@ Resources:
                   - !Sub arn:${AWS::Partition}:s3:::${Stores}/etcd-volume-backup-*/etcd.backup.gz
                   - !Sub arn:${AWS::Partition}:s3:::${Stores}/etcd-volume-backup-applied/*
                   - !Sub arn:${AWS::Partition}:s3:::${Stores}/control/*/_command.json
-              - Sid: DropParts
+              - Sid: AbortUploads
                 Effect: Allow
                 Action: s3:AbortMultipartUpload
                 Resource: !Sub arn:${AWS::Partition}:s3:::${Stores}/etcd-volume-backup-*/etcd.backup.gz
@@ -718,8 +718,8 @@ Resources:
                         - {Region: !Select [3, !Split [":", !Sub "${StoreKmsKeyArn}:::"]]}
                 - !Ref AWS::NoValue
               - !If
-                - HasKeys
-                - Sid: ReadEncryptedBlocksThroughEbs
+                - HasKmsKeys
+                - Sid: DecryptThroughEbs
                   Effect: Allow
                   Action: [kms:Decrypt, kms:DescribeKey]
                   Resource: !Ref SnapshotKeyArns
@@ -727,7 +727,7 @@ Resources:
                     StringEquals:
                       kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
                 - !Ref AWS::NoValue
-              - Sid: Log
+              - Sid: WriteLogs
                 Effect: Allow
                 Action: [logs:CreateLogStream, logs:PutLogEvents]
                 Resource: !Sub arn:${AWS::Partition}:logs:${AWS::Region}:${AWS::AccountId}:log-group:/aws/lambda/${Prefix}-export:*
@@ -738,7 +738,7 @@ Resources:
             PolicyDocument:
               Version: "2012-10-17"
               Statement:
-                - Sid: ListTheExportStores
+                - Sid: ListExportStore
                   Effect: Allow
                   Action: s3:ListBucket
                   Resource: !Sub
@@ -751,7 +751,7 @@ Resources:
                         - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${ExportStores}/"]]]]
                           Between: !Select [1, !Split ["*", !Sub "${ExportStores}**"]]
                           After: !Select [2, !Split ["*", !Sub "${ExportStores}**"]]
-                - Sid: FindTheExportStores
+                - Sid: DiscoverExportStores
                   Effect: Allow
                   Action: s3:ListBucket
                   Resource: !Sub
@@ -769,7 +769,7 @@ Resources:
                           - ${First}*${Between}
                           - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${ExportStores}/"]]]]
                             Between: !Select [1, !Split ["*", !Sub "${ExportStores}**"]]
-                - Sid: WriteExports
+                - Sid: ReadAndWriteExports
                   Effect: Allow
                   Action: [s3:AbortMultipartUpload, s3:GetObject, s3:PutObject]
                   Resource:
@@ -777,7 +777,7 @@ Resources:
                     - !Sub arn:${AWS::Partition}:s3:::${ExportStores}/etcd-volume-backup-*/etcd.backup.gz
                 - !If
                   - HasExportStoreKey
-                  - Sid: EncryptThemThroughS3
+                  - Sid: EncryptExportsThroughS3
                     Effect: Allow
                     Action: [kms:Decrypt, kms:GenerateDataKey]
                     Resource: !Ref ExportStoreKmsKeyArn
@@ -797,11 +797,11 @@ Resources:
         Version: "2012-10-17"
         Statement:
           # These actions support no resource-level permissions.
-          - Sid: Trace
+          - Sid: WriteTraces
             Effect: Allow
             Action: [xray:PutTelemetryRecords, xray:PutTraceSegments]
             Resource: "*"
-          - Sid: HandOverWhatFailed
+          - Sid: SendToFailureQueue
             Effect: Allow
             Action: sqs:SendMessage
             Resource: !Ref FailuresArn
@@ -814,7 +814,7 @@ Resources:
       PolicyDocument:
         Version: "2012-10-17"
         Statement:
-          - Sid: Tell
+          - Sid: PublishEvents
             Effect: Allow
             Action: events:PutEvents
             Condition: {"ForAllValues:StringEquals": {events:source: etcd-volume-backup}, "Null": {events:source: "false"}}
@@ -822,6 +822,7 @@ Resources:
 
   # Used by operators and by RecoverRole. The policy is unnamed, so that CAPABILITY_IAM is enough. It covers all kops
   # clusters in the region, because the names in Clusters would not fit in a managed policy's 6,144 characters.
+  # That limit also keeps the Sids short.
   RecoverPolicy:
     Type: AWS::IAM::ManagedPolicy
     Properties:
@@ -830,7 +831,7 @@ Resources:
         Version: "2012-10-17"
         Statement:
           # These actions support no resource-level permissions.
-          - Sid: Look
+          - Sid: DescribeResources
             Effect: Allow
             Action:
               - autoscaling:DescribeAutoScalingGroups
@@ -846,42 +847,43 @@ Resources:
               - ec2:GetEbsDefaultKmsKeyId
               - ec2:GetEbsEncryptionByDefault
             Resource: "*"
-          - Sid: ReadTheSettings
+          - Sid: ReadSettings
             Effect: Allow
             Action: lambda:GetFunctionConfiguration
             Resource: !Sub arn:${AWS::Partition}:lambda:${AWS::Region}:${AWS::AccountId}:function:${Prefix}-*
-          - Sid: ResizeTheControlPlane
+          - Sid: ResizeControlPlane
             Effect: Allow
             Action: autoscaling:UpdateAutoScalingGroup
             Resource:
               - !Sub arn:${AWS::Partition}:autoscaling:${AWS::Region}:${AWS::AccountId}:autoScalingGroup:*:autoScalingGroupName/*.masters.*
               - !Sub arn:${AWS::Partition}:autoscaling:${AWS::Region}:${AWS::AccountId}:autoScalingGroup:*:autoScalingGroupName/*.apiservers.*
             Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false"}}
-          # Only AWS can write this tag.
-          - Sid: TerminateItsNodes
+          # Control-plane nodes only. Only AWS can write the group name tag.
+          - Sid: TerminateNodes
             Effect: Allow
             Action: ec2:TerminateInstances
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:instance/*
             Condition: {StringLike: {"aws:ResourceTag/aws:autoscaling:groupName": ["*.masters.*", "*.apiservers.*"]}}
-          - Sid: MakeMarkedVolumes
+          - Sid: CreateVolumes
             Effect: Allow
             Action: ec2:CreateVolume
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
             Condition: {"Null": {ec2:ParentSnapshot: "false", aws:RequestTag/etcd-backup/restore: "false"}}
-          - Sid: UseOurSnapshots
+          - Sid: UseSnapshots
             Effect: Allow
             Action: [ebs:GetSnapshotBlock, ebs:ListSnapshotBlocks, ec2:CreateVolume]
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
             Condition: {"Null": {aws:ResourceTag/etcd-backup/cluster: "false"}}
-          - Sid: TagInTheCreateCall
+          - Sid: TagOnCreate
             Effect: Allow
             Action: ec2:CreateTags
             Resource:
               - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
               - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
             Condition: {StringEquals: {ec2:CreateAction: [CreateSnapshot, CreateVolume]}}
-          # PersistentVolumes and root disks also have the cluster tag. A new etcd volume gets Name before its etcd tag.
-          - Sid: VolumesOfClusters
+          # Name excludes PersistentVolumes and root disks, which also have the cluster tag. A new etcd volume gets Name
+          # before its etcd tag. The next two statements cover etcd volumes with other names.
+          - Sid: ManageClusterVolumes
             Effect: Allow
             Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
@@ -890,7 +892,7 @@ Resources:
               StringLike: !If [HasRoomForVolumeConditions, {aws:ResourceTag/Name: "*.etcd-*"}, !Ref AWS::NoValue]
           - !If
             - HasRoomForVolumeConditions
-            - Sid: RenamedMain
+            - Sid: ManageMainVolumes
               Effect: Allow
               Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
               Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
@@ -898,37 +900,37 @@ Resources:
             - !Ref AWS::NoValue
           - !If
             - HasRoomForVolumeConditions
-            - Sid: RenamedEvents
+            - Sid: ManageEventsVolumes
               Effect: Allow
               Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
               Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
               Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false", aws:ResourceTag/k8s.io/etcd/events: "false"}}
             - !Ref AWS::NoValue
-          - Sid: RetiredVolumes
+          - Sid: ManageRetiredVolumes
             Effect: Allow
             Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
             Condition: {"Null": {aws:ResourceTag/etcd-backup/retired-at: "false"}}
-          - Sid: TakeMarkedSnapshots
+          - Sid: CreateSnapshots
             Effect: Allow
             Action: ec2:CreateSnapshot
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
             Condition: {"Null": {aws:RequestTag/etcd-backup/cluster: "false", aws:RequestTag/KubernetesCluster: "true"}}
-          - Sid: WriteTheRecord
+          - Sid: WriteRecoveryTags
             Effect: Allow
             Action: ec2:CreateTags
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
             Condition:
               "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:TagKeys: "false"}
               ForAllValues:StringLike: {aws:TagKeys: etcd-backup/recovery/*}
-          - Sid: DeleteProbes
+          - Sid: DeleteTempSnapshots
             Effect: Allow
             Action: ec2:DeleteSnapshot
             Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
             Condition: {"Null": {aws:ResourceTag/etcd-backup/probe: "false", aws:ResourceTag/etcd-backup/recovery-point: "true"}}
           - !If
-            - HasKeys
-            - Sid: UseTheVolumesKeys
+            - HasKmsKeys
+            - Sid: UseKmsKeys
               Effect: Allow
               Action: [kms:CreateGrant, kms:Decrypt, kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
               Resource: !Ref SnapshotKeyArns
@@ -938,7 +940,7 @@ Resources:
             - !Ref AWS::NoValue
           - !If
             - HasStore
-            - Sid: ListTheStores
+            - Sid: ListStore
               Effect: Allow
               Action: s3:ListBucket
               Resource: !Sub
@@ -954,14 +956,14 @@ Resources:
             - !Ref AWS::NoValue
           - !If
             - HasStore
-            - Sid: ReadItsSpec
+            - Sid: ReadClusterSpec
               Effect: Allow
               Action: s3:GetObject
               Resource: !Sub arn:${AWS::Partition}:s3:::${Stores}/control/etcd-cluster-spec
             - !Ref AWS::NoValue
           - !If
             - HasStoreKey
-            - Sid: DecryptIt
+            - Sid: DecryptSpec
               Effect: Allow
               Action: kms:Decrypt
               Resource: !Ref StoreKmsKeyArn
@@ -980,8 +982,8 @@ Resources:
       PolicyDocument:
         Version: "2012-10-17"
         Statement:
-          # Nodes attach this volume at once, so it must have no source snapshot. This tool's tags would make it pass
-          # for a restored or retired volume. IAM cannot tell whether the member is lost, so the code checks that.
+          # Nodes attach this volume at once, so it must have no source snapshot. With this tool's tags, it would look
+          # like a restored or retired volume. IAM cannot tell whether the member is lost, so the code checks that.
           - Sid: CreateBlankEtcdVolumes
             Effect: Allow
             Action: ec2:CreateVolume
@@ -1000,7 +1002,7 @@ Outputs:
   BackupRoleArn:
     Value: !GetAtt BackupRole.Arn
   CopyRoleArn:
-    Condition: HasCopy
+    Condition: IsCopyEnabled
     Value: !GetAtt CopyRole.Arn
   PlanRoleArn:
     Value: !GetAtt PlanRole.Arn
@@ -1009,7 +1011,7 @@ Outputs:
   RestoreRoleArn:
     Value: !GetAtt RestoreRole.Arn
   RecoverRoleArn:
-    Condition: HasRecover
+    Condition: IsRecoverEnabled
     Value: !GetAtt RecoverRole.Arn
   VerifyRoleArn:
     Value: !GetAtt VerifyRole.Arn
@@ -1017,5 +1019,5 @@ Outputs:
     Condition: HasStore
     Value: !GetAtt ExportRole.Arn
   ObjectsRoleArn:
-    Condition: HasObjects
+    Condition: IsObjectsEnabled
     Value: !GetAtt ObjectsRole.Arn

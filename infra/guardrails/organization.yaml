@@ -31,10 +31,11 @@ Resources:
       TargetIds: !Ref Targets
       Content:
         Version: "2012-10-17"
+        # Sids count toward the limit of 5,120 characters, so longer ones would leave less room for Trusted.
         Statement:
           # IAM also checks tags in a create call as ec2:CreateTags. The create calls are listed too, so that each is
-          # denied independently. A member's blank volume has none of these tags, so kops can create one too.
-          - Sid: WriteMarks
+          # denied independently. kops can still create blank etcd volumes, which have none of these tags.
+          - Sid: DenyBackupTags
             Effect: Deny
             Action:
               - ec2:CopySnapshot
@@ -47,8 +48,8 @@ Resources:
             Condition:
               ForAnyValue:StringLike: {aws:TagKeys: etcd-backup/*}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
-          # A call without keys removes all tags, including this tool's tags on a retired or partly restored volume.
-          - Sid: RemoveAllTags
+          # DeleteTags without tag keys removes all tags, including this tool's on a retired or partly restored volume.
+          - Sid: DenyUntagAll
             Effect: Deny
             Action: ec2:DeleteTags
             Resource:
@@ -58,9 +59,9 @@ Resources:
               "Null": {aws:TagKeys: "true"}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
           # Untrusted roles may not delete, share, archive, lock or read the snapshots, or create volumes from them. Nor
-          # may they add any tag, because a kops tag would give control-plane nodes access. List calls name no snapshot,
-          # so they are not denied.
-          - Sid: TouchSnapshots
+          # may they add any tag, because a kops tag would give control-plane nodes access. Describe calls name no
+          # snapshot, so they are not denied.
+          - Sid: DenySnapshotUse
             Effect: Deny
             Action: [ebs:*, ec2:*]
             Resource: !Sub arn:${AWS::Partition}:ec2:*:*:snapshot/*
@@ -68,21 +69,23 @@ Resources:
               "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
           # A temporary snapshot of a recovery or member replacement is not a recovery point, but contains the same secrets.
-          - Sid: TouchProbes
+          - Sid: DenyTempSnapshots
             Effect: Deny
             Action: [ebs:*, ec2:*]
             Resource: !Sub arn:${AWS::Partition}:ec2:*:*:snapshot/*
             Condition:
               "Null": {aws:ResourceTag/etcd-backup/probe: "false"}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
-          - Sid: TakeDownTheRecycleBin
+          # Protects the Recycle Bin rule that account.yaml creates.
+          - Sid: DenyRecycleBin
             Effect: Deny
             Action: rbin:*
             Resource: !Sub arn:${AWS::Partition}:rbin:*:*:rule/*
             Condition:
               "Null": {aws:ResourceTag/etcd-backup/guardrail: "false"}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
-          - Sid: LetSnapshotsBePublic
+          # Protects the block on public sharing that account.yaml sets. The Enable action can also weaken it.
+          - Sid: DenyPublicSharing
             Effect: Deny
             Action: [ec2:DisableSnapshotBlockPublicAccess, ec2:EnableSnapshotBlockPublicAccess]
             Resource: "*"

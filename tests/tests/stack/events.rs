@@ -162,9 +162,9 @@ fn eventbridge_role_can_only_publish_to_topic() {
     // the SNS guide.
     let only_sns = json!({"StringEquals": {"kms:ViaService": "sns.eu-central-1.amazonaws.com"}});
     let statements = json!([
-        {"Sid": "Tell", "Effect": "Allow", "Action": "sns:Publish", "Resource": topic},
+        {"Sid": "PublishToTopic", "Effect": "Allow", "Action": "sns:Publish", "Resource": topic},
         {
-            "Sid": "EncryptForTheTopic",
+            "Sid": "EncryptThroughSns",
             "Effect": "Allow",
             "Action": ["kms:Decrypt", "kms:GenerateDataKey*"],
             "Resource": "arn:aws:kms:eu-central-1:*:key/*",

@@ -111,31 +111,31 @@ fn control_plane_attacks() -> Vec<GuardrailAttack> {
         (
             "forges a snapshot",
             csi(),
-            "WriteMarks",
+            "DenyBackupTags",
             tag_on_create_request(&merge_tags(&kops, &managed), "CreateSnapshot"),
         ),
         (
             "forges a snapshot by tagging it later",
             csi(),
-            "WriteMarks",
+            "DenyBackupTags",
             iam_request(SNAPSHOT_ARN, "ec2:CreateTags", &kops, &managed),
         ),
         (
             "retires a volume",
             csi(),
-            "WriteMarks",
+            "DenyBackupTags",
             iam_request(VOLUME_ARN, "ec2:CreateTags", &volume, &retired),
         ),
         (
             "removes a restore tag",
             csi(),
-            "WriteMarks",
+            "DenyBackupTags",
             untag(&restore),
         ),
         (
             "removes all tags from a volume",
             csi(),
-            "RemoveAllTags",
+            "DenyUntagAll",
             untag(&no_tags),
         ),
     ]
@@ -153,13 +153,13 @@ fn legacy_control_plane_attacks() -> Vec<GuardrailAttack> {
         (
             "adds the cluster tag with the legacy policy",
             legacy(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:CreateTags", &kops),
         ),
         (
             "deletes a snapshot that has the cluster tag",
             legacy(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             iam_request(
                 SNAPSHOT_ARN,
                 "ec2:DeleteSnapshot",
@@ -170,7 +170,7 @@ fn legacy_control_plane_attacks() -> Vec<GuardrailAttack> {
         (
             "adds a custom tag to a snapshot",
             legacy(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:CreateTags", &single_tag("Name")),
         ),
     ]
@@ -199,55 +199,55 @@ fn administrator_attacks() -> Vec<GuardrailAttack> {
         (
             "deletes a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:DeleteSnapshot", &no_tags),
         ),
         (
             "shares a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:ModifySnapshotAttribute", &no_tags),
         ),
         (
             "archives a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:ModifySnapshotTier", &no_tags),
         ),
         (
             "locks a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:LockSnapshot", &no_tags),
         ),
         (
             "unlocks a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:UnlockSnapshot", &no_tags),
         ),
         (
             "copies a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:CopySnapshot", &no_tags),
         ),
         (
             "creates a volume from a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ec2:CreateVolume", &no_tags),
         ),
         (
             "reads a snapshot",
             admin(),
-            "TouchSnapshots",
+            "DenySnapshotUse",
             snapshot("ebs:GetSnapshotBlock", &no_tags),
         ),
         (
             "reads a temporary snapshot",
             admin(),
-            "TouchProbes",
+            "DenyTempSnapshots",
             iam_request(
                 SNAPSHOT_ARN,
                 "ebs:GetSnapshotBlock",
@@ -258,13 +258,13 @@ fn administrator_attacks() -> Vec<GuardrailAttack> {
         (
             "disables the Recycle Bin",
             admin(),
-            "TakeDownTheRecycleBin",
+            "DenyRecycleBin",
             delete_rule,
         ),
         (
             "makes snapshots public",
             admin(),
-            "LetSnapshotsBePublic",
+            "DenyPublicSharing",
             public,
         ),
     ]

@@ -90,7 +90,7 @@ async fn policy_is_sufficient_and_minimal() {
         .collect();
     assert_eq!(trusted.actions(), used);
     let statements = stack_policy["Statement"].as_array().unwrap();
-    let tested_elsewhere = ["ReadTheSettings", "RenamedMain", "RenamedEvents"];
+    let tested_elsewhere = ["ReadSettings", "ManageMainVolumes", "ManageEventsVolumes"];
     for omitted in statements
         .iter()
         .filter(|statement| !tested_elsewhere.contains(&statement["Sid"].as_str().unwrap()))

@@ -52,8 +52,8 @@ pub(super) fn alarms(
 
     let mut alarms = Vec::new();
     for resource in alerts["Resources"].as_object().unwrap().values() {
-        let is_omitted = (resource["Condition"] == "ExpectsVerified" && verify == "off")
-            || (resource["Condition"] == "HasCopy" && copy_interval.is_none());
+        let is_omitted = (resource["Condition"] == "IsVerifyEnabled" && verify == "off")
+            || (resource["Condition"] == "IsCopyEnabled" && copy_interval.is_none());
         if resource["Type"] != "AWS::CloudWatch::Alarm" || is_omitted {
             continue;
         }
