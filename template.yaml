@@ -107,7 +107,7 @@ Parameters:
     Description: >-
       Which complete recovery points to keep. The rules work like the options of "restic forget". In addition to those
       in the default, you can use keep-yearly and keep-within (for example, keep-within=7d or 1y2m3d4h). Days, weeks and
-      months are in UTC.
+      months are in UTC. Your value replaces the whole policy, so include every rule that you want to keep.
     AllowedPattern: '^(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})(,(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4}))*$'
     ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
   Prune:

@@ -1,4 +1,10 @@
-"""Computes what the snapshots of one cluster cost in a month, from the blocks in measured.json."""
+"""Computes what the snapshots of one cluster cost in a month, from the blocks in measured.json.
+
+The measurement traces a real etcd's writes to an ext4 loop device, formatted with etcd-manager's options. Its workload
+sends large requests that change no keys, and retains five WAL files. This module applies the results to each retained
+recovery point, assuming that backups began on new volumes. A volume's oldest snapshot stores every 512 KiB block ever
+written, including those of deleted files. Later snapshots store the blocks written since the previous retained one.
+"""
 
 import json
 import statistics

@@ -33,8 +33,8 @@ CLUSTERS = {
 SCENARIOS = {
     "in the second month": CostScenario(month=2),
     "**after a year**": CostScenario(),
-    "after a year, with `keep-monthly=3`": CostScenario(retention=DEFAULT_RETENTION | {"keep-monthly": 3}),
-    "after a year, with `keep-monthly=0`": CostScenario(retention=DEFAULT_RETENTION | {"keep-monthly": 0}),
+    "after a year, with 3 monthly points": CostScenario(retention=DEFAULT_RETENTION | {"keep-monthly": 3}),
+    "after a year, without monthly points": CostScenario(retention=DEFAULT_RETENTION | {"keep-monthly": 0}),
     "after a year, with 8 GiB volumes": CostScenario(volume_gib=8),
 }
 COPY_INTERVAL_HOURS = (1, 2, 3, 4, 6, 8, 12, 24)
