@@ -30,11 +30,13 @@ QUICK := --package etcd-backup-contract --package etcd-backup-core --package etc
 quick: check-build-tools ## Runs the lints and unit tests that do not need the AWS SDK
 	cargo fmt --all --check
 	$(DENY_WARNINGS) $(CARGO) test $(QUICK) --lib --locked --no-run
-	LIVES=2 PROPTEST_CASES=16 $(CARGO) test $(QUICK) --lib --locked -- $(LONG_UNIT_TESTS:%=--skip %) $(TESTS)
+	@$(call check_selection,$(CARGO) test $(QUICK) --lib --locked)
+	LIVES=2 PROPTEST_CASES=16 $(CARGO) test $(QUICK) --lib --locked -- $(SELECTION)
 
 test: check-tools ## Runs the lints, docs checks and most tests. Use it before a pull request
 	@$(TOGETHER) build-tests $(CHECKS)
-	@$(TOGETHER) scenarios unit-tests check-filters
+	@$(call check_selection,$(CARGO_TEST) --test scenarios --lib $(VOLUME_TESTS))
+	@$(TOGETHER) run-scenarios unit-tests check-filters
 	@$(MAKE) --no-print-directory report-skipped
 
 test-long: check-tools check-clock build-tests lint-tools check-template ## Runs the slow tests that make test skips

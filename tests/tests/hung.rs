@@ -97,17 +97,17 @@ async fn assert_all_functions_time_out(mode: HangMode) {
 }
 
 #[tokio::test]
-async fn unreachable_aws_is_reported_before_deadline() {
+async fn slow_unreachable_aws_is_reported_before_deadline() {
     assert_all_functions_time_out(HangMode::Unreachable).await;
 }
 
 #[tokio::test]
-async fn silent_aws_is_reported_before_deadline() {
+async fn slow_silent_aws_is_reported_before_deadline() {
     assert_all_functions_time_out(HangMode::Silent).await;
 }
 
 #[tokio::test]
-async fn trickling_aws_is_reported_before_deadline() {
+async fn slow_trickling_aws_is_reported_before_deadline() {
     assert_all_functions_time_out(HangMode::Trickling).await;
 }
 
@@ -126,7 +126,7 @@ async fn with_hung_service(
 }
 
 #[tokio::test]
-async fn hung_eventbridge_delays_backup_only_briefly() {
+async fn slow_hung_eventbridge_delays_backup_only_briefly() {
     let account = LocalAws::account();
     let _etcd = scenarios::KopsCluster::builder(CLUSTER)
         .etcd(["main"])
@@ -163,7 +163,7 @@ async fn hung_eventbridge_delays_backup_only_briefly() {
 }
 
 #[tokio::test]
-async fn hung_ebs_is_reported_before_deadline() {
+async fn slow_hung_ebs_is_reported_before_deadline() {
     for mode in [HangMode::Silent, HangMode::Trickling] {
         let account = LocalAws::account();
         let snapshot = seed_single_member(&account, &read_sparse_blocks([1].as_slice())).await;
@@ -191,7 +191,7 @@ async fn hung_ebs_is_reported_before_deadline() {
 }
 
 #[tokio::test]
-async fn hung_s3_is_reported_before_any_deadline() {
+async fn slow_hung_s3_is_reported_before_any_deadline() {
     for (mode, timeout) in [
         (HangMode::Silent, LONG_TIMEOUT),
         (HangMode::Trickling, LONG_TIMEOUT),
@@ -213,7 +213,7 @@ async fn hung_s3_is_reported_before_any_deadline() {
 }
 
 #[tokio::test]
-async fn hung_credential_provider_is_reported_before_deadline() {
+async fn slow_hung_credential_provider_is_reported_before_deadline() {
     let endpoint = HungEndpoint::start(HangMode::Silent).await;
     for (function, event, timeout) in functions() {
         let function = function

@@ -82,7 +82,7 @@ async fn assert_untouched(account: &LocalAccount, before: &BTreeSet<String>) {
 }
 
 #[tokio::test]
-async fn trial_without_stack_uses_caller_permissions() {
+async fn slow_trial_without_stack_uses_caller_permissions() {
     let account = LocalAws::account();
     let (shell, before) = setup_existing_cluster(&account).await;
     // Real EBS briefly returns this error for new snapshots: awslabs/coldsnap#43 and #141.
@@ -143,7 +143,7 @@ async fn trial_without_stack_uses_caller_permissions() {
 
 /// `StartSnapshot` uses the default KMS key unless `KmsKeyArn` is set (EBS API model).
 #[tokio::test]
-async fn trial_volume_uses_etcd_volumes_kms_key() {
+async fn slow_trial_volume_uses_etcd_volumes_kms_key() {
     let key = "arn:aws:kms:eu-central-1:111122223333:key/of-etcd";
     let account = LocalAws::account();
     let (shell, before) = setup_existing_cluster(&account).await;
@@ -190,7 +190,7 @@ async fn forward_notifications(
 }
 
 #[tokio::test]
-async fn stack_trial_covers_notifications_export_and_email() {
+async fn slow_stack_trial_covers_notifications_export_and_email() {
     let account = LocalAws::account();
     let (shell, before) = setup_existing_cluster(&account).await;
     let bucket = account.bucket("backups").await;
@@ -306,7 +306,7 @@ const TRIAL_ACTIONS: [(&str, Option<&str>); 16] = [
 ];
 
 #[tokio::test]
-async fn missing_permission_is_reported_without_leaking_resources() {
+async fn slow_missing_permission_is_reported_without_leaking_resources() {
     let check_denied = async |(action, step): (&str, Option<&str>)| {
         let account = LocalAws::account();
         let (shell, before) = setup_existing_cluster(&account).await;
@@ -347,7 +347,7 @@ async fn missing_permission_is_reported_without_leaking_resources() {
 /// with a made-up snapshot ID can be inconclusive, because EC2 may reject the ID before it
 /// evaluates policies.
 #[tokio::test]
-async fn cleanup_permission_is_checked_on_first_real_snapshot() {
+async fn slow_cleanup_permission_is_checked_on_first_real_snapshot() {
     let account = LocalAws::account();
     let (shell, _) = setup_existing_cluster(&account).await;
     account
@@ -376,7 +376,7 @@ async fn cleanup_permission_is_checked_on_first_real_snapshot() {
 /// Trial data must not be exported, because the export could not be deleted again if the bucket is
 /// locked.
 #[tokio::test]
-async fn automatic_export_skips_trial_points() {
+async fn slow_automatic_export_skips_trial_points() {
     let account = LocalAws::account();
     let (name, point) = (
         "try-20261123t020000-00ff.etcd-backup.invalid",
@@ -415,7 +415,7 @@ async fn automatic_export_skips_trial_points() {
 }
 
 #[tokio::test]
-async fn concurrent_backup_is_tolerated_and_cleaned_up() {
+async fn slow_concurrent_backup_is_tolerated_and_cleaned_up() {
     let account = LocalAws::account();
     let shell = TestShell::new(&account);
     // Hold the trial in its `verify` step, for less than its timeout.
@@ -448,7 +448,7 @@ async fn concurrent_backup_is_tolerated_and_cleaned_up() {
 }
 
 #[tokio::test]
-async fn ctrl_c_cleans_up_or_reports_leftovers() {
+async fn slow_ctrl_c_cleans_up_or_reports_leftovers() {
     let account = LocalAws::account();
     let (shell, before) = setup_existing_cluster(&account).await;
     let delay = Duration::from_secs(20);
@@ -479,7 +479,7 @@ async fn ctrl_c_cleans_up_or_reports_leftovers() {
 }
 
 #[tokio::test]
-async fn undeletable_resources_are_reported_and_cleaned_up_later() {
+async fn slow_undeletable_resources_are_reported_and_cleaned_up_later() {
     let account = LocalAws::account();
     let (shell, before) = setup_existing_cluster(&account).await;
     account
@@ -505,7 +505,7 @@ async fn undeletable_resources_are_reported_and_cleaned_up_later() {
 }
 
 #[tokio::test]
-async fn cleanup_succeeds_after_crash_at_any_write() {
+async fn slow_cleanup_succeeds_after_crash_at_any_write() {
     let account = LocalAws::account();
     assert_eq!(
         setup_existing_cluster(&account)

@@ -26,7 +26,7 @@ const REQUIRED_COVERAGE: [&str; 8] = [
 ];
 
 #[test]
-fn invariants_hold_for_random_sequences() {
+fn slow_invariants_hold_for_random_sequences() {
     let sequences = SequenceTest {
         name: "verify_model",
         cases: 24,

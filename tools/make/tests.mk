@@ -1,19 +1,16 @@
 # The steps of `make test`, and the tests that need more than the local AWS or more time.
 
-.PHONY: build-tests scenarios unit-tests long-scenarios long-checks test-etcd test-kubernetes test-console dashboard soak
+.PHONY: build-tests scenarios run-scenarios unit-tests long-scenarios long-checks test-etcd test-kubernetes test-console dashboard soak
 .PHONY: check-clock check-filters report-skipped lint-tools slowest test-released test-terraform test-public-objects
 
 # Scenarios are mostly CPU-bound, and each running scenario needs its own local AWS.
 TEST_THREADS := 6
 
-# The tests that `make test` leaves to `make test-long`. These simulate months or a cluster's whole life, or search Raft
-# elections.
-LONG_UNIT_TESTS := one_point_per_period after_thirty_days life::month life::cases model::raft::tests::model
-LONG_VOLUME_TESTS := among_a_million
-# These repeat a flow that `make test` covers, with a crash at each call, a hung service, or another variation.
-LONG_SCENARIOS := crash_at under_faults verify_model hung:: trial:: export::multipart released::executions \
-	recover::block_reads recover::interference recover::interruptions recover::readiness::completeness recover::refusals \
-	recover::undo screens::recoveries screens::stores screens::unhealthy stack::recover_policy
+# `make test` leaves the tests whose names begin with `slow_` to `make test-long`. TESTS selects slow tests too.
+SLOW := ::slow_
+SELECTION := $(or $(TESTS),--skip $(SLOW))
+# Fails if TESTS matches no test of the given `cargo test` command.
+check_selection = $(if $(TESTS),tools/build/check-selection $(1) -- $(TESTS))
 
 # `make test` tries a quarter of the random inputs, and only a few random lifecycle simulations and sequences.
 FEWER_CASES := LIVES=3 MODEL_CASES=6 PROPTEST_CASES=64
@@ -27,7 +24,7 @@ NO_CLOCK := The simulated clock needs Linux with CONFIG_PROC_CHILDREN and CONFIG
 
 ifeq ($(SIMULATED_CLOCK),yes)
 VOLUME_TESTS := --test volumes --test memory
-SCENARIOS := $(or $(TESTS),$(LONG_SCENARIOS:%=--skip %))
+SCENARIOS := $(SELECTION)
 CHECKS := check-without-cargo
 SCENARIO_TOOLS := stack-tools
 else
@@ -45,12 +42,16 @@ report-skipped:
 		"SKIPPED: the docs, template and Python checks, the memory tests, and all scenarios except the main job on moto." \
 		"$(NO_CLOCK)"
 
-scenarios: local-aws $(SCENARIO_TOOLS) ## Runs the scenarios of make test, or those that match TESTS=backup::prune
+scenarios: ## Runs the scenarios of make test, or those that match TESTS=backup::prune
+	@$(call check_selection,$(CARGO_TEST) --test scenarios)
+	@$(MAKE) --no-print-directory run-scenarios
+
+run-scenarios: local-aws $(SCENARIO_TOOLS)
 	@RUST_TEST_THREADS=$(TEST_THREADS) $(FEWER_CASES) $(CARGO_TEST) --test scenarios -- $(SCENARIOS)
 
 # Unit tests run in parallel with the scenarios, so their output is printed at the end.
 unit-tests:
-	@$(FEWER_CASES) $(CARGO_TEST) --lib $(VOLUME_TESTS) -- $(LONG_UNIT_TESTS:%=--skip %) $(LONG_VOLUME_TESTS:%=--skip %) $(TESTS) \
+	@$(FEWER_CASES) $(CARGO_TEST) --lib $(VOLUME_TESTS) -- $(SELECTION) \
 		> $(TARGET)/unit-tests.log 2>&1; status=$$?; cat $(TARGET)/unit-tests.log; exit $$status
 
 check-filters: ## Checks that each test filter matches a test, and that each test runs in some target
@@ -67,15 +68,15 @@ slowest: check-tools check-clock local-aws stack-tools build-tests ## Prints the
 
 # Also tries more random sequences.
 long-scenarios: check-clock local-aws stack-tools
-	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --test scenarios -- $(LONG_SCENARIOS) hostile:: model::invariants
+	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --test scenarios -- $(SLOW) hostile:: model::invariants
 
 # The unit test modules that generate random inputs. `make test` has already run all the others in full.
 RANDOM_MODULES = $(shell grep -rl 'proptest!' functions/*/src | sed -E 's,^functions/[^/]+/src/,,; s,(/mod)?\.rs$$,,; s,/,::,g')
 
-# The long unit tests, more random inputs, and doc comment links.
+# The slow unit tests, more random inputs, and doc comment links.
 long-checks:
-	$(CARGO_TEST) --quiet --test volumes --test memory -- $(LONG_VOLUME_TESTS) hostile::
-	LIVES=30 $(CARGO_TEST) --quiet --lib -- $(LONG_UNIT_TESTS) $(RANDOM_MODULES) life::following_
+	$(CARGO_TEST) --quiet --test volumes --test memory -- $(SLOW) hostile::
+	LIVES=30 $(CARGO_TEST) --quiet --lib -- $(SLOW) $(RANDOM_MODULES) life::following_
 	$(CARGO_TEST) --quiet --doc
 	RUSTDOC=$(CURDIR)/tools/build/rustdoc $(CARGO_TEST) --doc
 

@@ -2,7 +2,7 @@
 //! the response into JSON or a dashboard view, and adds metrics, links and logging.
 
 /// Evaluates `$do` with `$F` bound to the type of the named function. Yields `None` for an unknown
-/// name.
+/// name, and for `plan`, which is `restore` with its own configuration.
 macro_rules! with_function {
     ($name:expr, $F:ident => $do:expr) => {
         match $name {
@@ -11,8 +11,8 @@ macro_rules! with_function {
             "copy" => with_function!(CopyService, $F, $do),
             "export" => with_function!(ExportService, $F, $do),
             "objects" => with_function!(ObjectsService, $F, $do),
-            "plan" | "restore" => with_function!(RestoreService, $F, $do),
             "recover" => with_function!(RecoverService, $F, $do),
+            "restore" => with_function!(RestoreService, $F, $do),
             "verify" => with_function!(VerifyService, $F, $do),
             _ => None,
         }
@@ -38,7 +38,9 @@ mod verify;
 
 use std::env;
 
-use etcd_backup_operations::aws::config::{EnvConfig as _, InvalidConfiguration};
+use etcd_backup_operations::aws::config::{
+    EnvConfig as _, InvalidConfiguration, ReadOnlyRestoreConfig,
+};
 use etcd_backup_operations::backup::BackupService;
 use etcd_backup_operations::copy::CopyService;
 use etcd_backup_operations::export::ExportService;
@@ -84,6 +86,9 @@ pub fn describe_config(
     function: &str,
     variable: impl Fn(&str) -> Option<String>,
 ) -> Result<Option<String>, InvalidConfiguration> {
+    if function == "plan" {
+        return ReadOnlyRestoreConfig::read(variable).map(|config| Some(format!("{config:?}")));
+    }
     with_function!(function, F => <F as Operation>::Config::read(variable).map(|config| format!("{config:?}"))).transpose()
 }
 

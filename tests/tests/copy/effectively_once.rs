@@ -29,7 +29,7 @@ async fn assert_later_runs_converge(account: &LocalAccount, originals: &BTreeMap
 }
 
 #[tokio::test]
-async fn crash_at_any_call_leaves_one_copy_per_member() {
+async fn slow_crash_at_any_call_leaves_one_copy_per_member() {
     let delay = Duration::from_secs(5);
     for call in 0..count_calls().await {
         let account = LocalAws::account();

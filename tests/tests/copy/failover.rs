@@ -347,14 +347,13 @@ async fn etcd_cluster_without_copies_holds_back_the_nodes() {
         KopsCluster::builder(CLUSTER).etcd(["main"]),
     )
     .await;
-    let blank = KopsCluster::builder(CLUSTER).zones(["eu-west-1a", "eu-west-1b", "eu-west-1c"]);
-    create_cluster(&standby, blank, 0).await;
+    create_cluster(&standby, blank_cluster(), 0).await;
     let operator = Operator::start(&standby).await;
 
     let plan = operator.follow_to_plan(json!({})).await;
     let applied = operator.send("restore", &plan["apply"]).await;
 
-    let suggestion = applied["suggestion"].as_str().unwrap_or_default();
+    let suggestion = applied["suggestion"].to_string();
     assert!(suggestion.contains("events"), "{applied:#}");
 }
 

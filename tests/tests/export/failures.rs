@@ -61,7 +61,7 @@ const WRITE_ACTIONS: [&str; 4] = [
 ];
 
 #[tokio::test]
-async fn crash_at_any_call_is_safe_to_retry() {
+async fn slow_crash_at_any_call_is_safe_to_retry() {
     // The last write before a crash may or may not have taken effect, so test both cases.
     let writes = WRITE_ACTIONS
         .into_iter()

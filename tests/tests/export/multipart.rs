@@ -14,7 +14,7 @@ fn large_disk() -> DiskFixture {
 }
 
 #[tokio::test]
-async fn out_of_order_parts_are_assembled_correctly() {
+async fn slow_out_of_order_parts_are_assembled_correctly() {
     let account = LocalAws::account();
     let snapshot = seed_single_member(&account, &large_disk().blocks).await;
     let bucket = create_store(&account).await;
@@ -44,7 +44,7 @@ async fn out_of_order_parts_are_assembled_correctly() {
 }
 
 #[tokio::test]
-async fn late_corruption_aborts_multipart_upload() {
+async fn slow_late_corruption_aborts_multipart_upload() {
     let account = LocalAws::account();
     let snapshot = seed_single_member(&account, &large_disk().with_corrupt_leaf().blocks).await;
     let bucket = create_store(&account).await;
@@ -84,7 +84,7 @@ async fn late_corruption_aborts_multipart_upload() {
 /// A slow connection needs a longer timeout, because uploading four concurrent parts within 20 s
 /// requires 13 Mbit/s.
 #[tokio::test]
-async fn slow_parts_are_retried_with_longer_timeout() {
+async fn slow_delayed_parts_are_retried_with_longer_timeout() {
     let account = LocalAws::account();
     let snapshot = seed_single_member(&account, &DiskFixture::load("clean-3.5").blocks).await;
     create_store(&account).await;

@@ -42,7 +42,7 @@ async fn dry_run_over_link(link: &ThrottledLink, shell: TestShell) -> CommandOut
 }
 
 #[tokio::test]
-async fn blocks_are_fetched_once_while_temp_snapshot_is_pending() {
+async fn slow_blocks_are_fetched_once_while_temp_snapshot_is_pending() {
     let account = LocalAws::account();
     let (_plane, shell, _) = setup_single_survivor(&account).await;
     account.keep_snapshots_pending().await;
@@ -70,7 +70,7 @@ async fn blocks_are_fetched_once_while_temp_snapshot_is_pending() {
 }
 
 #[tokio::test]
-async fn missing_or_full_disk_only_causes_refetches() {
+async fn slow_missing_or_full_disk_only_causes_refetches() {
     // With this file size limit, writes fail after one or two blocks.
     for disk in ["export TMPDIR=missing", "trap '' XFSZ; ulimit -f 1500"] {
         let account = LocalAws::account();
@@ -85,7 +85,7 @@ async fn missing_or_full_disk_only_causes_refetches() {
 }
 
 #[tokio::test]
-async fn killed_command_leaves_no_cached_blocks() {
+async fn slow_killed_command_leaves_no_cached_blocks() {
     let account = LocalAws::account();
     let (_plane, shell, _) = setup_single_survivor(&account).await;
     let temp_dir = shell.file("temporary");
@@ -98,7 +98,7 @@ async fn killed_command_leaves_no_cached_blocks() {
 }
 
 #[tokio::test]
-async fn aborted_read_leaves_no_blocks_or_background_calls() {
+async fn slow_aborted_read_leaves_no_blocks_or_background_calls() {
     let account = LocalAws::account();
     let (plane, ..) = setup_single_survivor(&account).await;
     let function = plane.recover_function().start().await;
@@ -119,7 +119,7 @@ async fn aborted_read_leaves_no_blocks_or_background_calls() {
 }
 
 #[tokio::test]
-async fn read_survives_repeated_two_minute_outages() {
+async fn slow_read_survives_repeated_two_minute_outages() {
     let account = LocalAws::account();
     let (_plane, shell, _) = setup_single_survivor(&account).await;
     let link = ThrottledLink::start(account.url(), 4_000_000).await;
@@ -134,7 +134,7 @@ async fn read_survives_repeated_two_minute_outages() {
 }
 
 #[tokio::test]
-async fn slow_read_may_exceed_fifteen_minutes() {
+async fn slow_long_read_may_exceed_fifteen_minutes() {
     const BITS_PER_SEC: u32 = 100_000;
     let account = LocalAws::account();
     let (_plane, shell, _) = setup_single_survivor(&account).await;
@@ -149,7 +149,7 @@ async fn slow_read_may_exceed_fifteen_minutes() {
 }
 
 #[tokio::test]
-async fn stalled_read_times_out() {
+async fn slow_stalled_read_times_out() {
     let account = LocalAws::account();
     let (_plane, shell, _) = setup_single_survivor(&account).await;
     let link = ThrottledLink::start(account.url(), FAST_LINK_BITS_PER_SEC).await;

@@ -21,7 +21,7 @@ pub(super) async fn rerun_with_crashes(
 }
 
 #[tokio::test]
-async fn rollback_and_undo_survive_crash_at_every_change() {
+async fn slow_rollback_and_undo_survive_crash_at_every_change() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["events", "main"]).await;
     let before = live_volumes(&plane).await;
@@ -47,7 +47,7 @@ async fn rollback_and_undo_survive_crash_at_every_change() {
 }
 
 #[tokio::test]
-async fn loss_recovery_survives_crash_at_every_change() {
+async fn slow_loss_recovery_survives_crash_at_every_change() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     plane.destroy_volumes("main", &["b", "c"]).await;
@@ -76,7 +76,7 @@ pub(super) async fn for_each_crash_point(run: impl AsyncFn(usize) -> bool) -> us
 }
 
 #[tokio::test]
-async fn rollback_is_undoable_after_crash_at_any_change() {
+async fn slow_rollback_is_undoable_after_crash_at_any_change() {
     let changes = for_each_crash_point(async |crash_point| {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
@@ -105,7 +105,7 @@ async fn rollback_is_undoable_after_crash_at_any_change() {
 }
 
 #[tokio::test]
-async fn crash_at_any_change_is_undoable_until_quorum() {
+async fn slow_crash_at_any_change_is_undoable_until_quorum() {
     let changes = for_each_crash_point(async |crash_point| {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;

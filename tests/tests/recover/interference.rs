@@ -36,7 +36,7 @@ async fn new_volumes(account: &LocalAccount) -> Vec<scenarios::resources::Simula
 }
 
 #[tokio::test]
-async fn concurrent_operators_recover_once() {
+async fn slow_concurrent_operators_recover_once() {
     for is_lost in [true, false] {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
@@ -66,7 +66,7 @@ async fn concurrent_operators_recover_once() {
 }
 
 #[tokio::test]
-async fn yielding_run_discards_its_own_volumes() {
+async fn slow_yielding_run_discards_its_own_volumes() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     plane.destroy_volumes("main", &ALL_MEMBERS).await;
@@ -92,7 +92,7 @@ async fn yielding_run_discards_its_own_volumes() {
 }
 
 #[tokio::test]
-async fn recovery_stops_when_undo_starts() {
+async fn slow_recovery_stops_when_undo_starts() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let before = live_volumes(&plane).await;
@@ -123,7 +123,7 @@ async fn recovery_stops_when_undo_starts() {
 /// kops would create a blank volume for a lost member, and reset the minimum size of a stopped
 /// group.
 #[tokio::test]
-async fn kops_update_is_harmless_after_crash_at_any_change() {
+async fn slow_kops_update_is_harmless_after_crash_at_any_change() {
     let run_case = async |crash_point: usize| {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
@@ -160,7 +160,7 @@ async fn kops_update_is_harmless_after_crash_at_any_change() {
 }
 
 #[tokio::test]
-async fn volume_retagged_by_terraform_is_retired_again() {
+async fn slow_volume_retagged_by_terraform_is_retired_again() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     kill_at_milestone(&account, &shell, "--replace", "recover-started").await;
@@ -173,7 +173,7 @@ async fn volume_retagged_by_terraform_is_retired_again() {
 
 /// The node that is waiting for the second stage attaches the retagged volume.
 #[tokio::test]
-async fn reattached_old_volume_is_retired_before_node_replacement() {
+async fn slow_reattached_old_volume_is_retired_before_node_replacement() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     kill_at_milestone(&account, &shell, "--replace", "recover-quorum").await;
@@ -202,7 +202,7 @@ async fn reattached_old_volume_is_retired_before_node_replacement() {
 }
 
 #[tokio::test]
-async fn externally_attached_or_tagged_volume_is_never_used() {
+async fn slow_externally_attached_or_tagged_volume_is_never_used() {
     for attaches in [true, false] {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
@@ -240,7 +240,7 @@ async fn externally_attached_or_tagged_volume_is_never_used() {
 /// A control-plane node can create volumes with arbitrary tags, as long as they include its
 /// cluster's tag.
 #[tokio::test]
-async fn volume_with_forged_tags_is_not_adopted() {
+async fn slow_volume_with_forged_tags_is_not_adopted() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     assert!(
@@ -259,7 +259,7 @@ async fn volume_with_forged_tags_is_not_adopted() {
 }
 
 #[tokio::test]
-async fn new_store_command_keeps_nodes_stopped() {
+async fn slow_new_store_command_keeps_nodes_stopped() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["events", "main"]).await;
     plane
@@ -291,7 +291,7 @@ async fn new_store_command_keeps_nodes_stopped() {
 }
 
 #[tokio::test]
-async fn lost_new_volume_voids_record_but_keeps_group_sizes() {
+async fn slow_lost_new_volume_voids_record_but_keeps_group_sizes() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     plane
@@ -320,7 +320,7 @@ async fn lost_new_volume_voids_record_but_keeps_group_sizes() {
 
 /// A run that fails before its first change is retried, as its output advises.
 #[tokio::test]
-async fn rollback_happens_once_under_faults() {
+async fn slow_rollback_happens_once_under_faults() {
     let run_case = async |profile: FaultProfile| {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;

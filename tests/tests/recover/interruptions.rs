@@ -16,7 +16,7 @@ fn suggested_arguments<'r>(output: &'r CommandOutput, text: &str) -> &'r str {
 }
 
 #[tokio::test]
-async fn ctrl_c_during_outage_reports_it_and_suggests_undo() {
+async fn slow_ctrl_c_during_outage_reports_it_and_suggests_undo() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     // Delay the responses, so that the run is interrupted after the groups are scaled to 0 but
@@ -69,7 +69,7 @@ async fn ctrl_c_during_outage_reports_it_and_suggests_undo() {
 /// botocore's `EnvProvider` reads `AWS_CREDENTIAL_EXPIRATION`, and
 /// `aws configure export-credentials` sets it.
 #[tokio::test]
-async fn expiring_credentials_warn_before_confirmation() {
+async fn slow_expiring_credentials_warn_before_confirmation() {
     let account = LocalAws::account();
     let (_plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     for (minutes, is_soon) in [(10, true), (55, false)] {
@@ -93,7 +93,7 @@ async fn expiring_credentials_warn_before_confirmation() {
 /// Under a tag-based IAM condition, EC2 can deny a call for a resource that no longer exists
 /// (aws/karpenter-provider-aws#2100).
 #[tokio::test]
-async fn undeletable_temp_snapshot_only_warns() {
+async fn slow_undeletable_temp_snapshot_only_warns() {
     let account = LocalAws::account();
     let (_plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let deletions = account.fail_next("DeleteSnapshot").always();
@@ -122,7 +122,7 @@ async fn undeletable_temp_snapshot_only_warns() {
 }
 
 #[tokio::test]
-async fn outdated_store_spec_is_reported_with_working_advice() {
+async fn slow_outdated_store_spec_is_reported_with_working_advice() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main", "events"]).await;
     // etcd was upgraded after the recovery point, and then the spec was set back.
@@ -161,7 +161,7 @@ async fn outdated_store_spec_is_reported_with_working_advice() {
 }
 
 #[tokio::test]
-async fn network_outage_before_start_only_delays_recovery() {
+async fn slow_network_outage_before_start_only_delays_recovery() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     plane.destroy_volumes("main", &ALL_MEMBERS).await;

@@ -36,7 +36,7 @@ async fn assert_refused(
 }
 
 #[tokio::test]
-async fn irreplaceable_nodes_are_refused_before_any_change() {
+async fn slow_irreplaceable_nodes_are_refused_before_any_change() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     for (defect, fix, expected) in [
@@ -117,7 +117,7 @@ async fn irreplaceable_nodes_are_refused_before_any_change() {
 }
 
 #[tokio::test]
-async fn invalid_store_of_any_etcd_cluster_is_refused() {
+async fn slow_invalid_store_of_any_etcd_cluster_is_refused() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["events", "main"]).await;
     let spec = |members: u32, version: &str| {
@@ -197,7 +197,7 @@ async fn invalid_store_of_any_etcd_cluster_is_refused() {
 }
 
 #[tokio::test]
-async fn permissions_are_checked_before_any_change() {
+async fn slow_permissions_are_checked_before_any_change() {
     let account = LocalAws::account();
     let (_plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     for (action, code) in [
@@ -225,7 +225,7 @@ async fn permissions_are_checked_before_any_change() {
 }
 
 #[tokio::test]
-async fn recovery_is_refused_when_nothing_is_lost() {
+async fn slow_recovery_is_refused_when_nothing_is_lost() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["events", "main"]).await;
     assert!(
@@ -308,7 +308,7 @@ async fn recovery_is_refused_when_nothing_is_lost() {
 }
 
 #[tokio::test]
-async fn recovery_in_progress_refuses_different_time_or_etcd_cluster() {
+async fn slow_recovery_in_progress_refuses_different_time_or_etcd_cluster() {
     let account = LocalAws::account();
     let (_plane, shell) = start_backed_up_cluster(&account, &["events", "main"]).await;
     advance_clock(&account, 30).await;
@@ -346,7 +346,7 @@ async fn recovery_in_progress_refuses_different_time_or_etcd_cluster() {
 /// etcd-manager replaces the data on the existing volumes if its backup store lacks the marker
 /// file.
 #[tokio::test]
-async fn replaced_data_requires_explicit_time() {
+async fn slow_replaced_data_requires_explicit_time() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let before = shell.run_json("verify").await["recovery_point"]

@@ -66,7 +66,7 @@ async fn deleted_snapshots<'s>(
 }
 
 #[tokio::test]
-async fn rebuild_survives_crash_at_each_write_and_keeps_survivor_snapshot() {
+async fn slow_rebuild_survives_crash_at_each_write_and_keeps_survivor_snapshot() {
     let account = LocalAws::account();
     let (plane, shell, survivor) = setup_single_survivor(&account).await;
     assert!(rerun_with_crashes(&account, &shell, "recover --yes").await > 25);
@@ -92,7 +92,7 @@ async fn rebuild_survives_crash_at_each_write_and_keeps_survivor_snapshot() {
 }
 
 #[tokio::test]
-async fn crash_at_any_write_can_be_undone_before_quorum() {
+async fn slow_crash_at_any_write_can_be_undone_before_quorum() {
     let changes = for_each_crash_point(async |write_index| {
         let account = LocalAws::account();
         let (plane, shell, survivor) = setup_single_survivor(&account).await;

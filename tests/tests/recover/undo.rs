@@ -25,7 +25,7 @@ fn find_command(output: &CommandOutput, needle: &str) -> String {
 }
 
 #[tokio::test]
-async fn undo_stops_no_nodes_if_old_volumes_lack_data() {
+async fn slow_undo_stops_no_nodes_if_old_volumes_lack_data() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let old = live_volumes(&plane).await;
@@ -49,7 +49,7 @@ async fn undo_stops_no_nodes_if_old_volumes_lack_data() {
 }
 
 #[tokio::test]
-async fn second_rollback_requires_again_and_warns_about_undo() {
+async fn slow_second_rollback_requires_again_and_warns_about_undo() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let original = plane.live_volume("main", "a").await.unwrap();
@@ -82,7 +82,7 @@ async fn second_rollback_requires_again_and_warns_about_undo() {
 }
 
 #[tokio::test]
-async fn rollback_combined_with_loss_warns_undo_is_limited() {
+async fn slow_rollback_combined_with_loss_warns_undo_is_limited() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["events", "main"]).await;
     plane.destroy_volumes("events", &ALL_MEMBERS).await;
@@ -96,7 +96,7 @@ async fn rollback_combined_with_loss_warns_undo_is_limited() {
 }
 
 #[tokio::test]
-async fn undo_without_old_volumes_is_refused_after_quorum() {
+async fn slow_undo_without_old_volumes_is_refused_after_quorum() {
     for (milestone, flags, verdict) in [
         (
             "recover-started",
@@ -144,7 +144,7 @@ async fn undo_without_old_volumes_is_refused_after_quorum() {
 }
 
 #[tokio::test]
-async fn new_recovery_can_follow_leaderless_recovery() {
+async fn slow_new_recovery_can_follow_leaderless_recovery() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     advance_clock(&account, 5).await;
@@ -166,7 +166,7 @@ async fn new_recovery_can_follow_leaderless_recovery() {
 }
 
 #[tokio::test]
-async fn new_recovery_can_follow_leaderless_undo() {
+async fn slow_new_recovery_can_follow_leaderless_undo() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     assert_recover_succeeds(&shell, "--replace", "recovered").await;
@@ -186,7 +186,7 @@ async fn new_recovery_can_follow_leaderless_undo() {
 /// The rollback has already stopped the nodes and retired the old volumes, so those appear to be
 /// lost.
 #[tokio::test]
-async fn volume_loss_during_rollback_suggests_undo() {
+async fn slow_volume_loss_during_rollback_suggests_undo() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let before = live_volumes(&plane).await;
@@ -219,7 +219,7 @@ async fn volume_loss_during_rollback_suggests_undo() {
 }
 
 #[tokio::test]
-async fn undo_to_wiped_volumes_suggests_new_recovery() {
+async fn slow_undo_to_wiped_volumes_suggests_new_recovery() {
     let account = LocalAws::account();
     let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
     let old = live_volumes(&plane).await;
@@ -246,7 +246,7 @@ async fn undo_to_wiped_volumes_suggests_new_recovery() {
 }
 
 #[tokio::test]
-async fn discarded_data_is_not_restored_by_default() {
+async fn slow_discarded_data_is_not_restored_by_default() {
     for (flag, lost) in [("--replace", &[][..]), ("", &ALL_MEMBERS)] {
         let account = LocalAws::account();
         let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;

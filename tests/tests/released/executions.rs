@@ -72,7 +72,7 @@ pub(super) async fn run_to_completion(function: &RunningFunction, mut event: Val
 }
 
 #[tokio::test]
-async fn recorded_apply_and_execution_events_run_to_completion() {
+async fn slow_recorded_apply_and_execution_events_run_to_completion() {
     for recorded in cases("executions") {
         let resume = async |phase: &str| {
             let account = LocalAws::account();

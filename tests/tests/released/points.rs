@@ -232,7 +232,7 @@ async fn backup_after_total_loss_suggests_migration() {
 }
 
 #[tokio::test]
-async fn migration_resumes_after_crash_at_any_call() {
+async fn slow_migration_resumes_after_crash_at_any_call() {
     let points = v0_1_points();
     for calls in 0.. {
         let account = load_account(&points).await;

@@ -115,7 +115,7 @@ async fn for_each_recorded_state(
 }
 
 #[tokio::test]
-async fn rollback_resumes_after_crash_at_any_phase() {
+async fn slow_rollback_resumes_after_crash_at_any_phase() {
     for_each_recorded_state("roll-backs", async |account, plane, _| {
         assert_recover_succeeds(&plane.cli(), "--replace", "recovered").await;
         assert!(is_restored(account, plane, "main").await);
@@ -124,7 +124,7 @@ async fn rollback_resumes_after_crash_at_any_phase() {
 }
 
 #[tokio::test]
-async fn loss_recovery_resumes_after_crash_at_any_phase() {
+async fn slow_loss_recovery_resumes_after_crash_at_any_phase() {
     for_each_recorded_state("losses", async |account, plane, _| {
         assert_recover_succeeds(&plane.cli(), "", "recovered").await;
         assert!(is_restored(account, plane, "main").await);
@@ -133,7 +133,7 @@ async fn loss_recovery_resumes_after_crash_at_any_phase() {
 }
 
 #[tokio::test]
-async fn undo_succeeds_after_crash_at_any_phase() {
+async fn slow_undo_succeeds_after_crash_at_any_phase() {
     for series in ["roll-backs", "undos"] {
         for_each_recorded_state(series, async |_, plane, old_volumes| {
             let output = plane.cli().run("recover --undo --yes").await;

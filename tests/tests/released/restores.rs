@@ -44,7 +44,7 @@ async fn saved_event_undoes_finished_restore() {
 }
 
 #[tokio::test]
-async fn restore_crash_at_any_call_is_recoverable() {
+async fn slow_restore_crash_at_any_call_is_recoverable() {
     for stopped in cases("stopped") {
         let points = first_case(stopped.text("points"), "points");
         let before = load_account(&points).await.volumes().await;

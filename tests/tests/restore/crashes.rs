@@ -270,7 +270,7 @@ pub(super) async fn for_each_crash_point<F: Future<Output = ()> + Send + 'static
 }
 
 #[tokio::test]
-async fn apply_crash_at_any_call_is_recoverable() {
+async fn slow_apply_crash_at_any_call_is_recoverable() {
     let fixture = RestoreCrashFixture::three_members().await;
     for_each_crash_point(
         &fixture.record_calls(&fixture.apply).await,
@@ -282,7 +282,7 @@ async fn apply_crash_at_any_call_is_recoverable() {
 }
 
 #[tokio::test]
-async fn crash_at_any_call_with_empty_member_is_recoverable() {
+async fn slow_crash_at_any_call_with_empty_member_is_recoverable() {
     let fixture = RestoreCrashFixture::with_empty_member().await;
     for_each_crash_point(
         &fixture.record_calls(&fixture.apply).await,
@@ -294,7 +294,7 @@ async fn crash_at_any_call_with_empty_member_is_recoverable() {
 }
 
 #[tokio::test]
-async fn undo_resumes_after_crash_at_any_call() {
+async fn slow_undo_resumes_after_crash_at_any_call() {
     let fixture = RestoreCrashFixture::three_members().await;
     let result = finish_restore(&start_restore(&fixture.account).await, &fixture.apply).await;
     for_each_crash_point(
@@ -307,7 +307,7 @@ async fn undo_resumes_after_crash_at_any_call() {
 }
 
 #[tokio::test]
-async fn lost_volume_restore_resumes_after_crash_at_any_call() {
+async fn slow_lost_volume_restore_resumes_after_crash_at_any_call() {
     let fixture = RestoreCrashFixture::with_lost_volume().await;
     let calls = fixture.record_calls(&fixture.apply).await;
     let has_label = |call: &&RecordedCall| call.tags().contains_key(CUSTOM_TAG);

@@ -42,7 +42,7 @@ async fn check_second_stage_crash(crash: CrashCase) {
 }
 
 #[tokio::test]
-async fn first_stage_crash_at_any_call_is_recoverable() {
+async fn slow_first_stage_crash_at_any_call_is_recoverable() {
     let fixture = RestoreCrashFixture::two_stages().await;
     for_each_crash_point(
         &fixture.record_calls(&fixture.apply).await,
@@ -54,7 +54,7 @@ async fn first_stage_crash_at_any_call_is_recoverable() {
 }
 
 #[tokio::test]
-async fn second_stage_crash_at_any_call_is_recoverable() {
+async fn slow_second_stage_crash_at_any_call_is_recoverable() {
     let fixture = RestoreCrashFixture::two_stages().await;
     let first = finish_restore(&start_restore(&fixture.account).await, &fixture.apply).await;
     for_each_crash_point(

@@ -31,7 +31,7 @@ pub(super) async fn start_cluster<'a>(
 }
 
 #[tokio::test]
-async fn recovery_after_total_loss() {
+async fn slow_recovery_after_total_loss() {
     let account = LocalAws::account();
     let (plane, _) = start_cluster(&account, &["events", "main"]).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -68,7 +68,7 @@ async fn recovery_after_total_loss() {
 }
 
 #[tokio::test]
-async fn lost_member_is_replaced() {
+async fn slow_lost_member_is_replaced() {
     let account = LocalAws::account();
     let (_plane, shell) = setup_lost_member(&account, Joining::Automatic).await;
     shell.run_json("verify").await;
@@ -87,7 +87,7 @@ async fn lost_member_is_replaced() {
 }
 
 #[tokio::test]
-async fn interrupted_rollback_is_resumed_and_undone() {
+async fn slow_interrupted_rollback_is_resumed_and_undone() {
     let account = LocalAws::account();
     let (_plane, _snapshots) = start_cluster(&account, &["events", "main"]).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -115,7 +115,7 @@ async fn interrupted_rollback_is_resumed_and_undone() {
 }
 
 #[tokio::test]
-async fn dry_run_shows_survivor_rebuild_and_rollback() {
+async fn slow_dry_run_shows_survivor_rebuild_and_rollback() {
     let account = LocalAws::account();
     let (plane, _) = start_cluster(&account, &["events", "main"]).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -126,7 +126,7 @@ async fn dry_run_shows_survivor_rebuild_and_rollback() {
 }
 
 #[tokio::test]
-async fn zone_outage_shows_next_steps() {
+async fn slow_zone_outage_shows_next_steps() {
     let account = LocalAws::account();
     let (plane, _) = start_cluster(&account, &["events", "main"]).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -145,7 +145,7 @@ async fn zone_outage_shows_next_steps() {
 }
 
 #[tokio::test]
-async fn denied_termination_withdraws_recovery_and_allows_retry() {
+async fn slow_denied_termination_withdraws_recovery_and_allows_retry() {
     let account = LocalAws::account();
     let (plane, _) = start_cluster(&account, &["main"]).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -166,7 +166,7 @@ async fn denied_termination_withdraws_recovery_and_allows_retry() {
 }
 
 #[tokio::test]
-async fn each_refusal_suggests_working_fix() {
+async fn slow_each_refusal_suggests_working_fix() {
     let account = LocalAws::account();
     let (plane, snapshots) = start_cluster(&account, &["main"]).await;
     let mut user = Transcript::for_running_cluster(&account).await;

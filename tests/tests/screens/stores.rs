@@ -35,7 +35,7 @@ async fn most_urgent_status(user: &Transcript) -> Value {
 }
 
 #[tokio::test]
-async fn status_reports_pending_command_and_missing_marker() {
+async fn slow_status_reports_pending_command_and_missing_marker() {
     let account = LocalAws::account();
     let (plane, mut user) = healthy_cluster(&account).await;
     plane
@@ -66,7 +66,7 @@ async fn status_reports_pending_command_and_missing_marker() {
 }
 
 #[tokio::test]
-async fn denied_slow_or_non_s3_store_only_warns() {
+async fn slow_denied_slow_or_non_s3_store_only_warns() {
     let account = LocalAws::account();
     let (plane, mut user) = healthy_cluster(&account).await;
     let gcs_shell = plane.cli().env("KOPS_STATE_STORE", "gs://state");
@@ -110,7 +110,7 @@ async fn add_newer_backup(plane: &ControlPlane<'_>, etcd: &str) {
 }
 
 #[tokio::test]
-async fn newer_store_backups_are_restored_after_recovery() {
+async fn slow_newer_store_backups_are_restored_after_recovery() {
     let account = LocalAws::account();
     let (plane, mut user) = healthy_cluster(&account).await;
     for etcd in ["events", "main"] {

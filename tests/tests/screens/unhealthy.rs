@@ -57,7 +57,7 @@ async fn members_not_working(account: &LocalAccount) -> Vec<f64> {
 }
 
 #[tokio::test]
-async fn status_reports_stopped_nodes() {
+async fn slow_status_reports_stopped_nodes() {
     let account = LocalAws::account();
     let plane = verified_cluster(&account).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -69,7 +69,7 @@ async fn status_reports_stopped_nodes() {
 }
 
 #[tokio::test]
-async fn recover_suggests_starting_stopped_nodes() {
+async fn slow_recover_suggests_starting_stopped_nodes() {
     let account = LocalAws::account();
     let plane = verified_cluster(&account).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -85,7 +85,7 @@ async fn recover_suggests_starting_stopped_nodes() {
 }
 
 #[tokio::test]
-async fn dashboard_and_alarm_report_stopped_nodes() {
+async fn slow_dashboard_and_alarm_report_stopped_nodes() {
     let account = LocalAws::account();
     stop_all_nodes(&verified_cluster(&account).await).await;
     let console = TestFunction::named("console")
@@ -100,7 +100,7 @@ async fn dashboard_and_alarm_report_stopped_nodes() {
 /// In a rolling update, kops terminates one node and its group launches a replacement (kops'
 /// `rolling-update.md`).
 #[tokio::test]
-async fn rolling_update_raises_no_alarm() {
+async fn slow_rolling_update_raises_no_alarm() {
     let account = LocalAws::account();
     let plane = verified_cluster(&account).await;
     let volume = plane.kops.volume("main", "b");
@@ -122,7 +122,7 @@ async fn rolling_update_raises_no_alarm() {
 }
 
 #[tokio::test]
-async fn status_warns_when_group_lookup_is_denied() {
+async fn slow_status_warns_when_group_lookup_is_denied() {
     let account = LocalAws::account();
     stop_all_nodes(&verified_cluster(&account).await).await;
     account
@@ -141,7 +141,7 @@ async fn status_warns_when_group_lookup_is_denied() {
 }
 
 #[tokio::test]
-async fn full_database_does_not_suggest_rollback() {
+async fn slow_full_database_does_not_suggest_rollback() {
     let account = LocalAws::account();
     let (plane, newest) = single_member_cluster(&account, "nospace-3.5").await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -166,7 +166,7 @@ async fn full_database_does_not_suggest_rollback() {
 }
 
 #[tokio::test]
-async fn status_reports_member_that_cannot_start() {
+async fn slow_status_reports_member_that_cannot_start() {
     let account = LocalAws::account();
     let plane = create_cluster(&account, &["main"]).await.start().await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -188,7 +188,7 @@ async fn status_reports_member_that_cannot_start() {
 }
 
 #[tokio::test]
-async fn recover_suggests_enlarging_full_volume() {
+async fn slow_recover_suggests_enlarging_full_volume() {
     let account = LocalAws::account();
     let (_plane, _) = single_member_cluster(&account, "full-3.5").await;
     let output = Transcript::for_running_cluster(&account)
@@ -205,7 +205,7 @@ async fn recover_suggests_enlarging_full_volume() {
 }
 
 #[tokio::test]
-async fn replaced_member_is_not_replaced_again() {
+async fn slow_replaced_member_is_not_replaced_again() {
     let account = LocalAws::account();
     let plane = verified_cluster(&account).await;
     let mut user = Transcript::for_running_cluster(&account).await;
@@ -229,7 +229,7 @@ async fn replaced_member_is_not_replaced_again() {
 }
 
 #[tokio::test]
-async fn list_suggests_recover_dry_run() {
+async fn slow_list_suggests_recover_dry_run() {
     let account = LocalAws::account();
     let plane = verified_cluster(&account).await;
     let shell = plane.cli();

@@ -94,6 +94,10 @@ fn template_variables_match_those_read_by_code() {
         configuration(function, &record_read).unwrap();
         // Only emulators lack snapshot locks, so the stack must never set this.
         read.borrow_mut().remove("SNAPSHOT_LOCKS");
+        if function == "PlanFunction" {
+            // Only an earlier release reads this, whose code may still run during a stack update.
+            assert!(read.borrow_mut().insert("MODES".to_owned()));
+        }
         // Lambda sets this variable itself.
         read.borrow_mut().remove("AWS_REGION");
         assert_eq!(

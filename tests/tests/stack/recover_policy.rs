@@ -63,7 +63,7 @@ pub(super) fn distinct_requests(calls: &[RecordedCall]) -> Vec<IamRequest> {
 }
 
 #[tokio::test]
-async fn policy_is_sufficient_and_minimal() {
+async fn slow_policy_is_sufficient_and_minimal() {
     let calls = recovery_requests().await;
     let stack_policy =
         policy(&json!({"Store": "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"}));
@@ -132,7 +132,7 @@ async fn policy_is_sufficient_and_minimal() {
 }
 
 #[test]
-fn policy_protects_workers_and_recovery_points() {
+fn slow_policy_protects_workers_and_recovery_points() {
     let no_tags = TagMap::new();
     let cluster_tags =
         tags::from_pairs([("KubernetesCluster", CLUSTER), ("k8s.io/role/master", "1")]);
@@ -204,7 +204,7 @@ fn policy_protects_workers_and_recovery_points() {
 }
 
 #[test]
-fn policy_covers_only_etcd_volumes() {
+fn slow_policy_covers_only_etcd_volumes() {
     let mut table = Vec::new();
     for (is_allowed, name, other_tag) in [
         (true, "a.etcd-cilium.k8s.example.com", "k8s.io/etcd/cilium"),
@@ -242,7 +242,7 @@ fn policy_covers_only_etcd_volumes() {
 /// IAM limits a managed policy to 6,144 characters. In version 0.7, the policy had room for 23 KMS
 /// keys, so that many keys must still fit.
 #[test]
-fn policy_is_narrowed_only_within_size_limit() {
+fn slow_policy_is_narrowed_only_within_size_limit() {
     let key = "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab";
     let store = format!(
         "s3://{}/{{cluster}}/backups/etcd/{{etcd_cluster}}",

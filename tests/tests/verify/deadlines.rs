@@ -22,7 +22,7 @@ async fn stall_block_reads(account: &LocalAccount, snapshot: &str) {
 }
 
 #[tokio::test]
-async fn slow_snapshot_does_not_starve_others() {
+async fn one_slow_snapshot_does_not_starve_others() {
     let account = LocalAws::account();
     let [denied, slow, older] = create_points(&account, [1, 2, 3].map(hours_ago)).await;
     account

@@ -40,13 +40,6 @@ impl StoreLocation {
         self.key(SPEC_KEY)
     }
 
-    /// Returns the key of the marker that records that the etcd cluster was created. Without it,
-    /// etcd-manager creates a new cluster.
-    #[must_use]
-    pub fn created_marker_key(&self) -> String {
-        self.key(CREATED_MARKER_KEY)
-    }
-
     /// Returns the key for a command written at `now`.
     #[must_use]
     pub fn command_key(&self, now: Timestamp) -> String {
@@ -188,10 +181,6 @@ mod tests {
             test_location().spec_key(),
             "k8s.example.com/main/control/etcd-cluster-spec"
         );
-        assert_eq!(
-            test_location().created_marker_key(),
-            "k8s.example.com/main/control/etcd-cluster-created"
-        );
         let now = "2026-11-23T03:00:00.9Z"
             .parse()
             .expect("the time should parse");
@@ -257,7 +246,7 @@ mod tests {
         assert!(
             StoreListing::from_objects(
                 &test_location(),
-                [(test_location().created_marker_key().as_str(), 1)]
+                [("k8s.example.com/main/control/etcd-cluster-created", 1)]
             )
             .has_created_marker
         );

@@ -60,7 +60,7 @@ fn write_large_db(path: &Path) {
 }
 
 #[test]
-fn namespace_among_a_million_versions_uses_little_memory() {
+fn slow_namespace_among_a_million_versions_uses_little_memory() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("many-objects.db");
     write_large_db(&file);
     let mut command = crate::test_subprocess();

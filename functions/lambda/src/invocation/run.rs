@@ -187,7 +187,7 @@ fn ignored_settings_warning(ignored: &InvalidConfiguration) -> Warning {
     Warning::new(WarningType::SettingIgnored, message)
 }
 
-/// Passes one event to the function, then resolves a view's links or encodes the error for Lambda.
+/// Passes one event to the function, and encodes any error for Lambda.
 async fn respond(
     function: &impl LambdaHandler,
     config_warning: Option<&Warning>,
@@ -200,18 +200,10 @@ async fn respond(
         Ok(payload) => Box::pin(function.handle(payload, invocation)).await,
         Err(unreadable) => Err(unreadable),
     };
-    match result {
-        Ok(response) => Ok(response),
-        Err(error) => {
-            let message = function.error_message(&error);
-            Err(encode_error(
-                &message,
-                &error,
-                docs,
-                requested_error_format(context),
-            ))
-        }
-    }
+    result.map_err(|error| {
+        let message = function.error_message(&error);
+        encode_error(&message, &error, docs, requested_error_format(context))
+    })
 }
 
 fn requested_error_format(context: &Context) -> ErrorFormat {

@@ -71,7 +71,7 @@ async fn run_with_crashes(account: &LocalAccount, plane: &ControlPlane<'_>, even
 }
 
 #[tokio::test]
-async fn rollback_and_undo_survive_crash_at_each_change() {
+async fn slow_rollback_and_undo_survive_crash_at_each_change() {
     let account = LocalAws::account();
     let (plane, _) = start_backed_up_cluster(&account, &["main"]).await;
     let before = live_volumes(&plane).await;
@@ -92,7 +92,7 @@ async fn rollback_and_undo_survive_crash_at_each_change() {
 }
 
 #[tokio::test]
-async fn loss_recovery_survives_crash_at_each_change() {
+async fn slow_loss_recovery_survives_crash_at_each_change() {
     let losses = [
         (&ALL_MEMBERS[..], json!([])),
         (&ALL_MEMBERS[..2], json!(["c"])),

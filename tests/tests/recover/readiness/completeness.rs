@@ -120,11 +120,11 @@ async fn verified_cluster(account: &LocalAccount) -> ControlPlane<'_> {
 }
 
 #[tokio::test]
-async fn check_covers_every_restore_action() {
+async fn slow_check_covers_every_restore_action() {
     Box::pin(CheckedOperation::Restore.assert_check_is_complete()).await;
 }
 
 #[tokio::test]
-async fn check_covers_every_survivor_rebuild_action() {
+async fn slow_check_covers_every_survivor_rebuild_action() {
     Box::pin(CheckedOperation::Recover.assert_check_is_complete()).await;
 }

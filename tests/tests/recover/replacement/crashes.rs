@@ -35,7 +35,7 @@ async fn crash_until_cleanup(
 }
 
 #[tokio::test]
-async fn replacement_survives_crash_at_each_change() {
+async fn slow_replacement_survives_crash_at_each_change() {
     let account = LocalAws::account();
     let (plane, _) = start_replaceable_cluster(&account, Joining::Automatic).await;
     fail_volume(&account, &plane).await;
@@ -64,7 +64,7 @@ async fn replacement_survives_crash_at_each_change() {
 }
 
 #[tokio::test]
-async fn replacement_finishes_under_faults_that_lose_each_response() {
+async fn slow_replacement_finishes_under_faults_that_lose_each_response() {
     let account = LocalAws::account();
     let (plane, shell) = start_replaceable_cluster(&account, Joining::Automatic).await;
     fail_volume(&account, &plane).await;

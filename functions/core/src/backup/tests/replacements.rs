@@ -55,7 +55,7 @@ fn on_new_volume(_: i64, point: RecoveryPoint) -> RecoveryPoint {
 /// Ages are measured from the latest *complete* point, which is the previous hour's. Hour 721 is
 /// therefore the first run in which the new volume's first point is a full thirty days old.
 #[test]
-fn replaced_volume_point_expires_after_thirty_days() {
+fn slow_replaced_volume_point_expires_after_thirty_days() {
     // The final count is the points that the policy keeps, plus the last run's own.
     for (policy, max_prune, final_count) in [
         ("keep-last=3", usize::MAX, 4),
@@ -95,7 +95,7 @@ fn pinned_old_point_keeps_only_first_replacement_point() {
 
 /// `verify` reads the points of 12:00, 15:00, and so on.
 #[test]
-fn replaced_data_point_expires_after_thirty_days() {
+fn slow_replaced_data_point_expires_after_thirty_days() {
     for (policy, new_cluster) in [("keep-last=1", "c1"), ("keep-daily=3,keep-within=5h", "c2")] {
         let emptied = |hour, point: RecoveryPoint| {
             let revision = 10 + u64::try_from(hour).expect("a non-negative hour");

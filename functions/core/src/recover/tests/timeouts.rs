@@ -203,7 +203,7 @@ fn undo_finishes_without_failed_member() {
 }
 
 #[test]
-fn slow_termination_leaves_other_nodes_running() {
+fn delayed_termination_leaves_other_nodes_running() {
     let mut sim = RecoverySimulation::with_three_members();
     sim.inject_fault(ZoneFault::TerminationHangs, "a");
     sim.shut_down(&InstanceId::parse("i-a1").unwrap());
@@ -229,7 +229,7 @@ fn slow_termination_leaves_other_nodes_running() {
 /// AWS does not guarantee how long a snapshot takes. A slow one must neither hide a failed etcd nor
 /// be reported as one.
 #[test]
-fn slow_snapshots_do_not_misreport_etcd_health() {
+fn delayed_snapshots_do_not_misreport_etcd_health() {
     let with_earlier_point = |snapshot| {
         let mut sim = RecoverySimulation::with_three_members();
         sim.back_up();

@@ -294,7 +294,7 @@ proptest! {
     /// Simulates hourly recovery points that are either complete or lack a quorum. Each is followed
     /// by a notification and a periodic run, and the oldest points are pruned.
     #[test]
-    fn at_most_one_point_per_period_is_read(
+    fn slow_at_most_one_point_per_period_is_read(
         every in prop::sample::select(vec![SlotInterval::THREE_HOURS, SlotInterval::DAY]),
         complete in prop::collection::vec(any::<bool>(), 1..60),
         pruned_after in 24_usize..40,

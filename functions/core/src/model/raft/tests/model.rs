@@ -94,12 +94,12 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn planned_order_is_safe_for_three_members(disks in skewed_disks(3)) {
+    fn slow_planned_order_is_safe_for_three_members(disks in skewed_disks(3)) {
         assert_orders_are_safe(&disks)?;
     }
 
     #[test]
-    fn simultaneous_snapshots_are_safe_in_any_order(disks in simultaneous_disks(3)) {
+    fn slow_simultaneous_snapshots_are_safe_in_any_order(disks in simultaneous_disks(3)) {
         let StartOrderResult::Ordered(order) = plan_subset(&disks, &all_indexes(&disks)) else {
             return Err(TestCaseError::fail("the members should be consistent"));
         };
@@ -112,7 +112,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(15))]
 
     #[test]
-    fn planned_order_is_safe_for_five_members(disks in skewed_disks(5)) {
+    fn slow_planned_order_is_safe_for_five_members(disks in skewed_disks(5)) {
         assert_orders_are_safe(&disks)?;
     }
 }
@@ -142,7 +142,7 @@ fn tally_outcomes(members: usize, samples: usize) -> [usize; 4] {
 }
 
 #[test]
-fn unordered_start_can_get_stuck() {
+fn slow_unordered_start_can_get_stuck() {
     for (members, samples) in [(3, 600), (5, 40)] {
         let [any, staged, contradicting, stuck] = tally_outcomes(members, samples);
         assert!(
@@ -159,7 +159,7 @@ fn unordered_start_can_get_stuck() {
 
 /// A rule that ignored terms would consider this set safe. See the `tables` tests.
 #[test]
-fn ignoring_terms_would_leave_member_stuck() {
+fn slow_ignoring_terms_would_leave_member_stuck() {
     let disk = |log: &[u64], term, commit| RaftDisk {
         log: log.to_vec(),
         term,

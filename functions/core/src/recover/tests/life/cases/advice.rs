@@ -7,7 +7,7 @@ use crate::model::recovery::record::GroupSize;
 use crate::restore;
 
 #[test]
-fn replaced_members_join_after_old_id_removal() {
+fn slow_replaced_members_join_after_old_id_removal() {
     for (size, lost) in [(3, &["b"][..]), (5, &["b", "d"])] {
         let mut lifecycle = ClusterLifecycle::with_members(size, ONLY_MAIN);
         lifecycle.etcds_mut().keeps_old_ids = true;
@@ -17,7 +17,7 @@ fn replaced_members_join_after_old_id_removal() {
 }
 
 #[test]
-fn excluded_zone_stays_down_until_old_node_terminates() {
+fn slow_excluded_zone_stays_down_until_old_node_terminates() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.etcds_mut().keeps_old_ids = true;
     lifecycle.sim.fail_zone("c");
@@ -59,7 +59,7 @@ fn excluded_zone_stays_down_until_old_node_terminates() {
 }
 
 #[test]
-fn lost_member_does_not_mask_damaged_peers() {
+fn slow_lost_member_does_not_mask_damaged_peers() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["a", "b"]);
     lifecycle.fail_members(MemberFault::VolumeLost, &["c"]);
@@ -67,7 +67,7 @@ fn lost_member_does_not_mask_damaged_peers() {
 }
 
 #[test]
-fn detached_volume_with_damaged_peer_needs_attach() {
+fn slow_detached_volume_with_damaged_peer_needs_attach() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["c"]);
     lifecycle.create_verified_point().unwrap();
@@ -77,7 +77,7 @@ fn detached_volume_with_damaged_peer_needs_attach() {
 }
 
 #[test]
-fn enlarging_events_waits_while_main_is_lost() {
+fn slow_enlarging_events_waits_while_main_is_lost() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.create_verified_point().unwrap();
     let volume = lifecycle.member_volume("events", "a").unwrap();

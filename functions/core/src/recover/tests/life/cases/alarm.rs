@@ -14,7 +14,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn majority_loss_is_detected_without_backup() {
+fn slow_majority_loss_is_detected_without_backup() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a"]);
     assert_eq!(lifecycle.lost_quorums(), 0);
@@ -23,7 +23,7 @@ fn majority_loss_is_detected_without_backup() {
 }
 
 #[test]
-fn impaired_volume_counts_as_failed() {
+fn slow_impaired_volume_counts_as_failed() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.sim.fail_zone("c");
     assert_eq!(lifecycle.lost_quorums(), 0);
@@ -32,7 +32,7 @@ fn impaired_volume_counts_as_failed() {
 }
 
 #[test]
-fn damage_triggers_alarm_once_verified() {
+fn slow_damage_triggers_alarm_once_verified() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["a", "b"]);
     assert_eq!(lifecycle.lost_quorums(), 0);
@@ -41,7 +41,7 @@ fn damage_triggers_alarm_once_verified() {
 }
 
 #[test]
-fn new_volumes_trigger_alarm_once_verified_blank() {
+fn slow_new_volumes_trigger_alarm_once_verified_blank() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.replace_all_volumes("main");
     for member in ["a", "b", "c"] {
@@ -54,7 +54,7 @@ fn new_volumes_trigger_alarm_once_verified_blank() {
 }
 
 #[test]
-fn accepted_deletion_clears_alarm() {
+fn slow_accepted_deletion_clears_alarm() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.delete_cluster();
     assert_eq!(lifecycle.lost_quorums(), 2);
@@ -68,7 +68,7 @@ fn accepted_deletion_clears_alarm() {
 }
 
 #[test]
-fn abandoned_recovery_silences_alarm_for_six_hours() {
+fn slow_abandoned_recovery_silences_alarm_for_six_hours() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b", "c"]);
     lifecycle.sim.start_run(&RecoveryRequest::default());
@@ -80,7 +80,7 @@ fn abandoned_recovery_silences_alarm_for_six_hours() {
 }
 
 #[test]
-fn manual_restore_silences_alarm_for_six_hours() {
+fn slow_manual_restore_silences_alarm_for_six_hours() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b", "c"]);
     let plan = lifecycle
@@ -95,7 +95,7 @@ fn manual_restore_silences_alarm_for_six_hours() {
 }
 
 #[test]
-fn retagged_survivor_does_not_hide_quorum_loss() {
+fn slow_retagged_survivor_does_not_hide_quorum_loss() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["b", "c"]);
     let survivor = lifecycle.member_volume("main", "a").unwrap();
@@ -106,7 +106,7 @@ fn retagged_survivor_does_not_hide_quorum_loss() {
 }
 
 #[test]
-fn restore_excuses_only_the_detached_volumes_of_other_etcd_clusters() {
+fn slow_restore_excuses_only_the_detached_volumes_of_other_etcd_clusters() {
     let not_working_in_events = |lifecycle: &ClusterLifecycle| lifecycle.metrics()[0].not_working;
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::DatabaseDamaged, "events", "b");

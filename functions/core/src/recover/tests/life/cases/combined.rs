@@ -6,7 +6,7 @@ use crate::recover::tests::operator::{rollback_request, undo_request};
 const ALL_MEMBERS: &[&str] = &["a", "b", "c"];
 
 #[test]
-fn recovers_after_new_members_lose_groups_and_data() {
+fn slow_recovers_after_new_members_lose_groups_and_data() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     lifecycle.advance_hours(1);
     lifecycle.resize_to(3);
@@ -21,7 +21,7 @@ fn recovers_after_new_members_lose_groups_and_data() {
 }
 
 #[test]
-fn recovers_after_member_joins_emptied_etcd() {
+fn slow_recovers_after_member_joins_emptied_etcd() {
     let mut lifecycle = ClusterLifecycle::with_members(5, ONLY_MAIN);
     lifecycle.advance_hours(5);
     lifecycle.wipe_data("main");
@@ -35,7 +35,7 @@ fn recovers_after_member_joins_emptied_etcd() {
 }
 
 #[test]
-fn recovers_from_total_loss_after_discarding_members() {
+fn slow_recovers_from_total_loss_after_discarding_members() {
     let mut lifecycle = ClusterLifecycle::with_members(5, ONLY_MAIN);
     lifecycle.resize_to(3);
     lifecycle.advance_hours(1);
@@ -51,7 +51,7 @@ fn recovers_from_total_loss_after_discarding_members() {
 }
 
 #[test]
-fn recovers_when_newest_point_corrupt_after_restore() {
+fn slow_recovers_when_newest_point_corrupt_after_restore() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.advance_hours(7);
     lifecycle.wipe_data("main");
@@ -73,7 +73,7 @@ fn recovers_when_newest_point_corrupt_after_restore() {
 }
 
 #[test]
-fn recovers_from_damage_and_deleted_group() {
+fn slow_recovers_from_damage_and_deleted_group() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.wait_days(2).unwrap();
     lifecycle.fail_members(MemberFault::GroupDeleted, &["b"]);
@@ -84,7 +84,7 @@ fn recovers_from_damage_and_deleted_group() {
 }
 
 #[test]
-fn recovers_when_only_partial_point_shows_join() {
+fn slow_recovers_when_only_partial_point_shows_join() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["c"]);
     lifecycle.update_cluster();
@@ -94,7 +94,7 @@ fn recovers_when_only_partial_point_shows_join() {
 }
 
 #[test]
-fn undo_after_cutover_handles_missing_voter() {
+fn slow_undo_after_cutover_handles_missing_voter() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.add_unstarted_voter("main");
     lifecycle.advance_hours(3);
@@ -107,7 +107,7 @@ fn undo_after_cutover_handles_missing_voter() {
 }
 
 #[test]
-fn survivor_kept_despite_hung_node_and_deleted_group() {
+fn slow_survivor_kept_despite_hung_node_and_deleted_group() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::NodeHangsOnShutdown, ALL_MEMBERS);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
@@ -116,7 +116,7 @@ fn survivor_kept_despite_hung_node_and_deleted_group() {
 }
 
 #[test]
-fn recovers_when_only_damaged_members_keep_quorum() {
+fn slow_recovers_when_only_damaged_members_keep_quorum() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::LatentDatabaseDamage, &["a", "c"]);
     lifecycle.advance_hours(3);

@@ -28,7 +28,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn rebuild_uses_intact_member_after_days_of_damage() {
+fn slow_rebuild_uses_intact_member_after_days_of_damage() {
     let mut lifecycle = with_two_damaged(MemberFault::DatabaseDamaged);
     lifecycle.wait_days(2).unwrap();
     let (damaged, intact) = (
@@ -41,7 +41,7 @@ fn rebuild_uses_intact_member_after_days_of_damage() {
 }
 
 #[test]
-fn damage_on_unverified_restored_volumes_is_outage() {
+fn slow_damage_on_unverified_restored_volumes_is_outage() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.sim.recover(&rollback_request());
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["a", "b"]);
@@ -50,7 +50,7 @@ fn damage_on_unverified_restored_volumes_is_outage() {
 }
 
 #[test]
-fn damaged_members_accepting_writes_are_replaced_individually() {
+fn slow_damaged_members_accepting_writes_are_replaced_individually() {
     let mut lifecycle = with_two_damaged(MemberFault::LatentDatabaseDamage);
     assert_eq!(
         lifecycle.expect_refusal(&RecoveryRequest::default()),
@@ -61,7 +61,7 @@ fn damaged_members_accepting_writes_are_replaced_individually() {
 }
 
 #[test]
-fn rebuild_refused_unless_survivor_has_every_write() {
+fn slow_rebuild_refused_unless_survivor_has_every_write() {
     let mut ahead = with_two_damaged(MemberFault::DatabaseDamaged);
     ahead.append_uncommitted_entry("b");
     let mut unusable_survivor = with_two_damaged(MemberFault::DatabaseDamaged);
@@ -91,7 +91,7 @@ fn rebuild_refused_unless_survivor_has_every_write() {
 }
 
 #[test]
-fn rollback_requires_replace_and_warns_about_survivor() {
+fn slow_rollback_requires_replace_and_warns_about_survivor() {
     let mut lifecycle = with_two_damaged(MemberFault::DatabaseDamaged);
     let at = Some(lifecycle.sim.now);
     assert_eq!(
@@ -114,7 +114,7 @@ fn rollback_requires_replace_and_warns_about_survivor() {
 }
 
 #[test]
-fn logs_are_rechecked_after_nodes_stop() {
+fn slow_logs_are_rechecked_after_nodes_stop() {
     let mut lifecycle = with_two_damaged(MemberFault::DatabaseDamaged);
     let volume_b = lifecycle.member_volume("main", "b");
     let mut run = lifecycle
@@ -135,7 +135,7 @@ fn logs_are_rechecked_after_nodes_stop() {
 }
 
 #[test]
-fn crashed_member_is_replaced_before_running_one() {
+fn slow_crashed_member_is_replaced_before_running_one() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::LatentDatabaseDamage, &["a"]);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
@@ -145,7 +145,7 @@ fn crashed_member_is_replaced_before_running_one() {
 }
 
 #[test]
-fn recovering_events_does_not_stop_damaged_main() {
+fn slow_recovering_events_does_not_stop_damaged_main() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     lifecycle.fail_members(MemberFault::LatentDatabaseDamage, &["a"]);
     lifecycle.advance_hours(3);
@@ -157,7 +157,7 @@ fn recovering_events_does_not_stop_damaged_main() {
 }
 
 #[test]
-fn untagged_sole_member_is_not_discarded() {
+fn slow_untagged_sole_member_is_not_discarded() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.sim.impair_host("a");
     let volume = lifecycle.member_volume("main", "a").unwrap();
@@ -169,7 +169,7 @@ fn untagged_sole_member_is_not_discarded() {
 }
 
 #[test]
-fn unknown_wal_end_is_reported_with_its_cause() {
+fn slow_unknown_wal_end_is_reported_with_its_cause() {
     let mut unreadable = with_two_damaged(MemberFault::WalDamaged);
     unreadable.disk("a").reason = Some("bad checksum".to_owned());
     let refusals = unreadable.sim.recover(&RecoveryRequest::default()).refusals;

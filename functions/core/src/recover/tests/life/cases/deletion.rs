@@ -39,7 +39,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn cluster_recreated_long_after_deletion_is_new() {
+fn slow_cluster_recreated_long_after_deletion_is_new() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.delete_cluster();
     lifecycle.wait_days(40).unwrap();
@@ -64,7 +64,7 @@ fn cluster_recreated_long_after_deletion_is_new() {
 
 /// See kops#17324.
 #[test]
-fn removed_etcd_cluster_counts_as_deleted_unless_main() {
+fn slow_removed_etcd_cluster_counts_as_deleted_unless_main() {
     for (etcd, need) in [("events", Need::Deleted), ("main", Need::Restore)] {
         let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
         lifecycle.delete_volumes(etcd);
@@ -74,7 +74,7 @@ fn removed_etcd_cluster_counts_as_deleted_unless_main() {
 }
 
 #[test]
-fn accept_deletion_refused_with_volumes_or_open_recovery() {
+fn slow_accept_deletion_refused_with_volumes_or_open_recovery() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     lifecycle.delete_volumes("main");
     for etcd_cluster in [None, Some("main"), Some("events")] {
@@ -89,7 +89,7 @@ fn accept_deletion_refused_with_volumes_or_open_recovery() {
 }
 
 #[test]
-fn recovery_skips_etcd_cluster_with_accepted_deletion() {
+fn slow_recovery_skips_etcd_cluster_with_accepted_deletion() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     lifecycle.delete_volumes("events");
     lifecycle.accept_deletion(Some("events")).unwrap();
@@ -101,7 +101,7 @@ fn recovery_skips_etcd_cluster_with_accepted_deletion() {
 }
 
 #[test]
-fn later_recovery_or_backup_invalidates_accepted_deletion() {
+fn slow_later_recovery_or_backup_invalidates_accepted_deletion() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.delete_volumes("main");
     lifecycle.accept_deletion(None).unwrap();
@@ -126,7 +126,7 @@ fn later_recovery_or_backup_invalidates_accepted_deletion() {
 /// Accepting a deletion must not cause earlier pruning, because with an old kops version a node
 /// could forge the acceptance tag.
 #[test]
-fn accepted_deletion_does_not_shorten_retention() {
+fn slow_accepted_deletion_does_not_shorten_retention() {
     for size in [1, 3] {
         let [without, with] = [false, true].map(|is_accepted| {
             let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
@@ -147,7 +147,7 @@ fn accepted_deletion_does_not_shorten_retention() {
 }
 
 #[test]
-fn blank_main_with_old_events_needs_restore() {
+fn slow_blank_main_with_old_events_needs_restore() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     lifecycle.delete_volumes("main");
     lifecycle.wait_days(8).unwrap();
@@ -160,7 +160,7 @@ fn blank_main_with_old_events_needs_restore() {
 }
 
 #[test]
-fn status_plan_and_recover_agree_on_what_was_deleted() {
+fn slow_status_plan_and_recover_agree_on_what_was_deleted() {
     // `main` is never removed, and `events` only if `main` was backed up for a week without it.
     for (lost, is_backed_up, is_deleted) in [
         ("main", true, false),

@@ -86,7 +86,7 @@ fn suggested_plan(plan: &RestorePlan) -> &Event {
 }
 
 #[test]
-fn divergence_that_later_snapshots_hide_is_remembered_through_pruning() {
+fn slow_divergence_that_later_snapshots_hide_is_remembered_through_pruning() {
     let mut life = ClusterLifecycle::with_diverged_member();
     let finding = life.sim.aws.snapshots.last().unwrap().id.clone();
     for _ in 0..4 {
@@ -111,7 +111,7 @@ fn divergence_that_later_snapshots_hide_is_remembered_through_pruning() {
 }
 
 #[test]
-fn diverged_member_is_left_out_of_a_restore_or_inherits_the_finding() {
+fn slow_diverged_member_is_left_out_of_a_restore_or_inherits_the_finding() {
     let mut life = ClusterLifecycle::with_diverged_member();
     life.back_up_changed(&["b"], hide_divergence);
     life.fail_members(MemberFault::VolumeLost, &["a", "b", "c"]);
@@ -130,7 +130,7 @@ fn diverged_member_is_left_out_of_a_restore_or_inherits_the_finding() {
 }
 
 #[test]
-fn replacement_and_rebuild_warn_about_a_diverged_source() {
+fn slow_replacement_and_rebuild_warn_about_a_diverged_source() {
     let mut life = ClusterLifecycle::with_diverged_member();
     life.fail_members(MemberFault::VolumeLost, &["c"]);
     let replacement = life
@@ -150,7 +150,7 @@ fn replacement_and_rebuild_warn_about_a_diverged_source() {
 
 /// See cluster-api-upgrade-tool#20.
 #[test]
-fn member_that_starts_its_own_etcd_is_lost_and_can_be_replaced() {
+fn slow_member_that_starts_its_own_etcd_is_lost_and_can_be_replaced() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     life.fail_members(MemberFault::VolumeLost, &["b"]);
     life.update_cluster();
@@ -168,7 +168,7 @@ fn member_that_starts_its_own_etcd_is_lost_and_can_be_replaced() {
 
 /// See kops#5580.
 #[test]
-fn added_members_that_form_an_empty_etcd_do_not_outvote_the_old_one() {
+fn slow_added_members_that_form_an_empty_etcd_do_not_outvote_the_old_one() {
     let mut life = ClusterLifecycle::with_members(1, ONLY_MAIN);
     life.sim.members = vec!["a", "b", "c"];
     life.update_cluster();
@@ -211,7 +211,7 @@ fn added_members_that_form_an_empty_etcd_do_not_outvote_the_old_one() {
 }
 
 #[test]
-fn replacement_is_refused_if_an_empty_etcd_has_formed() {
+fn slow_replacement_is_refused_if_an_empty_etcd_has_formed() {
     for is_backed_up in [false, true] {
         let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
         for volume in &mut life.sim.aws.volumes {
@@ -230,7 +230,7 @@ fn replacement_is_refused_if_an_empty_etcd_has_formed() {
 }
 
 #[test]
-fn diverged_member_needs_repair_until_it_agrees_again() {
+fn slow_diverged_member_needs_repair_until_it_agrees_again() {
     let mut life = ClusterLifecycle::with_diverged_member();
     assert_eq!(life.need_and_alarms(), (Need::Repair, 1));
     assert_eq!(life.most_urgent().troubles[0].member, "b");
@@ -245,7 +245,7 @@ fn diverged_member_needs_repair_until_it_agrees_again() {
 }
 
 #[test]
-fn other_contradictions_raise_no_alarm_but_are_reported_if_they_repeat() {
+fn slow_other_contradictions_raise_no_alarm_but_are_reported_if_they_repeat() {
     let changes: [fn(&mut Findings); 2] = [
         |disk| disk.voters.as_mut().unwrap().push(EtcdId(99)),
         |disk| disk.term = Some(1),
@@ -262,7 +262,7 @@ fn other_contradictions_raise_no_alarm_but_are_reported_if_they_repeat() {
 }
 
 #[test]
-fn empty_etcd_does_not_outvote_a_survivor() {
+fn slow_empty_etcd_does_not_outvote_a_survivor() {
     let changes: [fn(&mut Findings); 2] = [
         |disk| disk.cluster_id = Some(EtcdId(99)),
         // protokube keeps the IDs.

@@ -37,7 +37,7 @@ impl ClusterLifecycle {
 
 /// See kops#3412. The scheduled run does not verify the last good point, at 07:00.
 #[test]
-fn point_without_voter_majority_requires_exact_time() {
+fn slow_point_without_voter_majority_requires_exact_time() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.advance_hours(2);
     lifecycle.add_unstarted_voter("main");
@@ -71,7 +71,7 @@ fn point_without_voter_majority_requires_exact_time() {
 }
 
 #[test]
-fn rollback_past_missing_voter_cannot_be_undone() {
+fn slow_rollback_past_missing_voter_cannot_be_undone() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.add_unstarted_voter("main");
     lifecycle.wait_days(2).unwrap();
@@ -90,7 +90,7 @@ fn rollback_past_missing_voter_cannot_be_undone() {
 }
 
 #[test]
-fn status_lists_voters_deleted_before_removal() {
+fn slow_status_lists_voters_deleted_before_removal() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.etcds_mut().steps_left = Some(0);
     lifecycle.resize_to(1);
@@ -110,7 +110,7 @@ fn status_lists_voters_deleted_before_removal() {
 }
 
 #[test]
-fn unlisted_voter_is_reported_after_member_loss() {
+fn slow_unlisted_voter_is_reported_after_member_loss() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.etcds_mut().steps_left = Some(0);
     lifecycle.add_unstarted_voter("main");
@@ -124,7 +124,7 @@ fn unlisted_voter_is_reported_after_member_loss() {
 }
 
 #[test]
-fn quorum_status_is_correct_throughout_membership_change() {
+fn slow_quorum_status_is_correct_throughout_membership_change() {
     for (from, to, steps) in [(1, 3, 4), (3, 5, 4), (5, 3, 2), (3, 1, 2)] {
         for done in 0..=steps {
             let outcome =
@@ -136,7 +136,7 @@ fn quorum_status_is_correct_throughout_membership_change() {
 
 /// See kops#8959.
 #[test]
-fn stopped_etcd_on_intact_volumes_needs_no_restore() {
+fn slow_stopped_etcd_on_intact_volumes_needs_no_restore() {
     for size in SIZES {
         let mut lifecycle = ClusterLifecycle::with_members(size, ONLY_MAIN);
         lifecycle.fail_all_members(MemberFault::EtcdStops);
@@ -152,7 +152,7 @@ fn stopped_etcd_on_intact_volumes_needs_no_restore() {
 }
 
 #[test]
-fn idle_events_and_short_pauses_are_not_outages() {
+fn slow_idle_events_and_short_pauses_are_not_outages() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::EtcdStops, "events", "a");
     lifecycle.advance_hours(6);
@@ -165,7 +165,7 @@ fn idle_events_and_short_pauses_are_not_outages() {
 
 /// See kops#5410.
 #[test]
-fn unattached_volumes_are_reported_consistently() {
+fn slow_unattached_volumes_are_reported_consistently() {
     for size in SIZES {
         let mut lifecycle = ClusterLifecycle::with_members(size, ONLY_MAIN);
         lifecycle.fail_all_members(MemberFault::NodeFailsToAttach);
@@ -184,7 +184,7 @@ fn unattached_volumes_are_reported_consistently() {
 }
 
 #[test]
-fn rolling_update_and_overnight_shutdown_raise_no_alarm() {
+fn slow_rolling_update_and_overnight_shutdown_raise_no_alarm() {
     for size in SIZES {
         let mut lifecycle = ClusterLifecycle::with_members(size, ONLY_MAIN);
         lifecycle.run_rolling_update().unwrap();
@@ -193,7 +193,7 @@ fn rolling_update_and_overnight_shutdown_raise_no_alarm() {
 }
 
 #[test]
-fn scaling_up_and_member_replacement_raise_no_alarm() {
+fn slow_scaling_up_and_member_replacement_raise_no_alarm() {
     let mut booting = ClusterLifecycle::with_members(1, ONLY_MAIN);
     booting.sim.latencies.boot = 3600;
     booting.start_resize(3);
@@ -223,7 +223,7 @@ fn scaling_up_and_member_replacement_raise_no_alarm() {
 }
 
 #[test]
-fn member_that_stays_blank_counts_as_not_working() {
+fn slow_member_that_stays_blank_counts_as_not_working() {
     for is_attached in [true, false] {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.etcds_mut().keeps_old_ids = true;

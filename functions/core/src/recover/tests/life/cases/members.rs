@@ -17,7 +17,7 @@ fn scaled_down_cluster(from: usize, to: usize) -> ClusterLifecycle {
 }
 
 #[test]
-fn leftover_volumes_are_backed_up_but_not_restored() {
+fn slow_leftover_volumes_are_backed_up_but_not_restored() {
     for (from, to) in [(5, 3), (3, 1)] {
         let mut lifecycle = scaled_down_cluster(from, to);
         let status = lifecycle.most_urgent();
@@ -48,7 +48,7 @@ fn leftover_volumes_are_backed_up_but_not_restored() {
 }
 
 #[test]
-fn attached_listed_or_voting_volume_is_not_leftover() {
+fn slow_attached_listed_or_voting_volume_is_not_leftover() {
     let mut attached = scaled_down_cluster(3, 1);
     let volume_b = attached.member_volume("main", "b").unwrap();
     attached.sim.volume(volume_b.as_str()).attached_to = vec![InstanceId::parse("i-b9").unwrap()];
@@ -75,7 +75,7 @@ fn attached_listed_or_voting_volume_is_not_leftover() {
 }
 
 #[test]
-fn backups_prune_nothing_after_leftovers_are_retired() {
+fn slow_backups_prune_nothing_after_leftovers_are_retired() {
     let mut lifecycle = scaled_down_cluster(5, 3);
     assert!(lifecycle.sim.recover(&rollback_request()).is_success());
     let before = lifecycle.sim.aws.snapshots.len();
@@ -85,7 +85,7 @@ fn backups_prune_nothing_after_leftovers_are_retired() {
 }
 
 #[test]
-fn undo_restores_tags_of_leftover_volumes() {
+fn slow_undo_restores_tags_of_leftover_volumes() {
     let mut lifecycle = scaled_down_cluster(5, 3);
     let volume_d = lifecycle.member_volume("main", "d");
     lifecycle.sim.recover(&rollback_request());
@@ -101,7 +101,7 @@ fn undo_restores_tags_of_leftover_volumes() {
 }
 
 #[test]
-fn deleted_groups_warn_then_escalate_when_logs_stall() {
+fn slow_deleted_groups_warn_then_escalate_when_logs_stall() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::GroupDeleted, &["a", "b", "c"]);
     assert_eq!(lifecycle.most_urgent().need, Need::Nothing);
@@ -115,7 +115,7 @@ fn deleted_groups_warn_then_escalate_when_logs_stall() {
 }
 
 #[test]
-fn events_page_omits_kops_advice_while_main_lost() {
+fn slow_events_page_omits_kops_advice_while_main_lost() {
     let mut lifecycle = ClusterLifecycle::with_members(3, &["main", "events"]);
     lifecycle.fail_members(MemberFault::GroupDeleted, &["a", "b", "c"]);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
@@ -124,7 +124,7 @@ fn events_page_omits_kops_advice_while_main_lost() {
 }
 
 #[test]
-fn survivor_is_kept_despite_deleted_groups() {
+fn slow_survivor_is_kept_despite_deleted_groups() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::GroupDeleted, &["a", "b", "c"]);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
@@ -132,7 +132,7 @@ fn survivor_is_kept_despite_deleted_groups() {
 }
 
 #[test]
-fn repeated_recovery_reports_success_only_while_healthy() {
+fn slow_repeated_recovery_reports_success_only_while_healthy() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b", "c"]);
     for _ in 0..2 {
@@ -158,7 +158,7 @@ fn status_after_killed_recovery() -> EtcdClusterStatus {
 }
 
 #[test]
-fn status_counts_survivor_of_killed_recovery() {
+fn slow_status_counts_survivor_of_killed_recovery() {
     let status = status_after_killed_recovery();
     assert_eq!(
         (status.need, status.volumes, status.members),
@@ -167,7 +167,7 @@ fn status_counts_survivor_of_killed_recovery() {
 }
 
 #[test]
-fn undo_is_not_offered_without_old_quorum() {
+fn slow_undo_is_not_offered_without_old_quorum() {
     let status = status_after_killed_recovery();
     let offered: Vec<&Part> = status.next_steps[0].what.parts().collect();
     assert!(
@@ -177,7 +177,7 @@ fn undo_is_not_offered_without_old_quorum() {
 }
 
 #[test]
-fn impaired_node_in_empty_group_needs_start() {
+fn slow_impaired_node_in_empty_group_needs_start() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.inject_fault(MemberFault::GroupScaledToZero, "main", "a");
     lifecycle.sim.advance_seconds(1);
@@ -186,7 +186,7 @@ fn impaired_node_in_empty_group_needs_start() {
 }
 
 #[test]
-fn zone_outage_refusal_reports_quorum_first() {
+fn slow_zone_outage_refusal_reports_quorum_first() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.sim.fail_zone("a");
     let refusal = lifecycle
@@ -201,7 +201,7 @@ fn zone_outage_refusal_reports_quorum_first() {
 }
 
 #[test]
-fn survivor_rebuild_lists_retired_leftovers() {
+fn slow_survivor_rebuild_lists_retired_leftovers() {
     let mut lifecycle = scaled_down_cluster(5, 3);
     let leftovers =
         ["d", "e"].map(|member| lifecycle.member_volume("main", member).unwrap().to_string());
@@ -216,7 +216,7 @@ fn survivor_rebuild_lists_retired_leftovers() {
 
 /// Running kops to repair `events` would also create blank volumes for `main`.
 #[test]
-fn events_only_status_waits_for_lost_main() {
+fn slow_events_only_status_waits_for_lost_main() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::VolumeLost, "events", "a");
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
@@ -236,7 +236,7 @@ fn events_only_status_waits_for_lost_main() {
 }
 
 #[test]
-fn removed_members_not_missing_after_second_recovery() {
+fn slow_removed_members_not_missing_after_second_recovery() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.resize_to(1);
     for _ in 0..2 {

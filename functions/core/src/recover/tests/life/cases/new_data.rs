@@ -37,7 +37,7 @@ fn with_restored_backup() -> ClusterLifecycle {
 }
 
 #[test]
-fn emptied_etcd_2_is_detected_despite_same_ids() {
+fn slow_emptied_etcd_2_is_detected_despite_same_ids() {
     for size in [1, 3, 5] {
         let mut lifecycle = ClusterLifecycle {
             has_etcd_2: true,
@@ -58,7 +58,7 @@ fn emptied_etcd_2_is_detected_despite_same_ids() {
 
 /// See kops#7389.
 #[test]
-fn attached_volumes_are_presumed_blank_until_read() {
+fn slow_attached_volumes_are_presumed_blank_until_read() {
     for is_restored in [true, false] {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.replace_all_volumes("main");
@@ -94,7 +94,7 @@ fn attached_volumes_are_presumed_blank_until_read() {
 }
 
 #[test]
-fn acceptance_survives_pruning_but_not_later_replacement() {
+fn slow_acceptance_survives_pruning_but_not_later_replacement() {
     let mut lifecycle = with_restored_backup();
     lifecycle.accept_data().unwrap();
     lifecycle.wait_days(3).unwrap();
@@ -111,7 +111,7 @@ fn acceptance_survives_pruning_but_not_later_replacement() {
 }
 
 #[test]
-fn forged_acceptance_affects_neither_retention_nor_warnings() {
+fn slow_forged_acceptance_affects_neither_retention_nor_warnings() {
     let [mut forged, mut untouched] = [with_restored_backup(), with_restored_backup()];
     for snapshot in &mut forged.sim.aws.snapshots {
         snapshot
@@ -134,7 +134,7 @@ fn forged_acceptance_affects_neither_retention_nor_warnings() {
 
 /// In the one-hour case, `verify` has not read the new data yet, so only `recover` sees it.
 #[test]
-fn accepting_data_without_quorum_keeps_survivor() {
+fn slow_accepting_data_without_quorum_keeps_survivor() {
     for hours in [1, 3, 5] {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.restore_store_backup("main");
@@ -147,7 +147,7 @@ fn accepting_data_without_quorum_keeps_survivor() {
 }
 
 #[test]
-fn replacement_is_reported_while_newest_point_pending() {
+fn slow_replacement_is_reported_while_newest_point_pending() {
     let mut lifecycle = with_restored_backup();
     lifecycle.sim.latencies.snapshot = 600;
     lifecycle.invoke_backup(&backup::Event::default()).unwrap();
@@ -155,7 +155,7 @@ fn replacement_is_reported_while_newest_point_pending() {
 }
 
 #[test]
-fn new_data_can_be_accepted_after_volume_loss() {
+fn slow_new_data_can_be_accepted_after_volume_loss() {
     let mut lifecycle = with_restored_backup();
     lifecycle.replace_all_volumes("main");
     lifecycle.advance_hours(1);
@@ -164,7 +164,7 @@ fn new_data_can_be_accepted_after_volume_loss() {
 }
 
 #[test]
-fn plans_warn_about_detached_unverified_volumes() {
+fn slow_plans_warn_about_detached_unverified_volumes() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.replace_all_volumes("main");
     lifecycle.restore_store_backup("main");
@@ -181,7 +181,7 @@ fn plans_warn_about_detached_unverified_volumes() {
 }
 
 #[test]
-fn acceptance_warns_about_second_replacement() {
+fn slow_acceptance_warns_about_second_replacement() {
     let warnings = |lifecycle: &ClusterLifecycle| {
         let subject = crate::backup::BackupRunRequest::parse_accept_data(
             &accept_data_event(),

@@ -18,7 +18,7 @@ impl ClusterLifecycle {
 
 /// A rolling update moves on to member b while a's node still holds its volume (kops#4128).
 #[test]
-fn inactive_node_is_reported_once_quorum_depends_on_it() {
+fn slow_inactive_node_is_reported_once_quorum_depends_on_it() {
     for (fault, state) in NODE_FAULTS {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.fail_members(fault, &["a"]);
@@ -32,7 +32,7 @@ fn inactive_node_is_reported_once_quorum_depends_on_it() {
 }
 
 #[test]
-fn inactive_nodes_keep_volumes_and_allow_restore() {
+fn slow_inactive_nodes_keep_volumes_and_allow_restore() {
     for (fault, _) in NODE_FAULTS {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.fail_members(fault, &["a", "b"]);
@@ -47,14 +47,14 @@ fn inactive_nodes_keep_volumes_and_allow_restore() {
 }
 
 #[test]
-fn node_terminated_by_group_is_reported_inactive() {
+fn slow_node_terminated_by_group_is_reported_inactive() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.sim.group("a").members[0].lifecycle = GroupLifecycle::Terminating;
     lifecycle.assert_first_step_mentions("i-a1", "Terminating");
 }
 
 #[test]
-fn member_stalled_by_its_node_keeps_its_volume() {
+fn slow_member_stalled_by_its_node_keeps_its_volume() {
     for (fault, state) in NODE_FAULTS {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         let volume = lifecycle.member_volume("main", "a");
@@ -67,7 +67,7 @@ fn member_stalled_by_its_node_keeps_its_volume() {
 }
 
 #[test]
-fn inactive_node_is_reported_before_member_replacement() {
+fn slow_inactive_node_is_reported_before_member_replacement() {
     for fault in [MemberFault::DatabaseDamaged, MemberFault::VolumeLost] {
         let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
         lifecycle.fail_members(fault, &["a"]);
@@ -79,7 +79,7 @@ fn inactive_node_is_reported_before_member_replacement() {
 }
 
 #[test]
-fn blank_member_joining_at_startup_is_not_replaced() {
+fn slow_blank_member_joining_at_startup_is_not_replaced() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["c"]);
     lifecycle.fail_members(MemberFault::NodeStopped, &["a", "b"]);

@@ -23,7 +23,7 @@ impl ClusterLifecycle {
 
 /// `verify` reads only the 05:00 and 08:00 points on schedule.
 #[test]
-fn last_good_and_last_verified_points_are_retained() {
+fn slow_last_good_and_last_verified_points_are_retained() {
     let damage = |lifecycle: &mut ClusterLifecycle| {
         lifecycle.fail_members(MemberFault::DatabaseDamaged, &["a", "b", "c"]);
     };
@@ -42,7 +42,7 @@ fn last_good_and_last_verified_points_are_retained() {
 }
 
 #[test]
-fn recover_reads_intermediate_points_before_verify_does() {
+fn slow_recover_reads_intermediate_points_before_verify_does() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.advance_hours(2);
     lifecycle.empty_main();
@@ -59,7 +59,7 @@ fn recover_reads_intermediate_points_before_verify_does() {
 }
 
 #[test]
-fn survivor_is_kept_after_restoring_emptied_etcd() {
+fn slow_survivor_is_kept_after_restoring_emptied_etcd() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.empty_main();
     lifecycle.advance_hours(4);
@@ -70,7 +70,7 @@ fn survivor_is_kept_after_restoring_emptied_etcd() {
 
 /// A backup taken after the damage must not evict the ones before it (rancher#18807).
 #[test]
-fn manual_backups_do_not_evict_earlier_points() {
+fn slow_manual_backups_do_not_evict_earlier_points() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     for keep in [None, Some(true)] {
         lifecycle
@@ -89,7 +89,7 @@ fn manual_backups_do_not_evict_earlier_points() {
 }
 
 #[test]
-fn suggested_rollback_skips_points_of_blank_volumes() {
+fn slow_suggested_rollback_skips_points_of_blank_volumes() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
     lifecycle.update_cluster();
@@ -106,7 +106,7 @@ fn suggested_rollback_skips_points_of_blank_volumes() {
 }
 
 #[test]
-fn future_time_produces_warning() {
+fn slow_future_time_produces_warning() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     for (time, is_future) in [("05:01", false), ("06:00", true)] {
         let at = format!("2026-11-23T{time}Z").parse().ok();
@@ -123,7 +123,7 @@ fn future_time_produces_warning() {
 
 /// Covers a single-member cluster. See kubernetes#88574.
 #[test]
-fn unread_point_is_skipped_only_after_corrupt_point() {
+fn slow_unread_point_is_skipped_only_after_corrupt_point() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.advance_hours(2);
     assert_eq!(lifecycle.planned_point(), "23T07:00");

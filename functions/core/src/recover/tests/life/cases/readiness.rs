@@ -74,7 +74,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn abandoned_restore_is_exempt_for_six_hours() {
+fn slow_abandoned_restore_is_exempt_for_six_hours() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.abandon_restore("main");
     lifecycle.sim.stop_all_nodes();
@@ -95,7 +95,7 @@ fn abandoned_restore_is_exempt_for_six_hours() {
 }
 
 #[test]
-fn abandoned_recovery_is_exempt_for_six_hours() {
+fn slow_abandoned_recovery_is_exempt_for_six_hours() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.sim.start_run(&rollback_request());
     lifecycle.assert_skipped(SkipReason::BeingRestored);
@@ -104,7 +104,7 @@ fn abandoned_recovery_is_exempt_for_six_hours() {
 }
 
 #[test]
-fn abandoned_undo_is_exempt_for_six_hours() {
+fn slow_abandoned_undo_is_exempt_for_six_hours() {
     let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
     lifecycle.sim.stop_all_nodes();
     let rollback = restore::Event {
@@ -123,7 +123,7 @@ fn abandoned_undo_is_exempt_for_six_hours() {
 }
 
 #[test]
-fn restore_started_after_selection_is_skipped() {
+fn slow_restore_started_after_selection_is_skipped() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.abandon_restore("main");
     for check in [
@@ -139,7 +139,7 @@ fn restore_started_after_selection_is_skipped() {
 }
 
 #[test]
-fn unverified_point_is_ready_with_contents_unchecked() {
+fn slow_unverified_point_is_ready_with_contents_unchecked() {
     for mut lifecycle in [
         ClusterLifecycle::never_backed_up(),
         ClusterLifecycle::with_members(3, ONLY_MAIN),
@@ -159,7 +159,7 @@ fn unverified_point_is_ready_with_contents_unchecked() {
 }
 
 #[test]
-fn unverified_point_after_corruption_is_not_ready() {
+fn slow_unverified_point_after_corruption_is_not_ready() {
     let mut lifecycle = ClusterLifecycle::never_backed_up();
     lifecycle.create_manual_backup();
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["a"]);
@@ -173,7 +173,7 @@ fn unverified_point_after_corruption_is_not_ready() {
 }
 
 #[test]
-fn new_members_are_exempt_for_three_intervals() {
+fn slow_new_members_are_exempt_for_three_intervals() {
     for mut lifecycle in [
         ClusterLifecycle::never_backed_up(),
         ClusterLifecycle::recreated(),
@@ -193,7 +193,7 @@ fn new_members_are_exempt_for_three_intervals() {
 }
 
 #[test]
-fn added_etcd_cluster_is_exempt_despite_blank_point() {
+fn slow_added_etcd_cluster_is_exempt_despite_blank_point() {
     let mut lifecycle = ClusterLifecycle::new(MAIN_AND_EVENTS);
     lifecycle.etcd_clusters = ONLY_MAIN;
     lifecycle.create_cluster_with_size(3);
@@ -211,7 +211,7 @@ fn added_etcd_cluster_is_exempt_despite_blank_point() {
 }
 
 #[test]
-fn pending_first_point_is_exempt_for_one_day() {
+fn slow_pending_first_point_is_exempt_for_one_day() {
     let mut lifecycle = ClusterLifecycle::recreated();
     lifecycle.sim.latencies.snapshot = 48 * HOUR;
     lifecycle.create_manual_backup();
@@ -222,7 +222,7 @@ fn pending_first_point_is_exempt_for_one_day() {
 }
 
 #[test]
-fn volume_replacement_does_not_restart_exemption() {
+fn slow_volume_replacement_does_not_restart_exemption() {
     let mut lifecycle = ClusterLifecycle::never_backed_up();
     lifecycle.fail_members(MemberFault::VolumeLost, &["a"]);
     lifecycle.sim.advance_seconds(3 * HOUR);
@@ -235,7 +235,7 @@ fn volume_replacement_does_not_restart_exemption() {
 }
 
 #[test]
-fn deleted_cluster_is_skipped_even_if_named() {
+fn slow_deleted_cluster_is_skipped_even_if_named() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.delete_cluster();
     lifecycle.sim.advance_seconds(8 * 24 * HOUR);
@@ -243,7 +243,7 @@ fn deleted_cluster_is_skipped_even_if_named() {
 }
 
 #[test]
-fn cluster_is_ready_after_recovering_unverified_point() {
+fn slow_cluster_is_ready_after_recovering_unverified_point() {
     let mut lifecycle = ClusterLifecycle::scaled_up();
     lifecycle.advance_hours(1);
     lifecycle.fail_members(MemberFault::WalDamaged, &["a", "b", "c"]);

@@ -47,7 +47,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn offered_replacement_repairs_lost_or_damaged_member() {
+fn slow_offered_replacement_repairs_lost_or_damaged_member() {
     for fault in [MemberFault::VolumeLost, MemberFault::DatabaseDamaged] {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.uses_replace_member = true;
@@ -72,7 +72,7 @@ fn offered_replacement_repairs_lost_or_damaged_member() {
 }
 
 #[test]
-fn replacement_is_not_offered_if_it_would_refuse() {
+fn slow_replacement_is_not_offered_if_it_would_refuse() {
     let mut two_lost = ClusterLifecycle::with_members(5, ONLY_MAIN);
     two_lost.inject_fault(MemberFault::VolumeLost, "main", "a");
     let mut events_needs_node = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
@@ -101,7 +101,7 @@ fn replacement_is_not_offered_if_it_would_refuse() {
 }
 
 #[test]
-fn manual_steps_follow_progress() {
+fn slow_manual_steps_follow_progress() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.etcds_mut().keeps_old_ids = true;
     lifecycle.fail_members(MemberFault::VolumeLost, &["b"]);
@@ -126,7 +126,7 @@ fn manual_steps_follow_progress() {
 }
 
 #[test]
-fn new_member_is_replaced_only_if_files_stay_empty() {
+fn slow_new_member_is_replaced_only_if_files_stay_empty() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["b"]);
     lifecycle.update_cluster();
@@ -144,7 +144,7 @@ fn new_member_is_replaced_only_if_files_stay_empty() {
 
 /// kops#8817.
 #[test]
-fn renamed_members_remove_ids_of_predecessors() {
+fn slow_renamed_members_remove_ids_of_predecessors() {
     let mut lifecycle = ClusterLifecycle::with_members(5, ONLY_MAIN);
     lifecycle.etcds_mut().steps_left = Some(0);
     lifecycle.fail_members(MemberFault::VolumeLost, &["d", "e"]);
@@ -163,7 +163,7 @@ fn renamed_members_remove_ids_of_predecessors() {
 }
 
 #[test]
-fn id_of_another_member_is_never_removed() {
+fn slow_id_of_another_member_is_never_removed() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     let id_of_a = lifecycle.main_disk("a").member_id;
     lifecycle.main_disk("b").member_id = id_of_a;
@@ -174,7 +174,7 @@ fn id_of_another_member_is_never_removed() {
 
 /// A retired volume can also mean an interrupted undo, or a node that a restore has left behind.
 #[test]
-fn interrupted_replacement_is_not_mistaken_for_restore() {
+fn slow_interrupted_replacement_is_not_mistaken_for_restore() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     assert!(lifecycle.sim.recover(&rollback_request()).is_success());
     lifecycle.create_verified_point().unwrap();
@@ -190,7 +190,7 @@ fn interrupted_replacement_is_not_mistaken_for_restore() {
 }
 
 #[test]
-fn lost_member_does_not_hide_unsafe_store() {
+fn slow_lost_member_does_not_hide_unsafe_store() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.fail_members(MemberFault::VolumeLost, &["b"]);
     for name in MAIN_AND_EVENTS {
@@ -211,7 +211,7 @@ fn lost_member_does_not_hide_unsafe_store() {
 }
 
 #[test]
-fn manual_restore_is_allowed_after_any_replacement_step() {
+fn slow_manual_restore_is_allowed_after_any_replacement_step() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
     let request = replacement_request("b");

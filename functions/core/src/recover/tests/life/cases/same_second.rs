@@ -24,7 +24,7 @@ fn backed_up_immediately(etcd_clusters: &'static [&'static str]) -> ClusterLifec
 }
 
 #[test]
-fn survivor_snapshot_starts_before_point_is_read() {
+fn slow_survivor_snapshot_starts_before_point_is_read() {
     let mut lifecycle = backed_up_immediately(ONLY_MAIN);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
     let id = RestoreId::new(lifecycle.sim.now, 0);
@@ -38,14 +38,14 @@ fn survivor_snapshot_starts_before_point_is_read() {
 }
 
 #[test]
-fn accept_deletion_refused_while_events_has_volumes() {
+fn slow_accept_deletion_refused_while_events_has_volumes() {
     let mut lifecycle = backed_up_immediately(MAIN_AND_EVENTS);
     lifecycle.delete_volumes("main");
     assert!(lifecycle.accept_deletion(None).is_err());
 }
 
 #[test]
-fn blank_main_needs_restore_while_events_has_volumes() {
+fn slow_blank_main_needs_restore_while_events_has_volumes() {
     let mut lifecycle = backed_up_immediately(MAIN_AND_EVENTS);
     lifecycle.delete_volumes("main");
     lifecycle.wait_days(8).unwrap();

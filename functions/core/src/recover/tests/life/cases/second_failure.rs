@@ -104,14 +104,14 @@ fn assert_survives_any_second_fault(lifecycle: ClusterLifecycle) {
 }
 
 #[test]
-fn advice_repairs_any_second_fault_while_damaged_member_is_replaced() {
+fn slow_advice_repairs_any_second_fault_while_damaged_member_is_replaced() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
     assert_survives_any_second_fault(lifecycle);
 }
 
 #[test]
-fn advice_repairs_any_second_fault_while_old_id_blocks_lost_member() {
+fn slow_advice_repairs_any_second_fault_while_old_id_blocks_lost_member() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.etcds_mut().keeps_old_ids = true;
     lifecycle.sim.rejects_spent_tokens = true;
@@ -120,7 +120,7 @@ fn advice_repairs_any_second_fault_while_old_id_blocks_lost_member() {
 }
 
 #[test]
-fn only_remaining_voter_has_quorum() {
+fn slow_only_remaining_voter_has_quorum() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
     lifecycle.fail_members(MemberFault::RemovedFromEtcd, &["a"]);
@@ -134,7 +134,7 @@ fn only_remaining_voter_has_quorum() {
 }
 
 #[test]
-fn deep_verdict_outlasts_the_next_verification() {
+fn slow_deep_verdict_outlasts_the_next_verification() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.settle();
     damage_leaf_page(lifecycle.main_disk("b"));
@@ -157,7 +157,7 @@ fn deep_verdict_outlasts_the_next_verification() {
 }
 
 #[test]
-fn blank_verdict_raises_quorum_alarm_only_if_member_had_time_to_join() {
+fn slow_blank_verdict_raises_quorum_alarm_only_if_member_had_time_to_join() {
     for (minutes_blank, is_alarm) in [(5, false), (35, true)] {
         let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
         lifecycle.etcds_mut().keeps_old_ids = true;
@@ -184,7 +184,7 @@ fn blank_verdict_raises_quorum_alarm_only_if_member_had_time_to_join() {
 }
 
 #[test]
-fn new_member_that_is_the_only_survivor_is_recovered_without_doubt() {
+fn slow_new_member_that_is_the_only_survivor_is_recovered_without_doubt() {
     let mut lifecycle = ClusterLifecycle::with_replaced_member();
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "c"]);
     assert!(
@@ -201,7 +201,7 @@ fn new_member_that_is_the_only_survivor_is_recovered_without_doubt() {
 }
 
 #[test]
-fn recovery_that_leaves_a_member_without_volume_offers_its_replacement() {
+fn slow_recovery_that_leaves_a_member_without_volume_offers_its_replacement() {
     let mut lifecycle = ClusterLifecycle::with_replaced_member();
     lifecycle.fail_members(MemberFault::VolumeLost, &["b", "c"]);
     let response = lifecycle.sim.recover(&RecoveryRequest::default());

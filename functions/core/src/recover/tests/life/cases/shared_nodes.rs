@@ -82,7 +82,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn main_is_repaired_first_if_outage_unavoidable() {
+fn slow_main_is_repaired_first_if_outage_unavoidable() {
     for fault in [MemberFault::VolumeLost, MemberFault::DatabaseDamaged] {
         let mut lifecycle = with_faults(3, (fault, &["b"]), (MemberFault::VolumeLost, &["a"]));
         assert_eq!(lifecycle.most_urgent().etcd_cluster, "main");
@@ -102,7 +102,7 @@ fn main_is_repaired_first_if_outage_unavoidable() {
 }
 
 #[test]
-fn events_is_repaired_first_to_keep_both_quorums() {
+fn slow_events_is_repaired_first_to_keep_both_quorums() {
     let mut lifecycle = with_faults(
         5,
         (MemberFault::VolumeLost, &["c"]),
@@ -117,7 +117,7 @@ fn events_is_repaired_first_to_keep_both_quorums() {
 }
 
 #[test]
-fn health_check_protects_main_from_undetected_fault() {
+fn slow_health_check_protects_main_from_undetected_fault() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::VolumeLost, "events", "a");
     lifecycle.fail_members(MemberFault::DatabaseDamaged, &["b"]);
@@ -126,7 +126,7 @@ fn health_check_protects_main_from_undetected_fault() {
 }
 
 #[test]
-fn reboot_for_events_waits_for_main() {
+fn slow_reboot_for_events_waits_for_main() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.fail_members(MemberFault::VolumeLost, &["b"]);
     lifecycle.disable_io("events", "a");
@@ -134,7 +134,7 @@ fn reboot_for_events_waits_for_main() {
 }
 
 #[test]
-fn no_node_stops_while_main_volume_detached() {
+fn slow_no_node_stops_while_main_volume_detached() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::VolumeLost, "events", "a");
     let id = lifecycle.member_volume("main", "b").unwrap();
@@ -146,7 +146,7 @@ fn no_node_stops_while_main_volume_detached() {
 }
 
 #[test]
-fn damaged_member_keeps_running_while_needed_for_quorum() {
+fn slow_damaged_member_keeps_running_while_needed_for_quorum() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::LatentDatabaseDamage, &["a", "b"]);
     lifecycle.create_verified_point().unwrap();
@@ -156,7 +156,7 @@ fn damaged_member_keeps_running_while_needed_for_quorum() {
 }
 
 #[test]
-fn damaged_events_is_saved_before_main_repair() {
+fn slow_damaged_events_is_saved_before_main_repair() {
     let mut lifecycle = with_faults(
         3,
         (MemberFault::VolumeLost, &["b"]),
@@ -175,7 +175,7 @@ fn damaged_events_is_saved_before_main_repair() {
 }
 
 #[test]
-fn damaged_main_is_protected_before_events_repair() {
+fn slow_damaged_main_is_protected_before_events_repair() {
     let damage = (MemberFault::LatentDatabaseDamage, &["a", "b"][..]);
     let mut lifecycle = with_faults(3, damage, damage);
     assert_eq!(stops_and_saves(&lifecycle.recover_advice()), [""; 0]);
@@ -189,7 +189,7 @@ fn damaged_main_is_protected_before_events_repair() {
 }
 
 #[test]
-fn main_without_quorum_is_repaired_immediately() {
+fn slow_main_without_quorum_is_repaired_immediately() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::VolumeLost, "events", "c");
     lifecycle.disable_io("main", "a");
@@ -201,7 +201,7 @@ fn main_without_quorum_is_repaired_immediately() {
 }
 
 #[test]
-fn steps_do_not_wait_for_failed_zone() {
+fn slow_steps_do_not_wait_for_failed_zone() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.sim.fail_zone("a");
     lifecycle.disable_io("main", "b");
@@ -211,7 +211,7 @@ fn steps_do_not_wait_for_failed_zone() {
 }
 
 #[test]
-fn unstartable_main_is_saved_before_events_is_recovered() {
+fn slow_unstartable_main_is_saved_before_events_is_recovered() {
     let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
     let volume = lifecycle.member_volume("main", "a").unwrap();
     let disk = lifecycle.sim.disks.get_mut(&volume).unwrap();
@@ -222,7 +222,7 @@ fn unstartable_main_is_saved_before_events_is_recovered() {
 }
 
 #[test]
-fn repairs_of_main_and_events_do_not_deadlock() {
+fn slow_repairs_of_main_and_events_do_not_deadlock() {
     let damage = MemberFault::LatentDatabaseDamage;
     with_faults(3, (damage, &["a", "b"]), (damage, &["b"])).assert_recovers();
 }

@@ -48,7 +48,7 @@ impl ClusterLifecycle {
 }
 
 #[test]
-fn stalled_members_snapshot_leads_to_no_rollback() {
+fn slow_stalled_members_snapshot_leads_to_no_rollback() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     life.fail_members(MemberFault::EtcdStops, &["b"]);
     life.advance_hours(7);
@@ -57,7 +57,7 @@ fn stalled_members_snapshot_leads_to_no_rollback() {
 }
 
 #[test]
-fn cluster_name_leads_to_the_lost_etcd_cluster() {
+fn slow_cluster_name_leads_to_the_lost_etcd_cluster() {
     let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     life.lose_all_volumes("events");
     let typed = Event {
@@ -68,7 +68,7 @@ fn cluster_name_leads_to_the_lost_etcd_cluster() {
 }
 
 #[test]
-fn backup_while_the_nodes_stop_does_not_change_the_point() {
+fn slow_backup_while_the_nodes_stop_does_not_change_the_point() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     let typed = Event {
         replace: Some(true),
@@ -78,7 +78,7 @@ fn backup_while_the_nodes_stop_does_not_change_the_point() {
 }
 
 #[test]
-fn options_survive_verification() {
+fn slow_options_survive_verification() {
     let mut life = ClusterLifecycle::with_members(1, ONLY_MAIN);
     life.advance_hours(1);
     let typed = Event {
@@ -96,7 +96,7 @@ fn options_survive_verification() {
 }
 
 #[test]
-fn later_point_with_a_quorum_is_offered_unless_a_point_was_named() {
+fn slow_later_point_with_a_quorum_is_offered_unless_a_point_was_named() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     let named = life.latest_snapshot_event("b");
     life.fail_members(MemberFault::VolumeLost, &["b"]);
@@ -122,7 +122,7 @@ fn later_point_with_a_quorum_is_offered_unless_a_point_was_named() {
 }
 
 #[test]
-fn later_point_with_replaced_data_is_not_restored() {
+fn slow_later_point_with_replaced_data_is_not_restored() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     life.wipe_data("main");
     life.fail_members(MemberFault::VolumeLost, &["b"]);
@@ -132,7 +132,7 @@ fn later_point_with_replaced_data_is_not_restored() {
 }
 
 #[test]
-fn next_etcd_cluster_keeps_the_time_limit() {
+fn slow_next_etcd_cluster_keeps_the_time_limit() {
     let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     life.advance_hours(3);
     life.lose_all_volumes("main");
@@ -148,7 +148,7 @@ fn next_etcd_cluster_keeps_the_time_limit() {
 }
 
 #[test]
-fn zone_survives_a_corrupt_peer_and_reaches_the_next_etcd_cluster() {
+fn slow_zone_survives_a_corrupt_peer_and_reaches_the_next_etcd_cluster() {
     let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     life.fail_members(MemberFault::DatabaseDamaged, &["b"]);
     life.advance_hours(1);
@@ -170,7 +170,7 @@ fn zone_survives_a_corrupt_peer_and_reaches_the_next_etcd_cluster() {
 }
 
 #[test]
-fn repair_waits_for_the_restore_of_another_etcd_cluster() {
+fn slow_repair_waits_for_the_restore_of_another_etcd_cluster() {
     let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     let typed = life.latest_snapshot_event("b");
     life.advance_hours(2);
@@ -180,7 +180,7 @@ fn repair_waits_for_the_restore_of_another_etcd_cluster() {
 }
 
 #[test]
-fn damage_that_verify_finds_in_one_member_leads_to_no_rollback() {
+fn slow_damage_that_verify_finds_in_one_member_leads_to_no_rollback() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     life.fail_members(MemberFault::DatabaseDamaged, &["b"]);
     life.advance_hours(1);
@@ -194,7 +194,7 @@ fn damage_that_verify_finds_in_one_member_leads_to_no_rollback() {
 }
 
 #[test]
-fn relative_time_limit_reaches_an_etcd_cluster_that_was_lost_later() {
+fn slow_relative_time_limit_reaches_an_etcd_cluster_that_was_lost_later() {
     let mut life = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     life.lose_all_volumes("main");
     life.advance_hours(2);
@@ -210,7 +210,7 @@ fn relative_time_limit_reaches_an_etcd_cluster_that_was_lost_later() {
 }
 
 #[test]
-fn data_that_a_manual_restore_discarded_is_not_restored_silently() {
+fn slow_data_that_a_manual_restore_discarded_is_not_restored_silently() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     let rollback = Event {
         at: Some("2026-11-23T04:30:00Z".to_owned()),
@@ -243,7 +243,7 @@ fn data_that_a_manual_restore_discarded_is_not_restored_silently() {
 }
 
 #[test]
-fn listed_members_get_no_others_empty_through_verification() {
+fn slow_listed_members_get_no_others_empty_through_verification() {
     let mut life = ClusterLifecycle::with_members(3, ONLY_MAIN);
     life.advance_hours(1);
     let typed = Event {

@@ -39,7 +39,7 @@ fn assert_fires(alarm: &str, hours: i64, mut stack: SimulatedStack) {
 }
 
 #[test]
-fn healthy_stack_sends_no_email() {
+fn slow_healthy_stack_sends_no_email() {
     for (slot, verify) in [
         ("1h", "3h"),
         ("1h", "all"),
@@ -72,7 +72,7 @@ fn healthy_stack_sends_no_email() {
 
 /// Version 0.8 publishes the same metrics, and a new alarm evaluates earlier data points.
 #[test]
-fn update_from_0_8_sends_no_email() {
+fn slow_update_from_0_8_sends_no_email() {
     let mut stack = running_stack("1h", "off");
     let before = stack.now();
     stack.faults.insert(StackFault::RestoreCheckFails);
@@ -87,7 +87,7 @@ fn update_from_0_8_sends_no_email() {
 }
 
 #[test]
-fn each_stack_fault_sends_email() {
+fn slow_each_stack_fault_sends_email() {
     let healthy = running_stack("1h", "all");
     for (fault, alarm, hours) in [
         (StackFault::BackupNeverRuns, "recovery-point-too-old", 4),
@@ -105,7 +105,7 @@ fn each_stack_fault_sends_email() {
 }
 
 #[test]
-fn each_cluster_fault_sends_email_despite_abandoned_restore() {
+fn slow_each_cluster_fault_sends_email_despite_abandoned_restore() {
     use MemberFault::*;
 
     for (slot, hours) in [("1h", 9), ("24h", 5 * 24)] {
@@ -140,7 +140,7 @@ fn each_cluster_fault_sends_email_despite_abandoned_restore() {
 }
 
 #[test]
-fn fault_detected_daily_sends_one_email() {
+fn slow_fault_detected_daily_sends_one_email() {
     let mut stack = running_stack("1h", "daily");
     stack.faults.insert(StackFault::StoreBackupsUnsound);
     // Only the `recover` readiness check detects this.
@@ -152,7 +152,7 @@ fn fault_detected_daily_sends_one_email() {
 }
 
 #[test]
-fn unsupported_snapshots_send_only_one_email() {
+fn slow_unsupported_snapshots_send_only_one_email() {
     let mut stack = running_stack("1h", "daily");
     for disk in stack.lifecycle.sim.disks.values_mut() {
         disk.verdict = Verdict::Unsupported;

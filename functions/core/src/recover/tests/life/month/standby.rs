@@ -98,7 +98,7 @@ impl Standby {
 }
 
 #[test]
-fn healthy_standby_sends_no_email() {
+fn slow_healthy_standby_sends_no_email() {
     for (interval, hours) in [("6h", HOURS_PER_MONTH), ("1h", 30), ("24h", 5 * 24)] {
         let mut standby = Standby::new(interval);
         assert_eq!(standby.alarms_within(hours), [""; 0], "{interval}");
@@ -107,7 +107,7 @@ fn healthy_standby_sends_no_email() {
 }
 
 #[test]
-fn each_fault_raises_an_alarm_that_leads_to_its_cause() {
+fn slow_each_fault_raises_an_alarm_that_leads_to_its_cause() {
     type Fault = fn(&mut Regions);
     let both = ["copy-failed", "copy-too-old"];
     let faults: [(Fault, &[&str], &str); 4] = [
@@ -138,7 +138,7 @@ fn each_fault_raises_an_alarm_that_leads_to_its_cause() {
 }
 
 #[test]
-fn wrong_region_and_missing_first_copy_raise_alarms() {
+fn slow_wrong_region_and_missing_first_copy_raise_alarms() {
     let mut wrong_region = Standby::new("6h");
     wrong_region.regions.volumes.clear();
     wrong_region.regions.is_backed_up = false;
@@ -153,7 +153,7 @@ fn wrong_region_and_missing_first_copy_raise_alarms() {
 
 /// While the source is dark, the copies of a long-deleted cluster count again.
 #[test]
-fn one_failed_listing_raises_no_alarm() {
+fn slow_one_failed_listing_raises_no_alarm() {
     let mut standby = Standby::new("6h");
     standby.alarms_within(6);
     standby.regions.now += jiff::SignedDuration::from_mins(1);
