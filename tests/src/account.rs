@@ -330,10 +330,10 @@ impl LocalAccount {
         self.control.get("recording").await
     }
 
-    /// Loads a state dump and freezes EC2's clock at the recorded time.
+    /// Loads a state dump into this region, and freezes EC2's clock at the recorded time.
     pub async fn load_state(&self, recording: &Value) {
         let mut recording = recording.clone();
-        recording["region"] = REGION.into();
+        recording["region"] = self.region.into();
         self.control.put("recording", &recording).await;
     }
 }

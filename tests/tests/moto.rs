@@ -1,5 +1,6 @@
-//! Backs up, prunes, restores and undoes on an unmodified moto. Unlike EC2, it requires all values
-//! of a `tag-key` filter to match, and has no snapshot locks, default key or snapshot blocks.
+//! Backs up, prunes, copies, restores and undoes on an unmodified moto. Unlike EC2, it requires all
+//! values of a `tag-key` filter to match, and has no snapshot locks, default key or snapshot
+//! blocks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +16,7 @@ use scenarios::{
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
-use crate::copy::start_copy_with;
+use crate::copy::{standby_function, start_copy_with};
 
 const ETCD_KEY: &str = "k8s.io/etcd/main";
 const PROTOKUBE_KEYS: [&str; 4] = ["Name", "KubernetesCluster", ETCD_KEY, "k8s.io/role/master"];
@@ -326,4 +327,54 @@ async fn standby_copies_and_prunes() {
         let mut descriptions = listed.snapshots().iter().filter_map(Snapshot::description);
         assert!(descriptions.any(|description| description.contains(original)));
     }
+}
+
+#[tokio::test]
+async fn standby_restores_copies_and_undoes() {
+    let moto = MotoServer::start().await;
+    let cluster = MotoCluster::create(&moto.account, Tagging::Kops, &["a", "b", "c"]).await;
+    let backup = cluster.start("backup").await;
+    let settings = [("SNAPSHOT_LOCKS", "ignore"), ("VERIFY", "off")];
+    let copy = start_copy_with(&moto.account, &settings).await;
+    let plan = TestFunction::plan().in_standby().account(&moto.account);
+    let plan = plan.start().await;
+    let restore = standby_function("restore", &moto.account).start().await;
+    let send = async |function: &RunningFunction, event: Value| {
+        let run = function.invoke_with_timeout(Duration::from_mins(15), event);
+        run.await.unwrap()
+    };
+    let taken = send(&backup, events::scheduled(&Timestamp::now().to_string())).await;
+    let copied = send(&copy, json!({})).await;
+
+    // Without snapshot blocks, `verify` cannot find the members' start order.
+    let zones = json!({"a": "eu-west-1a", "b": "eu-west-1b", "c": "eu-west-1c"});
+    let event = json!({
+        "cluster": cluster.name, "source_region": REGION, "zones": zones, "allow_unordered": true
+    });
+    let planned = send(&plan, event).await;
+    let applied = send(&restore, planned["apply"].clone()).await;
+
+    let standby = MotoCluster {
+        account: &moto.account.in_region(STANDBY_REGION),
+        name: cluster.name.clone(),
+        original: BTreeMap::new(),
+    };
+    let live = standby.live_volumes().await;
+    assert_eq!(live.len(), 3);
+    for member in members(&taken) {
+        let mut reports = copied["copies"].as_array().unwrap().iter();
+        let report = reports.find(|report| report["original"] == member["snapshot"]);
+        let snapshot = text(&report.unwrap()["snapshot"]);
+        let restored = live
+            .iter()
+            .find(|volume| volume.snapshot_id() == Some(snapshot));
+        let restored = restored.expect("every member should be restored from its copy");
+        assert_eq!(tags_of(restored), cluster.original[text(&member["volume"])]);
+        let zone = text(&zones[text(&member["member"])]);
+        assert_eq!(restored.availability_zone(), Some(zone));
+    }
+
+    send(&restore, applied["undo"].clone()).await;
+    assert_eq!(standby.live_tags().await, BTreeMap::new());
+    assert_eq!(cluster.live_tags().await, cluster.original);
 }

@@ -14,6 +14,7 @@ pub(crate) mod record;
 mod recoveries;
 mod replacements;
 mod restores;
+mod standby;
 mod tampering;
 mod verdicts;
 

@@ -15,6 +15,7 @@ from running_stack import NAME
 
 COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
 COMMIT_0_9 = "1c361718ad58d04a11ad86f56ea0eb85f0fe902e"
+COMMIT_0_10 = "07e762577274ab7c1bdf474e90b1e5dfe7fb8fed"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
     "AlarmEmail": "oncall@example.com",
@@ -80,6 +81,32 @@ class Upgrade(RealEtcdTestCase):
         self.reset_clock()
         self.restore_latest_point(new_point)
         self.assert_all_members_have("after-update", 5)
+
+    def test_update_from_0_10_adds_no_standby_and_restores_an_old_point(self) -> None:
+        self.deploy_earlier(COMMIT_0_10)
+        self.launch_cluster()
+        self.cluster.write("before-update", 10)
+        self.assert_all_members_have("before-update", 10)
+        old_point = self.back_up_on_schedule("02:00")
+        self.verify_via_queue(old_point)
+        alarms = self.alarms()
+
+        self.update_and_assert_settings_kept()
+        self.assertEqual(self.stack.parameters()["CopyFromRegion"], "")
+        self.assertNotIn("CopyFunctionName", self.stack.outputs())
+        self.assertEqual(self.alarms(), alarms)
+
+        self.cluster.write("after-update", 5)
+        self.assert_all_members_have("after-update", 5)
+        new_point = self.back_up_on_schedule("05:00")
+        self.verify_via_queue(new_point)
+        self.assertEqual(self.listed_points(), {old_point, new_point})
+
+        self.cluster.lose_volumes()
+        self.reset_clock()
+        self.restore_from_snapshot(old_point)
+        self.assert_all_members_have("before-update", 10)
+        self.assert_all_members_have("after-update", 0)
 
     def deploy_earlier(self, commit: str) -> None:
         clone = Clone(self, commit=commit, binary=os.environ.get("RELEASED_PROGRAM"))

@@ -3,13 +3,14 @@
 use recorded_formats::assert_round_trip;
 
 use crate::{
-    backup, console, export, notification, objects, readiness, recover, restore, status, summary,
-    verify,
+    backup, console, copy, export, notification, objects, readiness, recover, restore, status,
+    summary, verify,
 };
 
 #[test]
 fn events_round_trip() {
     assert_round_trip::<backup::Event>("backup-event");
+    assert_round_trip::<copy::Event>("copy-event");
     assert_round_trip::<export::Event>("export-event");
     assert_round_trip::<objects::Event>("objects-event");
     assert_round_trip::<recover::Event>("recover-event");
@@ -25,6 +26,7 @@ fn events_round_trip() {
 #[test]
 fn responses_round_trip() {
     assert_round_trip::<backup::Response>("backup-response");
+    assert_round_trip::<copy::Response>("copy-response");
     assert_round_trip::<export::Response>("export-response");
     assert_round_trip::<objects::Response>("objects-response");
     assert_round_trip::<recover::Response>("recover-response");

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::normalization::normalize;
 
 /// The kinds of fixtures, which are also their file names without `.json`.
-const FIXTURE_KINDS: [&str; 23] = [
+const FIXTURE_KINDS: [&str; 25] = [
     // An account with recovery points, and one with the points of version 0.1 after a migration.
     "points",
     "migrated",
@@ -22,6 +22,9 @@ const FIXTURE_KINDS: [&str; 23] = [
     "stopped",
     "between",
     "saved",
+    // Both regions after a scheduled copy, and the standby at each step of a failover.
+    "copies",
+    "failovers",
     // The `recover` command killed in each phase, and the events of the `recover` function.
     "roll-backs",
     "undos",

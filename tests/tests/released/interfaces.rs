@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::metric::{Metric, NAMESPACE};
-use scenarios::{TemplateStack, TestFunction};
+use scenarios::{STANDBY_REGION, TemplateStack, TestFunction};
 
 use super::*;
 
 /// Returns cases for the field names and spellings that no file in `events/` uses.
 pub(super) fn events_without_files() -> Vec<Value> {
     let snapshot = "snap-0123456789abcdef0";
+    let arn = format!("arn:aws:ec2:eu-central-1::snapshot/{snapshot}");
     let events = [
         ("snapshot_id", json!({"snapshot_id": snapshot})),
         ("SnapshotId", json!({"SnapshotId": snapshot})),
@@ -19,9 +20,25 @@ pub(super) fn events_without_files() -> Vec<Value> {
             "at",
             json!({"cluster": CLUSTER, "at": "2026-11-22T11:30:00Z"}),
         ),
+        (
+            "source_region",
+            json!({"cluster": CLUSTER, "source_region": STANDBY_REGION}),
+        ),
+        ("case", json!({"Cluster": CLUSTER, "EtcdCluster": "main"})),
+        ("arn", json!({"snapshot": arn})),
+        (
+            "console_time",
+            json!({"cluster": CLUSTER, "at": "2026/11/22 12:30 GMT+1"}),
+        ),
     ];
     let dry_run = json!({"cluster": CLUSTER, "dry_run": true});
-    let mut all = vec![json!({"function": "plan", "name": "dry_run", "event": dry_run})];
+    let quoted = json!({"cluster": CLUSTER, "replace": "true", "size": "30"});
+    let zones = main_event(json!({"recovery_point": "latest", "zones": {"a": "eu-central-1b"}}));
+    let mut all = vec![
+        json!({"function": "plan", "name": "dry_run", "event": dry_run}),
+        json!({"function": "plan", "name": "quoted", "event": quoted}),
+        json!({"function": "plan", "name": "zones", "event": zones}),
+    ];
     for function in ["plan", "restore", "verify"] {
         for (name, event) in &events {
             all.push(json!({"function": function, "name": name, "event": event}));
@@ -52,7 +69,7 @@ fn template_keeps_released_parameters_variables_outputs_and_resources() {
     let template = include_str!("../../../template.yaml");
     let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
     let stack =
-        TemplateStack::with_parameters(&json!({"Store": store, "Objects": "on", "Recover": "on"}));
+        TemplateStack::in_standby(json!({"Store": store, "Objects": "on", "Recover": "on"}));
     for parameter in cases("parameters") {
         let name = parameter.text("name");
         let current = &stack.template("Parameters")[name];
@@ -93,10 +110,10 @@ async fn every_saved_event_is_accepted() {
     let events = cases("events");
     let functions: BTreeSet<&str> = events.iter().map(|saved| saved.text("function")).collect();
     for function in functions {
-        let builder = if function == "plan" {
-            TestFunction::plan()
-        } else {
-            TestFunction::named(function)
+        let builder = match function {
+            "plan" => TestFunction::plan(),
+            "copy" => TestFunction::named(function).in_standby(),
+            _ => TestFunction::named(function),
         };
         let builder = builder.env("STORE", "s3://backups/{cluster}/{etcd_cluster}");
         let running = builder

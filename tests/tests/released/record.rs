@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::cases::{ReleasedCase, add, cases, find_equivalent, first_case};
 use super::{
     CLUSTER, MEMBERS, accepted_data, cli, executions, interfaces, load_account, main_event,
-    recoveries, replacements, v0_1_points,
+    recoveries, replacements, standby, v0_1_points,
 };
 
 const DAY: &str = "2026-11-22T";
@@ -27,20 +27,20 @@ pub(crate) fn program() -> PathBuf {
     binaries_dir().join("etcd-backup")
 }
 
-/// Starts the named function from the release being recorded.
-async fn start_function(name: &str, account: &LocalAccount) -> RunningFunction {
+/// Configures the named function from the release being recorded.
+pub(super) fn recorded_function(name: &str) -> TestFunction {
     let dir = binaries_dir();
     // Up to version 0.2, each function was a separate binary.
     let binary = Some(dir.join(name)).filter(|binary| binary.exists());
     // The `.recorded` suffix tells the harness not to validate the responses.
-    let function = TestFunction::named(&format!("{name}.recorded"))
-        .with_binary(binary.unwrap_or_else(|| dir.join("etcd-backup")));
-    function
-        .account(account)
+    TestFunction::named(&format!("{name}.recorded"))
+        .with_binary(binary.unwrap_or_else(|| dir.join("etcd-backup")))
         .env("AWS_LAMBDA_FUNCTION_NAME", name)
         .env("_HANDLER", name)
-        .start()
-        .await
+}
+
+async fn start_function(name: &str, account: &LocalAccount) -> RunningFunction {
+    recorded_function(name).account(account).start().await
 }
 
 /// Creates twelve hourly recovery points, verifies the latest and pins the third. The members' data
@@ -113,6 +113,7 @@ async fn record() {
     add("between", [record_between_stages().await]);
     add("migrated", [record_migration().await]);
     add("saved", [record_saved_files().await]);
+    standby::record().await;
     cli::record(&program(), &points["account"]).await;
     recoveries::record(&program()).await;
     executions::record(&program()).await;

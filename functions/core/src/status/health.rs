@@ -310,7 +310,12 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
         report.finding = has_volumes.then_some(FindingKind::CopiesNotRestored);
         report.steps = vec![Step::new(own.advice())];
     } else if let Some(first) = own.or_else(sibling) {
-        if matches!(report.need, Need::Start | Need::Attach) {
+        if own.is_some() && !report.need.is_urgent() {
+            // No node has any of its volumes, or it would not be a standby etcd cluster.
+            report.need = Need::Attach;
+        }
+        let is_stopped = own.is_some() || first.is_failing_over;
+        if is_stopped && matches!(report.need, Need::Start | Need::Attach) {
             // These steps would advise against a restore, and start the nodes.
             report.steps.clear();
         }

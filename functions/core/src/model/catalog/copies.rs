@@ -154,6 +154,11 @@ impl CopiedHistory {
         (!has_failed_back && !is_abandoned).then_some(restored)
     }
 
+    /// Returns whether the current volumes were restored from these copies after `time`.
+    pub(super) fn is_restored_since(&self, time: Timestamp) -> bool {
+        self.is_restored && self.last_restore(None) > Some(time)
+    }
+
     /// Says when each history's revision last advanced, in one sentence without a final period.
     pub(crate) fn describe_revisions(&self) -> String {
         let describe = |last: Option<LastRevision>| match last {

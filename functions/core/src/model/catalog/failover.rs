@@ -22,6 +22,10 @@ use crate::model::restores::in_progress::restores_in_progress;
 /// How long a new standby may take to get its first usable copy.
 const FIRST_COPY_GRACE: SignedDuration = SignedDuration::from_hours(24);
 
+/// How long the restore of one etcd cluster from copies decides for the others, despite their own
+/// data. After that, the operator is asked again.
+const MAX_FAILBACK_TIME: SignedDuration = SignedDuration::from_hours(24);
+
 /// An etcd cluster that a failover to this region must restore.
 pub(crate) struct StandbyEtcdCluster {
     pub id: EtcdClusterId,
@@ -103,7 +107,7 @@ pub(crate) fn standby_etcd_clusters(
                 .filter(|(other, _)| other.cluster == id.cluster);
             same_cluster
                 .filter_map(|(_, other)| other.copies_from(&copies.region))
-                .any(|other| other.is_restored)
+                .any(|other| other.is_restored_since(now - MAX_FAILBACK_TIME))
         } else {
             let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
             with_volumes.any(|other| other.cluster == id.cluster)

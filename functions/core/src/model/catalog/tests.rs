@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::*;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags;
-use crate::model::fixtures::{MEMBERS, main_etcd_cluster, ok_verdict_tag, point};
+use crate::model::fixtures::{MEMBERS, etcd_cluster, main_etcd_cluster, ok_verdict_tag, point};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
@@ -450,6 +450,40 @@ fn unverified_point_gives_way_only_if_its_blank_volumes_are_newer_than_the_first
         history(&local, &copied, &created("11-23T11:00"), None),
         "both"
     );
+}
+
+#[test]
+fn restore_from_copies_decides_for_other_etcd_clusters_only_for_a_day() {
+    let original = in_source("11-23T10:00");
+    let events = etcd_cluster("k8s.example.com", "events");
+    let of_events = |point: RecoveryPoint| {
+        let snapshots = point.snapshots.into_iter();
+        snapshots.map(|snapshot| {
+            let mut snapshot = snapshot.with_etcd_cluster(&events).to_ec2_snapshot();
+            snapshot.id = SnapshotId::parse(&format!("{}-events", snapshot.id)).expect("an id");
+            snapshot
+        })
+    };
+    let originals = original
+        .to_ec2_snapshots()
+        .into_iter()
+        .chain(of_events(original.clone()));
+    let stale = of_events(verified("11-23T09:00", "c1", 50));
+    let snapshots = originals
+        .map(Snapshot::into_scheduled_copy)
+        .chain(stale)
+        .collect();
+    let mut main = volumes("back", "11-23T12:00", None);
+    for (index, volume) in main.iter_mut().enumerate() {
+        volume.snapshot = copy_id(&original, index);
+    }
+    let is_undecided = |now| {
+        let standby = failover::standby_etcd_clusters(&snapshots, &main, time(now));
+        assert_eq!(standby[0].id, events);
+        standby[0].is_undecided()
+    };
+    assert!(!is_undecided("11-23T13:00"));
+    assert!(is_undecided("11-24T13:00"));
 }
 
 #[test]

@@ -52,7 +52,8 @@ impl OtherEtcdClusters {
                 let next = restore.next_events(volumes, &evidence.snapshots.trusted);
                 match next.second_stage {
                     Some(event) => others.waiting.push((id.name.clone(), event)),
-                    None => others.interrupted.push(id.clone()),
+                    None if !restore.is_between_stages => others.interrupted.push(id.clone()),
+                    None => {}
                 }
                 continue;
             }
