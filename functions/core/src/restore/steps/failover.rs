@@ -2,7 +2,7 @@
 //! region.
 
 use etcd_backup_contract::advice::{Remedy, Step};
-use etcd_backup_contract::{links, text};
+use etcd_backup_contract::{field, links, text};
 
 use crate::model::ec2::ids::Region;
 
@@ -22,6 +22,8 @@ pub(super) fn create_cluster_step() -> Step {
         links::FAIL_OVER,
         "). Then ",
         Remedy::plan_again(),
+        ", without any guessed ",
+        field!(restore.zones),
     ])
     .with_details("kops also creates blank volumes, whose zones the restored volumes then take")
 }

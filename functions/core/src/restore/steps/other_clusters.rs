@@ -78,7 +78,7 @@ impl OtherEtcdClusters {
     /// Says why the etcd clusters in [`Self::lost_names`] need a restore.
     pub(crate) fn reason(&self) -> &'static str {
         if self.is_copied {
-            "must be restored too"
+            "also needs its copies"
         } else {
             "also lost quorum"
         }
