@@ -115,7 +115,7 @@ explained! {
         WritesAtRisk = "WritesAtRisk" => "Choose an option from the message",
         /// Another restore or recovery of this member is unfinished.
         RestoreInProgress = "RestoreInProgress" => "Finish or undo it, as the message describes",
-        /// The restore was already undone, or ran with `--cut-over=false`.
+        /// The restore was already undone, or ran with `cut_over` set to `false`.
         NothingToUndo = "NothingToUndo" => "No action needed",
         /// The etcd data is intact, but the snapshot is [degraded](verify.md#verdicts), for example
         /// by a full volume.
@@ -128,7 +128,7 @@ explained! {
         /// The snapshot was already exported.
         AlreadyExported = "AlreadyExported" => "Use the backup named in the message",
         /// The backup is missing from the store, or incomplete.
-        NoSuchBackup = "NoSuchBackup" => "Choose one from `etcd-backup export --mode list`",
+        NoSuchBackup = "NoSuchBackup" => "Choose one from `export`'s `list` mode",
         /// etcd-manager would fail to restore this backup.
         UnsoundBackup = "UnsoundBackup" => "Choose another backup",
         /// Only some etcd-manager versions can restore this backup, and yours is unknown.
@@ -146,10 +146,10 @@ explained! {
         /// `export`: the plan was already applied. `recover`: the last recovery ended less than an
         /// hour ago.
         AlreadyApplied = "AlreadyApplied" =>
-            "`export`: plan again if etcd-manager has not restored the backup. `recover`: add \
-             `--again` if you need another recovery",
+            "`export`: plan again if etcd-manager has not restored the backup. `recover`: set \
+             `again` if you need another recovery",
         /// Every etcd cluster still has enough volumes for a quorum.
-        NothingLost = "NothingLost" => "See the error message. For a rollback, add `--replace`",
+        NothingLost = "NothingLost" => "See the error message. For a rollback, set `replace`",
         /// `recover` cannot stop the control-plane nodes (for example, EC2 would delete an etcd
         /// volume too), or Auto Scaling could not launch new ones.
         NodesNotReplaceable = "NodesNotReplaceable" =>
@@ -176,7 +176,7 @@ explained! {
         OtherCluster = "OtherCluster" =>
             "Set `--context`, or add `--other-cluster` if this is intended",
         /// No recovery point contains a matching object.
-        NoSuchObject = "NoSuchObject" => "Check the names with `etcd-backup objects list`",
+        NoSuchObject = "NoSuchObject" => "Check the names with the `list` mode of `objects`",
         /// [etcd's history](undelete.md#revision-history) does not cover the time or revision, or
         /// has no Lease renewals to map times to revisions.
         NoSuchMoment = "NoSuchMoment" => "Choose a time or revision from the message",

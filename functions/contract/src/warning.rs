@@ -103,7 +103,7 @@ explained! {
         "[Delete the volume](../repairs.md#members-were-removed) when no longer needed",
     /// A member is not running: between two recovery points, the other members' Raft logs grew but
     /// its own did not.
-    MemberStalled = "MemberStalled" => "Follow the steps in `etcd-backup status --verbose`",
+    MemberStalled = "MemberStalled" => "Follow the steps on the dashboard",
     /// etcd cannot elect a leader because too many voting members have no volume, usually after an
     /// interrupted membership change.
     VotersMissing = "VotersMissing" =>
@@ -115,7 +115,7 @@ explained! {
         "If the cluster has worked on them and had its objects, take a backup instead of recovering",
     /// The requested time is in the future, which selects the latest recovery point.
     TimeInFuture = "TimeInFuture" => "Use UTC or include an offset",
-    /// `recover --undo` cannot revert everything, or has a side effect. For example, a new recovery
+    /// Undoing a recovery cannot revert everything, or has a side effect. For example, a new recovery
     /// prevents undoing the previous one.
     UndoLimited = "UndoLimited" => "Review before confirming",
     /// The recovery or undo had already ended.
@@ -164,7 +164,7 @@ explained! {
          how to restore the backup",
     /// The restore, recovery or undo discards newer writes.
     WritesLost = "WritesLost" =>
-        "To save them, first run `etcd-backup backup --keep`. After a loss, `recover` snapshots \
+        "To save them, first take a backup with `keep`. After a loss, `recover` snapshots \
          the survivors automatically",
     /// One of etcd-manager's own backups is missing, incomplete, damaged or unusually small.
     StoreBackupUnsound = "StoreBackupUnsound" =>

@@ -178,8 +178,7 @@ pub(super) fn stalled_members(state: &EtcdClusterState<'_>) -> Vec<Warning> {
                 etcd_cluster: state.etcd_cluster.clone(),
                 member: problem.member.clone(),
             };
-            let message =
-                format!("{member_ref}: {symptom}. `etcd-backup status --verbose` says what to do");
+            let message = format!("{member_ref}: {symptom}. The dashboard says what to do");
             warnings.push(member_ref.warning(WarningType::MemberStalled, message));
         }
     }
