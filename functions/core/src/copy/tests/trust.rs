@@ -37,6 +37,20 @@ fn longest_description_fits_and_is_read_back() {
     assert_eq!(copy.copy_description(), Some(longest));
 }
 
+/// Unknown fields are ignored, so a renamed one would silently drop out of the stored copies.
+#[test]
+fn acceptances_are_read_as_version_0_11_wrote_them() {
+    let mut copy = completed_copy();
+    copy.description += " members=ok data=1795345200 deleted=1795348800";
+    let slot = |time: &str| Some(Slot::at(time.parse().unwrap()));
+    let expected = Acceptances {
+        members: true,
+        data: slot("2026-11-22T11:00:00Z"),
+        deletion: slot("2026-11-22T12:00:00Z"),
+    };
+    assert_eq!(copy.copy_description().unwrap().acceptances, expected);
+}
+
 #[test]
 fn copy_is_no_local_backup_whatever_its_volume_id() {
     let mut copy = completed_copy();
