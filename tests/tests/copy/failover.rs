@@ -32,6 +32,10 @@ async fn zones_of_main(account: &LocalAccount) -> Vec<String> {
     live.into_values().map(|volume| volume.zone).collect()
 }
 
+fn first_step(response: &Value) -> &str {
+    response["next_steps"][0].as_str().unwrap()
+}
+
 #[tokio::test]
 async fn lost_region_is_restored_in_no_more_events_than_lost_volumes() {
     for is_verified in [true, false] {
@@ -176,6 +180,18 @@ async fn blank_volumes_and_their_backups_hide_no_copy() {
 }
 
 #[tokio::test]
+async fn policy_check_comes_before_source_is_stopped() {
+    let source = LocalAws::account();
+    let standby = source.in_region(STANDBY_REGION);
+    seed_standby(&source, &standby, KopsCluster::builder(CLUSTER)).await;
+    let operator = Operator::start(&standby).await;
+
+    let plan = operator.follow_to_plan(json!({})).await;
+
+    assert!(first_step(&plan).contains("policy"), "{plan:#}");
+}
+
+#[tokio::test]
 async fn undo_brings_back_blank_volumes_and_copies_are_offered_again() {
     let source = LocalAws::account();
     let standby = source.in_region(STANDBY_REGION);
@@ -191,6 +207,7 @@ async fn undo_brings_back_blank_volumes_and_copies_are_offered_again() {
     let undone = operator.send("restore", &applied["undo"]).await;
 
     assert_eq!(undone["outcome"], "undone");
+    assert!(first_step(&undone).contains("blank"), "{undone:#}");
     assert_eq!(live_volumes(&standby).await, before);
     let again = operator.follow_to_plan(json!({})).await;
     assert_eq!(again["apply"]["source_region"], REGION, "{again:#}");

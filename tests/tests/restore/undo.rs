@@ -44,6 +44,22 @@ async fn undo_restores_all_tags_without_mixing_volumes() {
     assert_refused(&account, &restore, &result["undo"], "NothingToUndo").await;
 }
 
+#[tokio::test]
+async fn undo_succeeds_when_snapshots_cannot_be_listed() {
+    let account = LocalAws::account();
+    three_member_cluster(&account).await;
+    let before = account.volumes().await;
+    let restore = start_restore(&account).await;
+    let result = plan_and_apply(&restore, main_event(json!({"replace": true}))).await;
+    let listing = account.fail_next("DescribeSnapshots").always();
+    listing.with_error("UnauthorizedOperation", 403).await;
+
+    let undone = restore.invoke(result["undo"].clone()).await.unwrap();
+
+    assert!(has_warning(&undone, "AnswerIncomplete", &[]), "{undone:#}");
+    assert_volumes_unchanged(&account, &before).await;
+}
+
 /// Without a permission check, the restored volumes would lose their tags and the old volumes could
 /// not regain theirs.
 #[tokio::test]

@@ -1,7 +1,9 @@
 //! Lists the snapshots, volumes and control-plane nodes that a restore needs.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Zone};
+use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId, Zone};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
@@ -130,28 +132,41 @@ async fn for_point(
     Ok(observed)
 }
 
-/// Observes what an undo needs. If the event does not list the old volumes (version 0.1 events do
-/// not), the old volumes are identified from the new volumes' source snapshots.
+/// Observes what an undo needs. The new volumes' source snapshots are required only if the event
+/// does not list the old volumes (version 0.1 events do not), because they then identify them.
 pub(crate) async fn for_undo(
     ec2: &Ec2Client,
     request: &UndoRequest,
 ) -> Result<RestoreObservation, OperationError> {
-    let mut observed = observe_resources(ec2, &request.etcd_cluster).await?;
-    if request.old_volumes.is_some() {
-        return Ok(observed);
-    }
-    let source_snapshots = observed
+    let etcd_cluster = &request.etcd_cluster;
+    let mut observed = observe_resources(ec2, etcd_cluster).await?;
+    let source_snapshots: BTreeSet<SnapshotId> = observed
         .volumes
         .iter()
         .filter(|volume| request.volumes.values().any(|id| *id == volume.id))
         .filter_map(|volume| volume.snapshot.clone())
         .collect();
+    if source_snapshots.is_empty() {
+        return Ok(observed);
+    }
     let permit = ec2.permit().await;
-    let (snapshots, _unreadable) = ec2
-        .account_snapshots(&source_snapshots, &permit)
-        .await
-        .map_err(listing_error)?;
-    observed.snapshots = snapshots;
+    let lookup = ec2.account_snapshots(&source_snapshots, &permit);
+    if request.old_volumes.is_none() {
+        let (snapshots, _unreadable) = lookup.await.map_err(listing_error)?;
+        observed.snapshots = snapshots;
+        return Ok(observed);
+    }
+    match optional_lookup("DescribeSnapshots", lookup).await {
+        Ok((snapshots, _unreadable)) => observed.snapshots = snapshots,
+        Err(error) => {
+            let message = format!(
+                "the restored snapshots could not be listed, so check that the old volumes are not \
+                 blank: {error}"
+            );
+            let warning = etcd_cluster.warning(WarningType::AnswerIncomplete, message);
+            observed.warnings.push(warning);
+        }
+    }
     Ok(observed)
 }
 

@@ -38,9 +38,8 @@ impl RestorePlan {
             .collect()
     }
 
-    /// Inserts a step that checks permissions with EC2, before the first step that changes
-    /// anything. The `plan` function cannot run that check itself, because it has no write
-    /// permissions.
+    /// Inserts a first step that checks permissions with EC2. The `plan` function cannot run that
+    /// check itself, because it has no write permissions.
     pub fn add_permission_check_step(&mut self) {
         let check = Step::new(text![
             "To check whether a policy would deny the restore, ",
@@ -49,13 +48,7 @@ impl RestorePlan {
         .with_details(
             "This check changes nothing, and warns you before you stop the control-plane nodes",
         );
-        // A restore for inspection has no pause step, so the check goes first.
-        let pause = self
-            .steps_before
-            .iter()
-            .position(|step| *step == PlannedStep::Pause);
-        self.steps_before
-            .insert(pause.unwrap_or_default(), PlannedStep::Rendered(check));
+        self.steps_before.insert(0, PlannedStep::Rendered(check));
     }
 }
 

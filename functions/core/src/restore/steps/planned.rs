@@ -14,8 +14,6 @@ use crate::model::volume_plan::member_plan::NewVolumeIds;
 pub(crate) enum PlannedStep {
     /// A step whose text is final.
     Rendered(Step),
-    /// Pauses kops. This is the first step that changes something.
-    Pause,
     /// Applies the plan, or first creates a new one if this plan has refusals.
     Apply,
     /// Grows the file systems. The text needs the new volume IDs.
@@ -29,7 +27,6 @@ impl PlannedStep {
     pub(crate) fn render(&self, refusals: &[Refusal], created: &NewVolumeIds) -> Step {
         match self {
             Self::Rendered(step) => step.clone(),
-            Self::Pause => pause_step(),
             Self::Apply if refusals.is_empty() => Step::new(Remedy::Apply),
             Self::Apply => Step::new(text![
                 "When the control-plane nodes are stopped, ",
@@ -40,16 +37,4 @@ impl PlannedStep {
             Self::Terraform(terraform) => terraform.update_state_step(created),
         }
     }
-}
-
-/// Returns the step that pauses kops and Terraform. It includes `kops reconcile cluster`, which the
-/// kops release notes recommend since 1.31, and which also updates and rolls the cluster.
-fn pause_step() -> Step {
-    Step::new(
-        "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or `terraform \
-         apply` until the restore is finished",
-    )
-    .with_details(
-        "During the restore, these commands could fail, remove tags, or tag a volume too early",
-    )
 }

@@ -154,7 +154,7 @@ impl CutoverStepBuilder<'_> {
         steps.extend(into_planned_steps(
             self.shared_node_steps.iter().map(Step::new),
         ));
-        steps.push(PlannedStep::Pause);
+        steps.push(PlannedStep::Rendered(pause_step()));
         steps.extend(into_planned_steps(self.nodes.stop_steps()));
         steps.extend(into_planned_steps(
             self.wait_for_detach_step(&self.attached),
@@ -327,6 +327,18 @@ impl CutoverStepBuilder<'_> {
 
 fn into_planned_steps(steps: impl IntoIterator<Item = Step>) -> impl Iterator<Item = PlannedStep> {
     steps.into_iter().map(PlannedStep::Rendered)
+}
+
+/// Returns the step that pauses kops and Terraform. It includes `kops reconcile cluster`, which the
+/// kops release notes recommend since 1.31, and which also updates and rolls the cluster.
+fn pause_step() -> Step {
+    Step::new(
+        "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or `terraform \
+         apply` until the restore is finished",
+    )
+    .with_details(
+        "During the restore, these commands could fail, remove tags, or tag a volume too early",
+    )
 }
 
 /// Returns the only step that follows the creation of inspection volumes.

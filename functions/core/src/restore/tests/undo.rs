@@ -87,6 +87,29 @@ fn no_volume_warning_ignores_unretired_old_volume() {
 }
 
 #[test]
+fn undo_cautions_against_starting_only_if_most_old_volumes_are_blank() {
+    let blank = |member| retired_volume(member).created_at("2026-11-23T02:10:00Z");
+    let restored = |member| blank(member).with_source_snapshot("snap-earlier");
+    for (old, is_cautioned) in [
+        (MEMBERS.map(blank), true),
+        ([blank("a"), blank("b"), retired_volume("c")], true),
+        (
+            [blank("a"), retired_volume("b"), retired_volume("c")],
+            false,
+        ),
+        (MEMBERS.map(restored), false),
+    ] {
+        let volumes = [old, MEMBERS.map(live_volume)].concat();
+        let request = undo_request_for(&MEMBERS).with_old_volumes(&volumes);
+
+        let plan = plan_undo(&observation(volumes, snapshots()), &request).expect("a plan");
+
+        let steps = plan.steps_after.to_strings();
+        assert_eq!(steps[0].contains("blank"), is_cautioned, "{steps:#?}");
+    }
+}
+
+#[test]
 fn undo_refuses_volumes_not_restored_for_member() {
     let mut events = undo_request_for(&["a"]);
     events.etcd_cluster.name = EtcdCluster::parse("events").expect("a name");

@@ -5,10 +5,13 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Step, Steps, join};
 use etcd_backup_contract::text;
 
-use super::undo_plan::MemberUndoPlan;
+use super::undo_plan::{MemberUndoPlan, find_old_volumes};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Cluster;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
+use crate::model::members::data::is_blank;
+use crate::model::raft::quorum;
+use crate::model::snapshot::Snapshot;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::steps::common::{check_store_step, resume_kops_step};
 use crate::restore::steps::nodes::AffectedNodes;
@@ -33,6 +36,15 @@ pub(super) fn steps_after_undo(
         ));
         steps.push(terraform_step(members));
     } else {
+        if is_old_quorum_blank(observed, members) {
+            let step = Step::new(
+                "Unless you want what etcd has written to the old volumes, keep kops paused and \
+                 the control-plane nodes stopped, and plan another restore instead of the next steps",
+            );
+            steps.push(step.with_details(
+                "All or most of them were created blank after the backup, so etcd may start empty",
+            ));
+        }
         steps.push(check_store_step());
         let mut start = AffectedNodes::all(observed, &[]).start_all_step();
         start.what = text![
@@ -52,6 +64,17 @@ pub(super) fn steps_after_undo(
         "The restored volumes are retired, not deleted: {restored}"
     )));
     steps.into_iter().collect()
+}
+
+/// Returns whether most old volumes were created blank after the restored snapshots were taken, as
+/// kops does in a failover or after a loss. They could then outvote any member that has data.
+fn is_old_quorum_blank(observed: &RestoreObservation, members: &[MemberUndoPlan]) -> bool {
+    let sources = observed.snapshots.iter().map(Snapshot::in_original_place);
+    let Some(backed_up) = sources.map(|snapshot| snapshot.started).min() else {
+        return false;
+    };
+    let blank = find_old_volumes(members, &observed.volumes).filter(|old| is_blank(old, backed_up));
+    blank.count() >= quorum(members.len())
 }
 
 /// The step for operators who have put the restored volumes into Terraform's state.
