@@ -159,10 +159,7 @@ pub(crate) async fn for_undo(
     match optional_lookup("DescribeSnapshots", lookup).await {
         Ok((snapshots, _unreadable)) => observed.snapshots = snapshots,
         Err(error) => {
-            let message = format!(
-                "the restored snapshots could not be listed, so check that the old volumes are not \
-                 blank: {error}"
-            );
+            let message = format!("the restored snapshots could not be listed: {error}");
             let warning = etcd_cluster.warning(WarningType::AnswerIncomplete, message);
             observed.warnings.push(warning);
         }

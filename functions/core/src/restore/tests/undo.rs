@@ -110,6 +110,30 @@ fn undo_cautions_against_starting_only_if_most_old_volumes_are_blank() {
 }
 
 #[test]
+fn undo_cautions_against_starting_if_restored_snapshots_are_gone() {
+    let volumes = [MEMBERS.map(retired_volume), MEMBERS.map(live_volume)].concat();
+
+    let plan = try_undo(&undo_request_for(&MEMBERS), volumes).expect("a plan");
+
+    let steps = plan.steps_after.to_strings();
+    assert!(steps[0].contains("blank"), "{steps:#?}");
+}
+
+#[test]
+fn undo_without_any_old_volume_says_so_before_suggesting_an_event() {
+    let observed = observation(vec![live_volume("a")], snapshots());
+    let request = UndoRequest {
+        old_volumes: None,
+        ..undo_request_for(&["a"])
+    };
+
+    let refusals = plan_undo(&observed, &request).expect_err("expected a refusal");
+
+    let message = refusals[0].to_string();
+    assert!(message.contains("without a volume"), "{message}");
+}
+
+#[test]
 fn undo_refuses_volumes_not_restored_for_member() {
     let mut events = undo_request_for(&["a"]);
     events.etcd_cluster.name = EtcdCluster::parse("events").expect("a name");

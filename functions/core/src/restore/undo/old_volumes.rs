@@ -77,13 +77,18 @@ fn is_replacement_confirmed(observed: &RestoreObservation, old: &Volume) -> bool
 /// Refuses an event without `old_volumes`, and suggests one based on the volume tags.
 pub(super) fn old_volumes_required_refusal(volumes: &[Volume], request: &UndoRequest) -> Refusal {
     let created = volumes_by_member(&request.volumes);
+    let caution = if tagged_as_replaced(volumes, request).next().is_some() {
+        "The volumes suggested here were found by their tags, which anyone allowed to tag volumes \
+         can forge, so check them. If they are the right ones"
+    } else {
+        "No such volume was found, so an undo would leave the members without a volume. If you \
+         want that"
+    };
     Refusal::invalid(field_error(
         field!(restore.old_volumes),
         text![
             "is missing. Specify the volumes that the restore retired, as listed in the `undo` \
-             event that its apply returned. The volumes suggested here were found by their tags, \
-             which anyone allowed to tag volumes can forge, so check them. If they are the right \
-             ones, ",
+             event that its apply returned. {caution}, ",
             Remedy::send(undo_event(&request.etcd_cluster, &created, volumes)),
         ],
     ))

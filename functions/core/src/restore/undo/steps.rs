@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Step, Steps, join};
 use etcd_backup_contract::text;
+use jiff::Timestamp;
 
 use super::undo_plan::{MemberUndoPlan, find_old_volumes};
 use crate::model::ec2::commands;
@@ -36,13 +37,14 @@ pub(super) fn steps_after_undo(
         ));
         steps.push(terraform_step(members));
     } else {
-        if is_old_quorum_blank(observed, members) {
+        if may_old_quorum_be_blank(observed, members) {
             let step = Step::new(
                 "Unless you want what etcd has written to the old volumes, keep kops paused and \
                  the control-plane nodes stopped, and plan another restore instead of the next steps",
             );
             steps.push(step.with_details(
-                "All or most of them were created blank after the backup, so etcd may start empty",
+                "A quorum of them may have been created blank after the backup, so etcd may start \
+                 empty",
             ));
         }
         steps.push(check_store_step());
@@ -66,13 +68,13 @@ pub(super) fn steps_after_undo(
     steps.into_iter().collect()
 }
 
-/// Returns whether most old volumes were created blank after the restored snapshots were taken, as
-/// kops does in a failover or after a loss. They could then outvote any member that has data.
-fn is_old_quorum_blank(observed: &RestoreObservation, members: &[MemberUndoPlan]) -> bool {
+/// Returns whether most old volumes may have been created blank after the restored snapshots were
+/// taken, as kops does in a failover or after a loss. They could then outvote the members with data.
+fn may_old_quorum_be_blank(observed: &RestoreObservation, members: &[MemberUndoPlan]) -> bool {
     let sources = observed.snapshots.iter().map(Snapshot::in_original_place);
-    let Some(backed_up) = sources.map(|snapshot| snapshot.started).min() else {
-        return false;
-    };
+    let oldest = sources.map(|snapshot| snapshot.started).min();
+    // If the snapshots are gone, any volume that was created blank may be newer.
+    let backed_up = oldest.unwrap_or(Timestamp::MIN);
     let blank = find_old_volumes(members, &observed.volumes).filter(|old| is_blank(old, backed_up));
     blank.count() >= quorum(members.len())
 }
