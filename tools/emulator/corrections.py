@@ -1,8 +1,11 @@
 """Patches ministack where the stack depends on different AWS behavior, or where a test must act as AWS."""
 
 from functools import partial
+from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
+from ministack.core.lambda_runtime import ProvidedWorker
 from ministack.services import cloudwatch, eventbridge
 from ministack.services.cloudformation import _stacks, changesets, engine, handlers, provisioners, stacks
 
@@ -14,6 +17,7 @@ def apply() -> None:
     keep_attributes_in_nested_stacks()
     accept_metric_math()
     fire_alarms_on_lambda_metrics()
+    collect_whole_logs()
     # Tests trigger schedules themselves. Otherwise a test that runs on the hour would get an extra backup.
     eventbridge.start_scheduler = lambda: None
     # EC2 is in the local AWS, so the tests send its notifications.
@@ -83,3 +87,23 @@ def fire_alarms_on_lambda_metrics() -> None:
                 cloudwatch._evaluate_alarm(alarm)
 
     cloudwatch.record_metric = record_and_evaluate
+
+
+def collect_whole_logs() -> None:
+    """Stores all of an invocation's log before the invocation returns.
+
+    ministack stops reading after 5 ms of silence. On a busy machine, the rest then waits for the next invocation."""
+
+    def read_up_to_marker(worker: ProvidedWorker, **_waits: float) -> str:
+        marker = str(uuid4())
+        try:
+            # The marker goes through the function's own pipe, so it arrives after all that the function has written.
+            Path(f"/proc/{worker._proc.pid}/fd/1").write_text(f"\n{marker}\n")
+        except OSError:
+            # The function has exited, which closes the pipe.
+            worker._join_log_thread()
+            return worker._drain_stderr()
+        next_line = partial(worker._stderr_queue.get, timeout=60)
+        return "\n".join(iter(next_line, marker)).rstrip("\n")
+
+    ProvidedWorker._drain_stderr_bounded = read_up_to_marker

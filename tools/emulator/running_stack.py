@@ -114,10 +114,12 @@ class RunningStack:
 
     def run_and_publish_metric(self, function: str, expression: str) -> float:
         """Returns the run's metric. The emulator does not extract embedded metrics from logs, so this publishes it."""
-        earlier = len(self.metric_records(function))
+        earlier = len(self.log(function))
         self.run_schedule(expression, datetime.now(UTC).isoformat())
-        wait_until("the metric is logged", lambda: len(self.metric_records(function)) > earlier)
-        record = self.metric_records(function)[-1]
+        logged = self.log(function)[earlier:]
+        records = [json.loads(line) for line in logged if '"_aws"' in line]
+        assert len(records) == 1, logged
+        [record] = records
         [directive] = record["_aws"]["CloudWatchMetrics"]
         [metric] = directive["Metrics"]
         assert directive["Dimensions"] == [[]], directive
@@ -126,7 +128,6 @@ class RunningStack:
         self.cloudwatch.put_metric_data(Namespace=directive["Namespace"], MetricData=[datum])
         return value
 
-    def metric_records(self, function: str) -> list[Json]:
+    def log(self, function: str) -> list[str]:
         events = self.logs.filter_log_events(logGroupName=f"/aws/lambda/{NAME}-{function}")["events"]
-        lines = [line for event in events for line in event["message"].splitlines()]
-        return [json.loads(line) for line in lines if '"_aws"' in line]
+        return [line for event in events for line in event["message"].splitlines()]
