@@ -53,9 +53,10 @@ tools/%/node_modules/.package-lock.json: tools/%/package-lock.json $(STACK)/.rea
 		ci --prefix tools/$* --ignore-scripts --no-audit --no-fund --silent
 	@touch $@
 
-# Use debug builds, because these tools take minutes to compile and seconds to run.
+# Use unoptimized builds without debug information, because these tools take minutes to compile and seconds to run.
 $(INSTALLED)/bin/cargo-%: tools/audit
-	MAKEFLAGS= nice -n 19 cargo install --quiet --locked --debug --root $(INSTALLED) cargo-$*@$(shell sed -n 's/^# cargo-$* //p' tools/audit)
+	MAKEFLAGS= CARGO_PROFILE_DEV_DEBUG=false nice -n 19 cargo install --quiet --locked --debug --root $(INSTALLED) \
+		cargo-$*@$(shell sed -n 's/^# cargo-$* //p' tools/audit)
 	@touch $@
 
 # Defaults to the etcd on PATH, or else conda-forge's. Override with ETCD=/path/to/etcd; etcdctl must be next to it.
