@@ -73,12 +73,13 @@ long-scenarios: check-clock local-aws stack-tools
 # The unit test modules that generate random inputs. `make test` has already run all the others in full.
 RANDOM_MODULES = $(shell grep -rl 'proptest!' functions/*/src | sed -E 's,^functions/[^/]+/src/,,; s,(/mod)?\.rs$$,,; s,/,::,g')
 
-# The slow unit tests, more random inputs, and doc comment links.
+# Doc comment links, the slow unit tests, and more random inputs. The steps that use only one core come first, while
+# the scenarios use the other.
 long-checks:
-	$(CARGO_TEST) --quiet --test volumes --test memory -- $(SLOW) hostile::
-	LIVES=30 $(CARGO_TEST) --quiet --lib -- $(SLOW) $(RANDOM_MODULES) life::following_
 	$(CARGO_TEST) --quiet --doc
 	RUSTDOC=$(CURDIR)/tools/build/rustdoc $(CARGO_TEST) --doc
+	$(CARGO_TEST) --quiet --test volumes --test memory -- $(SLOW) hostile::
+	LIVES=30 $(CARGO_TEST) --quiet --lib -- $(SLOW) $(RANDOM_MODULES) life::following_
 
 # Compiling the benchmarks and the other tools lints them.
 lint-tools:
