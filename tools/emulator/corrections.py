@@ -99,8 +99,8 @@ def collect_whole_logs() -> None:
         try:
             # The marker goes through the function's own pipe, so it arrives after all that the function has written.
             Path(f"/proc/{worker._proc.pid}/fd/1").write_text(f"\n{marker}\n")
-        except OSError:
-            # The function has exited, which closes the pipe.
+        except (AttributeError, OSError):
+            # The function has exited, or ministack has killed it and cleared `_proc`. Either closes the pipe.
             worker._join_log_thread()
             return worker._drain_stderr()
         next_line = partial(worker._stderr_queue.get, timeout=60)
