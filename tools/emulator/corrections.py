@@ -2,6 +2,7 @@
 
 from functools import partial
 from pathlib import Path
+from subprocess import Popen
 from typing import Any
 from uuid import uuid4
 
@@ -96,14 +97,23 @@ def collect_whole_logs() -> None:
 
     def read_up_to_marker(worker: ProvidedWorker, **_waits: float) -> str:
         marker = str(uuid4())
-        try:
-            # The marker goes through the function's own pipe, so it arrives after all that the function has written.
-            Path(f"/proc/{worker._proc.pid}/fd/1").write_text(f"\n{marker}\n")
-        except (AttributeError, OSError):
-            # The function has exited, or ministack has killed it and cleared `_proc`. Either closes the pipe.
-            worker._join_log_thread()
-            return worker._drain_stderr()
-        next_line = partial(worker._stderr_queue.get, timeout=60)
-        return "\n".join(iter(next_line, marker)).rstrip("\n")
+        # The marker goes through the function's own pipe, so it arrives after all that the function has written.
+        if write_to_stdout(worker._proc, f"\n{marker}\n"):
+            next_line = partial(worker._stderr_queue.get, timeout=60)
+            return "\n".join(iter(next_line, marker)).rstrip("\n")
+        # Without the function, the pipe is closed, and the thread that reads it ends.
+        worker._join_log_thread()
+        return worker._drain_stderr()
 
     ProvidedWorker._drain_stderr_bounded = read_up_to_marker
+
+
+def write_to_stdout(process: Popen[bytes] | None, text: str) -> bool:
+    """Returns false if the process has exited, or if ministack has killed it and passes None."""
+    if process is None:
+        return False
+    try:
+        Path(f"/proc/{process.pid}/fd/1").write_text(text)
+    except OSError:
+        return False
+    return True
