@@ -31,7 +31,7 @@ quick: check-build-tools ## Runs the lints and unit tests that do not need the A
 	cargo fmt --all --check
 	$(DENY_WARNINGS) $(CARGO) test $(QUICK) --lib --locked --no-run
 	@$(call check_selection,$(CARGO) test $(QUICK) --lib --locked)
-	LIVES=2 PROPTEST_CASES=16 $(CARGO) test $(QUICK) --lib --locked -- $(SELECTION)
+	PROPTEST_CASES=16 $(CARGO) test $(QUICK) --lib --locked -- $(SELECTION)
 
 test: check-tools ## Runs the lints, docs checks and most tests. Use it before a pull request
 	@$(TOGETHER) build-tests $(CHECKS)

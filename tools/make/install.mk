@@ -53,10 +53,20 @@ tools/%/node_modules/.package-lock.json: tools/%/package-lock.json $(STACK)/.rea
 		ci --prefix tools/$* --ignore-scripts --no-audit --no-fund --silent
 	@touch $@
 
-# Use unoptimized builds without debug information, because these tools take minutes to compile and seconds to run.
+# Takes conda-forge's build of a cargo tool. Without one, compiles the same version unoptimized, because these tools
+# take minutes to compile and seconds to run.
+$(INSTALLED)/bin/cargo-%: TOOL_VERSION = $(shell sed -n 's/^. cargo-$* //p' tools/audit)
 $(INSTALLED)/bin/cargo-%: tools/audit
-	MAKEFLAGS= CARGO_PROFILE_DEV_DEBUG=false nice -n 19 cargo install --quiet --locked --debug --root $(INSTALLED) \
-		cargo-$*@$(shell sed -n 's/^# cargo-$* //p' tools/audit)
+	@echo "Setting up cargo-$* in $(@D) ..."
+	@mkdir -p $(@D) && rm -f $@
+	@if command -v micromamba >/dev/null && \
+		micromamba create --quiet --yes --prefix $(INSTALLED)/cargo-$* --channel conda-forge cargo-$*==$(TOOL_VERSION); \
+	then \
+		ln -s ../cargo-$*/bin/cargo-$* $@; \
+	else \
+		MAKEFLAGS= CARGO_PROFILE_DEV_DEBUG=false nice -n 19 cargo install --quiet --force --locked --debug \
+			--root $(INSTALLED) cargo-$*@$(TOOL_VERSION); \
+	fi
 	@touch $@
 
 # Defaults to the etcd on PATH, or else conda-forge's. Override with ETCD=/path/to/etcd; etcdctl must be next to it.

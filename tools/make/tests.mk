@@ -12,9 +12,6 @@ SELECTION := $(or $(TESTS),--skip $(SLOW))
 # Fails if TESTS matches no test of the given `cargo test` command.
 check_selection = $(if $(TESTS),tools/build/check-selection $(1) -- $(TESTS))
 
-# `make test` tries a quarter of the random inputs, and only a few random lifecycle simulations and sequences.
-FEWER_CASES := LIVES=3 MODEL_CASES=6 PROPTEST_CASES=64
-
 # A fixed seed, so that a change cannot fail on an unrelated random input. `make quick` and `make soak` use other seeds.
 test long-scenarios long-checks: export PROPTEST_RNG_SEED = 1
 
@@ -47,11 +44,11 @@ scenarios: ## Runs the scenarios of make test, or those that match TESTS=backup:
 	@$(MAKE) --no-print-directory run-scenarios
 
 run-scenarios: local-aws $(SCENARIO_TOOLS)
-	@RUST_TEST_THREADS=$(TEST_THREADS) $(FEWER_CASES) $(CARGO_TEST) --test scenarios -- $(SCENARIOS)
+	@RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --test scenarios -- $(SCENARIOS)
 
 # Unit tests run in parallel with the scenarios, so their output is printed at the end.
 unit-tests:
-	@$(FEWER_CASES) $(CARGO_TEST) --lib $(VOLUME_TESTS) -- $(SELECTION) \
+	@$(CARGO_TEST) --lib $(VOLUME_TESTS) -- $(SELECTION) \
 		> $(TARGET)/unit-tests.log 2>&1; status=$$?; cat $(TARGET)/unit-tests.log; exit $$status
 
 check-filters: ## Checks that each test filter matches a test, and that each test runs in some target
@@ -66,20 +63,16 @@ slowest: check-tools check-clock local-aws stack-tools build-tests ## Prints the
 		|| { cat $(TARGET)/durations.log; exit 1; }
 	@sed -n 's/^test \(.*\) \.\.\. ok <\(.*\)s>$$/\2 s  \1/p' $(TARGET)/durations.log | sort -rn | sed -n 1,30p
 
-# Also tries more random sequences.
 long-scenarios: check-clock local-aws stack-tools
-	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --test scenarios -- $(SLOW) hostile:: model::invariants
+	RUST_TEST_THREADS=$(TEST_THREADS) $(CARGO_TEST) --test scenarios -- $(SLOW)
 
-# The unit test modules that generate random inputs. `make test` has already run all the others in full.
-RANDOM_MODULES = $(shell grep -rl 'proptest!' functions/*/src | sed -E 's,^functions/[^/]+/src/,,; s,(/mod)?\.rs$$,,; s,/,::,g')
-
-# Doc comment links, the slow unit tests, and more random inputs. The steps that use only one core come first, while
-# the scenarios use the other.
+# Doc comment links and the slow unit tests. The steps that use only one core come first, while the scenarios use the
+# other.
 long-checks:
 	$(CARGO_TEST) --quiet --doc
 	RUSTDOC=$(CURDIR)/tools/build/rustdoc $(CARGO_TEST) --doc
-	$(CARGO_TEST) --quiet --test volumes --test memory -- $(SLOW) hostile::
-	LIVES=30 $(CARGO_TEST) --quiet --lib -- $(SLOW) $(RANDOM_MODULES) life::following_
+	$(CARGO_TEST) --quiet --test volumes --test memory -- $(SLOW)
+	$(CARGO_TEST) --quiet --lib -- $(SLOW)
 
 # Compiling the benchmarks and the other tools lints them.
 lint-tools:

@@ -37,7 +37,7 @@ use super::simulation::RecoverySimulation;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::fixtures::env_number;
 
-const DEFAULT_SEED_COUNT: u64 = 12;
+const DEFAULT_SEED_COUNT: u64 = 30;
 const ONLY_MAIN: &[&str] = &["main"];
 const MAIN_AND_EVENTS: &[&str] = &["events", "main"];
 const INCIDENT_ROUNDS: usize = 3;
@@ -167,11 +167,11 @@ fn simulate_each_seed(simulate: impl Fn(&mut ClusterLifecycle) -> LifecycleResul
 }
 
 #[test]
-fn following_advice_recovers_newest_data() {
+fn slow_following_advice_recovers_newest_data() {
     simulate_each_seed(ClusterLifecycle::simulate);
 }
 
 #[test]
-fn following_summaries_loses_no_data_needlessly() {
+fn slow_following_summaries_loses_no_data_needlessly() {
     simulate_each_seed(ClusterLifecycle::simulate_console_operator);
 }
