@@ -187,7 +187,8 @@ Resources:
                 Action: [ec2:DescribeLockedSnapshots, ec2:DescribeSnapshots, ec2:DescribeVolumes]
                 Resource: "*"
               # IAM checks CopySnapshot twice: for the original, and for the new snapshot. AWS does not document which
-              # of the two regions is in the original's ARN.
+              # of the two regions is in the original's ARN, nor whether IAM sees its owner and tags across regions. So
+              # each condition must also pass without its key.
               - Sid: CopyFromOriginals
                 Effect: Allow
                 Action: ec2:CopySnapshot
@@ -195,9 +196,9 @@ Resources:
                   - !Sub arn:${AWS::Partition}:ec2:${CopyFromRegion}::snapshot/snap-*
                   - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/snap-*
                 Condition:
-                  StringEquals: {ec2:Owner: !Ref AWS::AccountId}
-                  "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:ResourceTag/etcd-backup/copied-from: "true"}
-                  StringLike: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
+                  StringEqualsIfExists: {ec2:Owner: !Ref AWS::AccountId}
+                  "Null": {aws:ResourceTag/etcd-backup/copied-from: "true"}
+                  StringLikeIfExists: {aws:ResourceTag/etcd-backup/cluster: !Ref Clusters}
               # The new snapshot's ARN ends in a literal asterisk, which IAM writes as ${*}. A wildcard would also match
               # existing snapshots, and so allow copying any of them.
               - Sid: CreateTaggedCopies

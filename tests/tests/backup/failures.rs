@@ -227,7 +227,7 @@ async fn persistent_volume_limit_fails_well_before_deadline() {
     assert!(
         error
             .summary()
-            .contains("Failed snapshots count towards this limit: delete those"),
+            .contains("Wait until its pending snapshots complete"),
         "{error}"
     );
     assert!(

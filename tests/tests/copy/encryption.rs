@@ -57,6 +57,53 @@ async fn unencrypted_original_stays_unencrypted_despite_configured_key() {
     let copy = start_copy_with(&account, &[("COPY_KMS_KEY", KEY)]).await;
 
     assert_eq!(copy_point(&account, &copy).await, (None, false));
+    for call in account.calls("CopySnapshot").await {
+        assert_eq!(call.param("PresignedUrl"), None);
+    }
+}
+
+#[tokio::test]
+async fn presigned_url_repeats_the_request_and_is_never_shown() {
+    let account = LocalAws::account();
+    seed_source(&account).await;
+    let variables = [("COPY_KMS_KEY", KEY), ("AWS_LAMBDA_LOG_LEVEL", "TRACE")];
+    let copy = start_copy_with(&account, &variables).await;
+    account.fail_next("CopySnapshot").drop_request().await;
+    expect_incomplete(run_at(&account, &copy, FIRST_RUN).await);
+    let mut shown = copy.console_output();
+
+    let mut sent = account.calls("CopySnapshot").await.remove(0).params;
+    let url = sent
+        .remove("PresignedUrl")
+        .expect("an encrypted copy should have a URL");
+    let url = url.as_str().unwrap();
+    let (_, query) = url.split_once('?').unwrap();
+    let signed: BTreeMap<String, String> = form_urlencoded::parse(query.as_bytes())
+        .into_owned()
+        .collect();
+    for (name, value) in sent {
+        assert_eq!(value, signed[&name], "{name}");
+    }
+    assert_eq!(signed["KmsKeyId"], KEY);
+    assert_eq!(signed["DestinationRegion"], STANDBY_REGION);
+    assert!(signed["X-Amz-Credential"].contains(REGION));
+
+    // EC2 quotes the values that it rejects.
+    let echo = format!("Value ({url}) for parameter presignedUrl is invalid");
+    account
+        .fail_next("CopySnapshot")
+        .with_error_message("InvalidParameterValue", &echo, 400)
+        .await;
+    let error = expect_incomplete(run_at(&account, &copy, SECOND_RUN).await);
+    assert!(
+        error.summary().contains("presignedUrl is invalid"),
+        "{error}"
+    );
+    shown.push_str(&copy.console_output());
+    shown.extend(copy.logs());
+    assert!(!shown.contains(&signed["X-Amz-Signature"]));
+    assert!(!shown.contains("X-Amz-Security-Token"));
+    assert!(account.events().await.is_empty());
 }
 
 #[tokio::test]

@@ -177,3 +177,23 @@ async fn cluster_in_neither_region_is_reported_after_copying_the_others() {
     assert!(error.summary().contains("typo.example.com"), "{error}");
     assert_copied_once(&account, originals.values()).await;
 }
+
+/// A denied `DescribeKey` gives `AuthFailure` (capture `copy_data`, `authority-deny-describe`).
+#[tokio::test]
+async fn refused_copy_names_the_parameter_that_helps() {
+    let account = LocalAws::account();
+    seed_source(&account).await;
+    let copy = start_copy(&account).await;
+    for (code, parameter) in [
+        ("SnapshotLimitExceeded", "`CopyRetention`"),
+        ("AuthFailure", "`KmsKeyArns`"),
+    ] {
+        account
+            .fail_next("CopySnapshot")
+            .with_error(code, 400)
+            .times(3)
+            .await;
+        let error = expect_incomplete(run_at(&account, &copy, FIRST_RUN).await);
+        assert!(error.summary().contains(parameter), "{error}");
+    }
+}

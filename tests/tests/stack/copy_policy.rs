@@ -69,6 +69,23 @@ fn copy_from(region: &str, owner: &str, original: &TagMap) -> IamRequest {
     with_condition(request, "ec2:Owner", owner)
 }
 
+/// Builds the requests for an original with its owner, its tags, both and neither. The Service
+/// Authorization Reference lists no resource-tag key for `CopySnapshot`, and both were recorded
+/// only within one region.
+fn copy_with_any_keys(region: &str, original: &TagMap) -> Vec<IamRequest> {
+    let mut requests = Vec::new();
+    for tags in [original, &TagMap::new()] {
+        requests.push(copy_from(region, ACCOUNT_ID, tags));
+        requests.push(snapshot_request(
+            region,
+            "ec2:CopySnapshot",
+            tags,
+            &TagMap::new(),
+        ));
+    }
+    requests
+}
+
 fn copy_to(region: &str, request_tags: &TagMap) -> IamRequest {
     new_snapshot_request(region, "ec2:CopySnapshot", request_tags)
 }
@@ -99,12 +116,11 @@ fn requests_in_regions(call: &RecordedCall, tags: &BTreeMap<String, TagMap>) -> 
         "CopySnapshot" => {
             let original = snapshot_tags("SourceSnapshotId");
             // AWS does not document which of the two regions is in the original's ARN.
-            vec![
-                copy_from(call.param("SourceRegion").unwrap(), ACCOUNT_ID, &original),
-                copy_from(&call.region, ACCOUNT_ID, &original),
-                copy_to(&call.region, &call.tags()),
-                tag_on_creation(&call.region, &call.tags()),
-            ]
+            let mut requests = copy_with_any_keys(call.param("SourceRegion").unwrap(), &original);
+            requests.extend(copy_with_any_keys(&call.region, &original));
+            requests.push(copy_to(&call.region, &call.tags()));
+            requests.push(tag_on_creation(&call.region, &call.tags()));
+            requests
         }
         "DeleteSnapshot" => vec![delete(&call.region, &snapshot_tags("SnapshotId"))],
         _ => requests_for_call(call, |id| tags[id].clone()),
@@ -181,13 +197,18 @@ fn copy_role_cannot_write_in_source_region() {
 }
 
 #[test]
-fn copy_role_copies_only_originals_of_this_account() {
+fn copy_role_is_limited_by_the_owner_and_tags_that_iam_supplies() {
     let role = stack_with_keys().role("CopyRole");
     let original = backup_snapshot_tags(CLUSTER);
     for (label, is_allowed, owner, snapshot_tags) in [
         ("an original", true, ACCOUNT_ID, original.clone()),
         ("a shared snapshot", false, "210987654321", original),
-        ("an untagged snapshot", false, ACCOUNT_ID, TagMap::new()),
+        (
+            "a shared snapshot without tags",
+            false,
+            "210987654321",
+            TagMap::new(),
+        ),
         ("a copy", false, ACCOUNT_ID, copy_tags(CLUSTER)),
         (
             "another cluster's snapshot",

@@ -257,9 +257,19 @@ fn format_code_and_message(code: &str, message: Option<&str>) -> String {
 }
 
 /// Formats a call's error message and sanitizes it. EC2 echoes the request, which may contain
-/// untrusted text from tags.
+/// untrusted text from tags, or a presigned URL.
 fn format_call_error(call: &str, detail: &str) -> Text {
-    format!("{call}: {}", printable::sentence(detail)).into()
+    let words: Vec<&str> = detail.split(' ').map(redact_presigned_url).collect();
+    format!("{call}: {}", printable::sentence(&words.join(" "))).into()
+}
+
+fn redact_presigned_url(word: &str) -> &str {
+    const SECRET_PARAMETERS: [&str; 2] = ["X-Amz-Security-Token", "X-Amz-Signature"];
+    if SECRET_PARAMETERS.iter().any(|name| word.contains(name)) {
+        "(presigned URL)"
+    } else {
+        word
+    }
 }
 
 #[cfg(test)]

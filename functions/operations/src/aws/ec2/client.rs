@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aws_sdk_ec2::Client;
-use aws_sdk_ec2::config::Builder;
+use aws_sdk_ec2::config::{Builder, SharedCredentialsProvider};
 use jiff::Timestamp;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -15,6 +15,7 @@ use crate::aws::error::AwsError;
 #[derive(Debug, Clone)]
 pub struct Ec2Client {
     pub(super) client: Client,
+    pub(super) credentials: Option<SharedCredentialsProvider>,
     clock: Ec2Clock,
     in_flight: Arc<Semaphore>,
     concurrency: u32,
@@ -30,9 +31,11 @@ impl Ec2Client {
     pub fn new(config: &aws_config::SdkConfig, concurrency: u32) -> Self {
         let in_flight = Arc::new(Semaphore::new(concurrency as usize));
         let clock = Ec2Clock::default();
+        let credentials = config.credentials_provider();
         let config = Builder::from(config).interceptor(clock.clone()).build();
         Self {
             client: Client::from_conf(config),
+            credentials,
             clock,
             in_flight,
             concurrency,

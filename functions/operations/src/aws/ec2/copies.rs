@@ -1,5 +1,6 @@
 //! Lists and starts scheduled copies.
 
+use aws_credential_types::provider::ProvideCredentials as _;
 use aws_sdk_ec2::error::ProvideErrorMetadata as _;
 use aws_sdk_ec2::types::{ResourceType, TagSpecification};
 use etcd_backup_core::copy::NewCopy;
@@ -7,11 +8,14 @@ use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::ec2::tags::Tags;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::model::snapshot::scheduled_copy::CopyDescription;
+use tracing::instrument::WithSubscriber as _;
+use tracing::subscriber::NoSubscriber;
 
+use super::presign::CopyPresigner;
 use super::read::filter;
 use super::write::{no_retry_config, sdk_tags};
 use super::{Ec2Client, WithWarnings};
-use crate::aws::error::{AwsError, AwsErrorKind};
+use crate::aws::error::{AwsError, AwsErrorKind, format_error_chain};
 
 const CALL: &str = "CopySnapshot";
 /// The error while 20 copies to this region are pending (EBS User Guide, "Copy an Amazon EBS
@@ -32,7 +36,7 @@ impl Ec2Client {
         let tags = TagSpecification::builder()
             .resource_type(ResourceType::Snapshot)
             .set_tags(Some(sdk_tags(tags)));
-        let call = self
+        let mut call = self
             .client
             .copy_snapshot()
             .source_region(copy.description.region.as_str())
@@ -43,7 +47,13 @@ impl Ec2Client {
             .tag_specifications(tags.build())
             .customize()
             .config_override(no_retry_config());
-        let response = call.send().await.map_err(|error| {
+        if copy.encrypted {
+            let presigner = self.presigner(copy).await?;
+            call = call.map_request(move |request| presigner.add_url(request));
+        }
+        // At the trace level, the SDK would log the request with its presigned URL.
+        let response = call.send().with_subscriber(NoSubscriber::new()).await;
+        let response = response.map_err(|error| {
             let mut converted = AwsError::from_sdk(CALL, &error);
             if error.code() == Some(QUOTA_FULL) {
                 converted.kind = AwsErrorKind::PendingAtLimit;
@@ -54,5 +64,22 @@ impl Ec2Client {
             .snapshot_id()
             .and_then(|id| SnapshotId::parse(id).ok());
         id.ok_or_else(|| AwsError::invalid_response(CALL, "no snapshot id"))
+    }
+
+    async fn presigner(&self, copy: &NewCopy) -> Result<CopyPresigner, AwsError> {
+        let unsigned = |reason: &str| {
+            let message = format!("{CALL}: the request could not be signed: {reason}");
+            AwsError::new(AwsErrorKind::Refused, message.into())
+        };
+        let (Some(provider), Some(region)) = (&self.credentials, self.region()) else {
+            return Err(unsigned("the credentials or the region are not configured"));
+        };
+        let credentials = provider.provide_credentials().await;
+        Ok(CopyPresigner {
+            credentials: credentials.map_err(|error| unsigned(&format_error_chain(&error)))?,
+            source_region: copy.description.region.to_string(),
+            destination_region: region,
+            now: self.now(),
+        })
     }
 }

@@ -9,6 +9,7 @@ mod instances;
 mod list;
 mod locks;
 mod optional;
+mod presign;
 mod read;
 mod status_checks;
 mod write;

@@ -8,7 +8,7 @@
 //! [EventBridge](https://docs.aws.amazon.com/eventbridge/latest/APIReference/API_PutEvents.html).
 //! KMS errors arrive through these services.
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Shell, Text, Tool};
 use etcd_backup_contract::{backup, field, text};
 
 use super::kind::AwsErrorKind;
@@ -70,17 +70,14 @@ pub(super) fn classify(
             ];
             (AwsErrorKind::InvalidRequest, Some(advice))
         }
-        "SnapshotLimitExceeded" => {
-            let advice = text![
-                "the region has reached its snapshot quota. Request an increase: `aws \
-                 service-quotas request-service-quota-increase --service-code ebs --quota-code \
-                 L-309BACF6 --desired-value <number>`. Or, to prune expired recovery points, ",
-                Remedy::send(backup::Event {
-                    only_prune: Some(true),
-                    ..backup::Event::default()
-                }),
-            ];
-            (AwsErrorKind::Refused, Some(advice))
+        "SnapshotLimitExceeded" => (AwsErrorKind::Refused, Some(snapshot_quota_remedy(call))),
+        "VolumeLimitExceeded"
+        | "MaxIOPSLimitExceeded"
+        | "ResourceLimitExceeded"
+        | "ServiceQuotaExceededException" => (AwsErrorKind::Refused, Some(other_quota_remedy())),
+        // `copy` has just listed both regions, so they accept its credentials.
+        "AuthFailure" if call == "CopySnapshot" => {
+            (AwsErrorKind::Refused, Some(COPY_KEY_HINT.into()))
         }
         _ => match remedy(code) {
             Some(remedy) => (AwsErrorKind::Refused, Some(remedy.into())),
@@ -195,6 +192,62 @@ fn denial_remedy(call: &str) -> &'static str {
     }
 }
 
+fn snapshot_quota_remedy(call: &str) -> Text {
+    // `backup` prunes no copies.
+    let free_snapshots = if call == "CopySnapshot" {
+        text!["to keep fewer copies, lower the `CopyRetention` stack parameter"]
+    } else {
+        text![
+            "to prune expired recovery points, ",
+            Remedy::send(backup::Event {
+                only_prune: Some(true),
+                ..backup::Event::default()
+            }),
+        ]
+    };
+    let increase = quota_increase_command("L-309BACF6");
+    text![
+        "the region has reached its snapshot quota. Request an increase: `{increase}`. Or, ",
+        free_snapshots
+    ]
+}
+
+fn other_quota_remedy() -> Text {
+    let list = Shell::new(
+        Tool::Aws,
+        [
+            "service-quotas",
+            "list-service-quotas",
+            "--service-code",
+            "ebs",
+        ],
+    );
+    let increase = quota_increase_command("CODE");
+    text![
+        "the account has reached a quota. `{list}` shows the quotas with their codes. Request an \
+         increase: `{increase}`"
+    ]
+}
+
+/// The command has a placeholder, so it is shown as text rather than as a command to run.
+fn quota_increase_command(code: &str) -> Shell {
+    let arguments = [
+        "service-quotas",
+        "request-service-quota-increase",
+        "--service-code",
+        "ebs",
+        "--quota-code",
+        code,
+        "--desired-value",
+        "NUMBER",
+    ];
+    Shell::new(Tool::Aws, arguments)
+}
+
+const COPY_KEY_HINT: &str = "the function may not use a KMS key. Check that the `KmsKeyArns` and \
+                             `CopyKmsKeyArn` stack parameters have the keys of the originals and \
+                             the copies, and that each key policy allows the `CopyRoleArn` output";
+
 const WRONG_REGION_HINT: &str =
     "the bucket is in another region. Set the `StoreRegion` stack parameter to that region";
 
@@ -205,18 +258,10 @@ const TAG_POLICY_HINT: &str = "an organisation tag policy rejects a tag. Change 
 /// Returns the remedy for a permanent error that must be fixed outside this tool.
 fn remedy(code: &str) -> Option<&'static str> {
     Some(match code {
-        "VolumeLimitExceeded"
-        | "MaxIOPSLimitExceeded"
-        | "ResourceLimitExceeded"
-        | "ServiceQuotaExceededException" => {
-            "the account has reached a quota. `aws service-quotas list-service-quotas \
-             --service-code ebs` shows the quotas with their codes. Request an increase: `aws \
-             service-quotas request-service-quota-increase --service-code ebs --quota-code <code> \
-             --desired-value <number>`"
-        }
         "TagLimitExceeded" => "the resource already has 50 tags. Remove custom tags from it",
         "InvalidSnapshot.InUse" => {
-            "an AMI uses the snapshot. Deregister the AMI, or keep the snapshot"
+            "an AMI uses the snapshot. Deregister the AMI, or keep the snapshot by tagging it \
+             `etcd-backup/keep=true`"
         }
         "InvalidKMSKey.InvalidState"
         | "InvalidKMSKey.NotFound"

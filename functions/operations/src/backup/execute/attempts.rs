@@ -218,7 +218,8 @@ impl<'a> SnapshotAttempts<'a> {
         let reason = match &self.last_error {
             Some(error) if error.kind == AwsErrorKind::VolumeAtLimit => format!(
                 "{error}; the volume stayed at its limit, so the snapshot is left for a retry. \
-                 Failed snapshots count towards this limit: delete those listed in the warnings"
+                 Wait until its pending snapshots complete. Any failed ones also count toward \
+                 this limit"
             ),
             Some(error) => {
                 format!("{error}; the backup timed out waiting, and a retry takes the snapshot")
