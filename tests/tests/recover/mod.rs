@@ -78,7 +78,7 @@ async fn wait_for_milestone(account: &LocalAccount, milestone: &str) {
 }
 
 /// Waits until every member's current volume is attached to a node.
-async fn wait_for_attachments(account: &LocalAccount, plane: &ControlPlane<'_>) {
+pub(crate) async fn wait_for_attachments(account: &LocalAccount, plane: &ControlPlane<'_>) {
     for volume in live_volumes(plane).await.into_iter().flatten() {
         wait::until(&format!("{volume} is attached"), async || {
             account.volume(&volume).await.unwrap().instance.is_some()

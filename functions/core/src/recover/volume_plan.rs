@@ -84,7 +84,7 @@ impl RecoveryVolumePlanner<'_> {
         let points = RecoveryPoints::new(self.etcd_cluster, self.snapshots);
         let point = points.at(self.slot)?;
         let selected: Vec<&ManagedSnapshot> = point.selected_snapshots().into_values().collect();
-        let mut sources = points.sources(point, &selected);
+        let mut sources = self.in_current_zones(points.sources(point, &selected));
 
         let mut warnings = self.migration_warnings();
         warnings.extend(sources.align_member_lists());
@@ -114,7 +114,7 @@ impl RecoveryVolumePlanner<'_> {
         let mut selected: Vec<&ManagedSnapshot> =
             point.selected_snapshots().into_values().collect();
         selected.retain(|snapshot| restored.contains(&snapshot.member_ref.member));
-        let mut sources = points.sources(point, &selected);
+        let mut sources = self.in_current_zones(points.sources(point, &selected));
         // A survivor rebuild keeps etcd's current membership, so the new volumes' tags must list
         // the current members, not those of the recovery point.
         sources.expected = sources.member_list(self.volumes).members;
@@ -200,7 +200,7 @@ impl RecoveryVolumePlanner<'_> {
                 ));
             }
         }
-        let mut sources = points.sources(point, &selected);
+        let mut sources = self.in_current_zones(points.sources(point, &selected));
         sources.expected = all_members;
         // `check` has already reported these warnings.
         sources.align_member_lists();
@@ -217,7 +217,9 @@ impl RecoveryVolumePlanner<'_> {
             // If the new volume already exists, take the settings from it instead of from the old
             // volume. The old volume may have changed since the first `CreateVolume` call, and EC2
             // rejects a repeated call with different settings.
-            let created = self.created_volume(&planned.member_ref);
+            let mut volumes = self.volumes.iter();
+            let created =
+                volumes.find(|volume| volume.awaits_cutover(&planned.member_ref, self.id));
             if let Some(volume) = created.or_else(|| self.current_volume(&planned.member_ref, &old))
             {
                 merge_higher_settings(&mut planned.new.settings, &volume.to_recorded());
@@ -251,15 +253,19 @@ impl RecoveryVolumePlanner<'_> {
             .max_by_key(|volume| (volume.created, &volume.id))
     }
 
-    /// Returns the volume that this recovery created for the member, while it awaits cutover.
-    fn created_volume(&self, member_ref: &MemberRef) -> Option<&Volume> {
-        self.volumes.iter().find(|volume| {
-            volume
-                .target_member()
-                .is_some_and(|(member, restore_tags)| {
-                    member == *member_ref && restore_tags.restore == self.id.as_str()
-                })
-        })
+    /// Moves each new volume to the zone where its member's node runs now.
+    fn in_current_zones<'s>(&self, mut sources: RestoreSources<'s>) -> RestoreSources<'s> {
+        let zones = &sources.backup_zones;
+        for source in &mut sources.members {
+            let member_ref = MemberRef {
+                etcd_cluster: self.etcd_cluster.clone(),
+                member: source.member().clone(),
+            };
+            if let Some(zone) = zones.target_zone(&member_ref, self.volumes, self.id) {
+                source.zone = zone.clone();
+            }
+        }
+        sources
     }
 
     fn template<'t>(

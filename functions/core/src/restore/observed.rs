@@ -31,6 +31,8 @@ pub struct RestoreObservation {
     pub region: Option<String>,
     /// The region's Availability Zones, or none if they were not looked up.
     pub zones: Vec<Zone>,
+    /// All zones that a request may name, including impaired and Local Zones, if they were listed.
+    pub existing_zones: Option<Vec<Zone>>,
     /// Warnings about resources that could not be listed or parsed.
     pub warnings: Vec<Warning>,
 }

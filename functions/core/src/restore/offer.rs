@@ -139,7 +139,7 @@ impl<'a> Advisor<'a> {
             let (chosen, original) = (self.zones.get(member), source.zone.as_ref());
             let current = self.copied_from.and(zone_guesser.current_zone(id, member));
             zones.insert(member, chosen.or(current).or(original));
-            if let Some(zone) = chosen.filter(|zone| original != Some(zone)) {
+            if let Some(zone) = chosen {
                 moved.insert(member, zone.clone());
             }
         }

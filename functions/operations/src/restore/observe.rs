@@ -41,7 +41,10 @@ pub(crate) async fn for_restore(
     observed.snapshots = merge(named.snapshots, observed.snapshots);
     observed.source_volumes = named.source_volumes;
     if request.apply.is_none() {
-        observed.zones = zones_for_copies(ec2, &observed.snapshots).await;
+        (observed.zones, observed.existing_zones) = tokio::join!(
+            zones_for_copies(ec2, &observed.snapshots),
+            zones_for_request(ec2, request)
+        );
     }
     if request.apply.is_none() && request.cut_over {
         add_untagged_volumes(&mut observed, ec2, &etcd_cluster).await;
@@ -85,6 +88,16 @@ pub(crate) async fn zones_for_copies(ec2: &Ec2Client, snapshots: &[Snapshot]) ->
     }
     let lookup = optional_lookup("DescribeAvailabilityZones", Box::pin(ec2.available_zones()));
     lookup.await.unwrap_or_default()
+}
+
+/// Looks up the existing zones if the request names any. A restore must not depend on this call, so
+/// a failure is ignored.
+async fn zones_for_request(ec2: &Ec2Client, request: &RestoreRequest) -> Option<Vec<Zone>> {
+    if request.zone.is_none() && request.zones.is_empty() {
+        return None;
+    }
+    let lookup = optional_lookup("DescribeAvailabilityZones", Box::pin(ec2.existing_zones()));
+    lookup.await.ok()
 }
 
 /// Merges two listings, which may overlap.

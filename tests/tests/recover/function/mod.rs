@@ -37,7 +37,7 @@ pub(crate) async fn plan_recovery(function: &RunningFunction, event: Value) -> V
 }
 
 /// Plans and applies a recovery, and returns the execution that this starts.
-async fn start_execution<'a>(
+pub(crate) async fn start_execution<'a>(
     account: &'a LocalAccount,
     function: &RunningFunction,
     event: Value,

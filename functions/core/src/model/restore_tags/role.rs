@@ -1,5 +1,6 @@
 //! A volume's role in a restore. This is the only module that parses restore tags.
 
+use super::id::RestoreId;
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
@@ -161,6 +162,13 @@ impl Volume {
 
     pub(crate) fn is_replaced_by(&self, new: &VolumeId) -> bool {
         self.replacement() == Some(new.as_str())
+    }
+
+    /// Returns whether this restore has created the volume for the member, and not yet cut over.
+    pub(crate) fn awaits_cutover(&self, member_ref: &MemberRef, restore: &RestoreId) -> bool {
+        self.target_member().is_some_and(|(member, restore_tags)| {
+            member == *member_ref && restore_tags.restore == restore.as_str()
+        })
     }
 
     /// Returns the member that an unfinished restore created this volume for. Returns `None` for

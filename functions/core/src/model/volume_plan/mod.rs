@@ -3,7 +3,7 @@
 //!
 //! 1. `source` and `point` map each member to its snapshot, and `stages` sets the order in which
 //!    the members start.
-//! 2. `planned_volume` describes each new volume, using `size`, `volume_settings` and
+//! 2. `planned_volume` describes each new volume, using `zones`, `size`, `volume_settings` and
 //!    [`encryption`].
 //! 3. `old_volumes` finds the volumes to retire, and [`member_plan`] combines the results.
 //! 4. `blockers` and `membership` produce refusals, and `warnings` produces warnings for the
@@ -26,3 +26,4 @@ pub(crate) mod source;
 pub(crate) mod stages;
 pub(crate) mod volume_settings;
 pub(crate) mod warnings;
+pub(crate) mod zones;

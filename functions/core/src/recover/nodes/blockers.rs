@@ -88,7 +88,7 @@ impl ControlPlaneView<'_> {
         let zones = join(members_by_zone.into_keys());
         Some(text![
             "the kops Auto Scaling groups do not launch a control-plane node for every member in \
-             {zones}. The groups are gone, or Spotinst manages the nodes"
+             {zones}. The groups are gone or in other zones, or Spotinst manages the nodes"
         ])
     }
 

@@ -13,8 +13,10 @@ use super::outcome::{ProposalError, ProposalOutcome, RecoveryProposal, request_r
 use super::proposer::Proposer;
 use super::risks::ReplacementRisks;
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::Zone;
+use crate::model::ec2::ids::{EtcdCluster, Zone};
 use crate::model::recovery::record::{Milestone, RecoveryRecord, RestoredEtcdCluster};
+use crate::model::volume_plan::point::RecoveryPoints;
+use crate::model::volume_plan::zones::BackupZones;
 use crate::recover::action::AwsCall;
 use crate::recover::nodes::ControlPlaneView;
 use crate::recover::observed::ObservedCluster;
@@ -278,12 +280,15 @@ fn with_node_refusals(
 /// The zone of each member of the largest restored etcd cluster. A node runs one member of each
 /// etcd cluster, so the smaller etcd clusters need no additional nodes.
 fn member_zones(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Zone> {
-    let cluster_zones = |restored: &RestoredEtcdCluster| -> Vec<Zone> {
-        let new_volume_zones = restored
-            .members
-            .values()
-            .filter_map(|member| observed.snapshot(&member.snapshot)?.to_managed())
-            .map(|snapshot| snapshot.volume.zone.clone());
+    let cluster_zones = |(name, restored): (&EtcdCluster, &RestoredEtcdCluster)| -> Vec<Zone> {
+        let points = RecoveryPoints::new(&observed.etcd_cluster_id(name), &observed.snapshots);
+        let zones = BackupZones::from_points(&points.newest_first);
+        let new_volume_zones = restored.members.keys().filter_map(|member| {
+            let member_ref = record.member_ref(name, member);
+            zones
+                .target_zone(&member_ref, &observed.volumes, &record.id)
+                .cloned()
+        });
         let survivor_zones = restored
             .surviving_members()
             .filter_map(|(_, survivor)| observed.volume(&survivor.volume))
@@ -293,7 +298,7 @@ fn member_zones(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Zone
     record
         .intent
         .etcd
-        .values()
+        .iter()
         .map(cluster_zones)
         .max_by_key(Vec::len)
         .unwrap_or_default()

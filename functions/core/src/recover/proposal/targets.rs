@@ -22,6 +22,7 @@ use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
 use crate::model::inventory::missing::ClusterRemains;
 use crate::model::members::{QuorumState, would_not_survive_restart};
 use crate::model::raft::quorum;
+use crate::model::volume_plan::zones::BackupZones;
 use crate::recover::outage::ZoneOutage;
 use crate::recover::points::{MAIN, PointCatalog};
 
@@ -267,9 +268,10 @@ fn plan_without_zone(proposer: &Proposer<'_>, zone: &Zone) -> Option<Event> {
         &primary_etcd_cluster(request)?,
     );
     let point = points.newest_up_to(request.at)?;
+    let zones = BackupZones::from_points(&points.all);
     let mut elsewhere: Vec<Member> = Vec::new();
     for (member, snapshot) in point.selected_snapshots() {
-        if snapshot.volume.zone != *zone {
+        if zones.current_zone(&snapshot.member_ref, &observed.volumes) != Some(zone) {
             elsewhere.push(member.clone());
         }
     }

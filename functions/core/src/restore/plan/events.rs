@@ -1,7 +1,5 @@
 //! The events that an operator sends next.
 
-use std::collections::BTreeMap;
-
 use etcd_backup_contract::restore::{Event, Mode};
 
 use super::restore_plan::RestorePlan;
@@ -27,7 +25,7 @@ pub(super) fn apply_event(
         id: Some(request.id.to_string()),
         at: None,
         verified: None,
-        ..request.plan_event()
+        ..request.with_zones(&selection.moved).plan_event()
     };
     match &request.selector {
         SourceSelector::Point { members, .. } => {
@@ -50,18 +48,6 @@ pub(super) fn apply_event(
         }
         SourceSelector::Set(_) | SourceSelector::Snapshot(..) => {}
     }
-    // The volumes that gave these zones are retired during the apply.
-    if selection.copied_from().is_some() {
-        let zones = sources.members.iter();
-        let zones: BTreeMap<_, _> = zones
-            .map(|source| (source.member(), &source.zone))
-            .collect();
-        if event.snapshot.is_some() || event.zone.is_some() {
-            event.zone = zones.values().next().map(ToString::to_string);
-        } else {
-            event.zones = Some(to_string_map(&zones));
-        }
-    }
     if request.cut_over && sources.members.len() > 1 {
         event.stages = Some(stage_member_names(&stages.0));
     }
@@ -83,8 +69,6 @@ pub(super) fn next_stage_event(plan: &RestorePlan, confirmed: &ConfirmedPlan) ->
         id: Some(plan.id.to_string()),
         recovery_point: plan.slot.map(|slot| slot.to_string()),
         source_region: plan.apply.source_region.clone(),
-        // Keep the zone overrides, because a copied snapshot's tags may record a zone in another
-        // region.
         zones: plan.apply.zones.clone(),
         stages: Some(stage_member_names(&plan.stages)),
         stage: Some(u32::try_from(plan.stage + 1).ok()?),

@@ -286,7 +286,7 @@ fn phase_refusals(
     match phase {
         RestorePhase::CreatingVolumes => {
             let mut refusals = selection.refusals.clone();
-            refusals.extend(zones::other_region_refusal(context));
+            refusals.extend(zones::refusal(context));
             refusals.extend_from_slice(&staging.refusals);
             refusals.extend(cutover::refusals(context));
             refusals

@@ -57,7 +57,13 @@ pub(super) fn suggest_without_plan(situation: &Situation<'_>) -> Option<Text> {
     if let HistoryChoice::Both(copies) = situation.history() {
         return Some(other_history::question(situation, copies));
     }
-    if let Some(advice) = instead_of_restore(situation, &OtherEtcdClusters::find(situation, None)) {
+    // Nothing can be said about the health of an etcd cluster whose name may be mistyped.
+    let is_known =
+        situation.request.is_main_implied || !situation.evidence.own.members().is_empty();
+    if is_known
+        && let Some(advice) =
+            instead_of_restore(situation, &OtherEtcdClusters::find(situation, None))
+    {
         return Some(advice);
     }
     use_copies(situation).or_else(|| {

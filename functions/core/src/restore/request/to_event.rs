@@ -30,6 +30,17 @@ impl RestoreRequest {
         }
     }
 
+    /// Returns the request as if the operator had also chosen these zones.
+    pub(crate) fn with_zones(&self, zones: &BTreeMap<Member, Zone>) -> Self {
+        let mut request = self.clone();
+        if matches!(self.selector, SourceSelector::Snapshot(..)) {
+            request.zone = request.zone.or(zones.values().next().cloned());
+        } else {
+            request.zones.extend(zones.clone());
+        }
+        request
+    }
+
     /// Returns the event that plans this request under a new ID.
     pub(crate) fn plan_event(&self) -> Event {
         let allowed = |risk| self.allows(risk).then_some(true);

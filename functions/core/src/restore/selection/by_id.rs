@@ -154,10 +154,15 @@ fn unused_volume_warning(
     if source.recorded.is_some() {
         return None;
     }
-    let volume = SourceVolume::find(source.snapshot, observed)?.recorded.id;
+    let volume = SourceVolume::find(source.snapshot, observed)?.recorded;
+    let remedy = if volume.zone == source.zone {
+        "To use them, name only the snapshot, without its member and zone"
+    } else {
+        "That volume is from another zone. Specify any settings that you need"
+    };
     let message = format!(
-        "the new volume does not take the settings and tags of {volume}. To use them, name only \
-         the snapshot, without its member and zone"
+        "the new volume does not take the settings and tags of {}. {remedy}",
+        volume.id
     );
     Some(etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
 }

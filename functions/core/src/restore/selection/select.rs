@@ -1,5 +1,7 @@
 //! Resolves any kind of snapshot selector, and checks that each selected snapshot is usable.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_contract::advice::{Remedy, Text, field_value};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
@@ -10,7 +12,7 @@ use super::history::SelectedHistory;
 use super::point::select_point;
 use super::selected::RestoreSelection;
 use super::zones::ZoneGuesser;
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags;
 use crate::model::point::advice::verify_event;
 use crate::model::raft::verdict::{Verdict, VerdictTag};
@@ -48,24 +50,14 @@ pub(crate) fn select<'a>(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
-    let mut selection = match &request.selector {
-        SourceSelector::Point {
-            etcd_cluster,
-            point,
-            members,
-        } => select_point(
-            request,
-            etcd_cluster,
-            *point,
-            members.as_ref(),
-            &observed.snapshots,
-            now,
-        )?,
-        SourceSelector::Set(_) | SourceSelector::Snapshot(..) => {
-            select_by_id(request, observed, settings)?
-        }
-    };
-    use_current_zones(&mut selection.sources, request, observed);
+    let mut selection = select_snapshots(request, observed, settings, now)?;
+    let moved = moved_members(&selection.sources, request, observed);
+    if !moved.is_empty() {
+        // Select again as the apply will, because a snapshot whose zone is given may not take the
+        // settings of its volume.
+        selection = select_snapshots(&request.with_zones(&moved), observed, settings, now)?;
+        selection.moved = moved;
+    }
     let aligned = selection.sources.align_member_lists();
     selection.warnings.extend(aligned);
     let mut verdicts = VerdictWarnings::new();
@@ -103,22 +95,60 @@ pub fn needed_defaults(
     NeededDefaults::default()
 }
 
-/// Puts each scheduled copy in the zone of its member's current volume, unless the request has one.
-fn use_current_zones(
-    sources: &mut RestoreSources<'_>,
+fn select_snapshots<'a>(
     request: &RestoreRequest,
-    observed: &RestoreObservation,
-) {
-    let chosen = request.chosen_zones(sources.restored_members().cloned().collect());
-    for source in &mut sources.members {
-        if source.snapshot.copied_from.is_some()
-            && !chosen.contains_key(source.member())
-            && let Some(zone) =
-                ZoneGuesser::new(observed).current_zone(&sources.etcd_cluster, source.member())
-        {
-            source.zone = zone.clone();
+    observed: &'a RestoreObservation,
+    settings: &RestoreSettings,
+    now: Timestamp,
+) -> Result<RestoreSelection<'a>, Refusal> {
+    match &request.selector {
+        SourceSelector::Point {
+            etcd_cluster,
+            point,
+            members,
+        } => select_point(
+            request,
+            etcd_cluster,
+            *point,
+            members.as_ref(),
+            &observed.snapshots,
+            now,
+        ),
+        SourceSelector::Set(_) | SourceSelector::Snapshot(..) => {
+            select_by_id(request, observed, settings)
         }
     }
+}
+
+/// Returns the current zone of each member that has left its snapshot's zone, unless the request
+/// chooses one.
+fn moved_members(
+    sources: &RestoreSources<'_>,
+    request: &RestoreRequest,
+    observed: &RestoreObservation,
+) -> BTreeMap<Member, Zone> {
+    let chosen = request.chosen_zones(sources.restored_members().cloned().collect());
+    // An apply creates what its plan showed, and no node attaches an inspection volume.
+    let follows_nodes = request.cut_over && (request.apply.is_none() || request.is_later_stage());
+    let mut moved = BTreeMap::new();
+    for source in &sources.members {
+        let member = source.member();
+        let current = if source.snapshot.copied_from.is_some() {
+            ZoneGuesser::new(observed).current_zone(&sources.etcd_cluster, member)
+        } else if follows_nodes {
+            let zones = &sources.backup_zones;
+            zones.target_zone(&sources.member_ref(member), &observed.volumes, &request.id)
+        } else {
+            None
+        };
+        if let Some(zone) = current
+            && *zone != source.zone
+            && !chosen.contains_key(member)
+        {
+            moved.insert(member.clone(), zone.clone());
+        }
+    }
+    moved
 }
 
 /// Returns the snapshot's verification result, for use in messages.

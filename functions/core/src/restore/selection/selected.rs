@@ -1,12 +1,14 @@
 //! The result of snapshot selection.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
 use jiff::Timestamp;
 
 use crate::model::catalog::{DataCatalog, DataEntry};
-use crate::model::ec2::ids::Region;
+use crate::model::ec2::ids::{Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::volume_plan::source::RestoreSource;
@@ -16,6 +18,8 @@ use crate::model::volume_plan::source::RestoreSources;
 #[derive(Debug)]
 pub(crate) struct RestoreSelection<'a> {
     pub sources: RestoreSources<'a>,
+    /// The zones that come from neither the request nor the snapshots. The apply event pins them.
+    pub moved: BTreeMap<Member, Zone>,
     /// The recovery point that the snapshots belong to, if any.
     pub slot: Option<Slot>,
     /// The time between the first and the last snapshot, if it is known.
@@ -81,6 +85,7 @@ impl<'a> RestoreSelection<'a> {
     pub(super) fn new(sources: RestoreSources<'a>) -> Self {
         Self {
             sources,
+            moved: BTreeMap::new(),
             slot: None,
             skew: None,
             start_order: None,

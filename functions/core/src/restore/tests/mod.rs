@@ -18,6 +18,7 @@ mod lists;
 mod lost_members;
 mod lost_zone;
 mod membership;
+mod moved_members;
 mod progress;
 mod refusals;
 mod released_formats;

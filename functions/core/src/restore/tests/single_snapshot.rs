@@ -222,7 +222,8 @@ fn gaps_are_filled_only_from_the_same_member_in_this_account() {
 #[test]
 fn event_without_gaps_warns_that_the_volume_is_ignored() {
     let request = with_zone(snapshot_request("snap-foreign", full_identity()));
-    let volume = old_volume("a").with_id(foreign_snapshot().volume.as_str());
+    let mut volume = old_volume("a").with_id(foreign_snapshot().volume.as_str());
+    volume.zone = request.zone.clone().unwrap();
     let count_warnings = |volumes| {
         let warnings = plan_restore(&request, volumes, vec![foreign_snapshot()]).warnings;
         warnings

@@ -378,15 +378,24 @@ impl Ec2Client {
 
     /// Returns the Availability Zones in which volumes can currently be created, at least one.
     pub async fn available_zones(&self) -> Result<Vec<Zone>, AwsError> {
-        const CALL: &str = "DescribeAvailabilityZones";
-        let filters = [
+        self.describe_zones(Some(vec![
             filter("zone-type", ["availability-zone".to_owned()]),
             filter("state", ["available".to_owned()]),
-        ];
+        ]))
+        .await
+    }
+
+    /// Returns the account's zones in this region, of any type and in any state.
+    pub async fn existing_zones(&self) -> Result<Vec<Zone>, AwsError> {
+        self.describe_zones(None).await
+    }
+
+    async fn describe_zones(&self, filters: Option<Vec<Filter>>) -> Result<Vec<Zone>, AwsError> {
+        const CALL: &str = "DescribeAvailabilityZones";
         let zones = self
             .client
             .describe_availability_zones()
-            .set_filters(Some(filters.into()))
+            .set_filters(filters)
             .send()
             .await;
         let zones = zones.map_err(|error| AwsError::from_sdk(CALL, &error))?;

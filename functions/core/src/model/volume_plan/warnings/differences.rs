@@ -1,6 +1,6 @@
 //! Warnings about differences between the new volumes and the backed-up ones.
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, printable, text};
 
@@ -23,6 +23,7 @@ enum VolumeDifference {
     /// The tag that records the volume's settings cannot be read.
     UnknownSettings,
     Zone,
+    UnclearZone,
 }
 
 /// Returns warnings about a changed name, unknown settings, a changed zone or an overridden KMS
@@ -44,8 +45,10 @@ pub(crate) fn volume_difference_warnings(
         if let Some(value) = unreadable_settings(source) {
             differences.add(VolumeDifference::UnknownSettings, member, value);
         }
-        if let Some(change) = describe_zone_change(source, &sources.member_ref(member), volumes) {
+        if let Some(change) = describe_zone_change(source, sources, volumes) {
             differences.add(VolumeDifference::Zone, member, change);
+        } else if let Some(doubt) = describe_unclear_zone(source, sources, volumes) {
+            differences.add(VolumeDifference::UnclearZone, member, doubt);
         }
     }
     let etcd_cluster = &sources.etcd_cluster;
@@ -67,6 +70,10 @@ impl VolumeDifference {
                  IOPS and throughput unless you specify others",
                 tags::VOLUME
             )),
+            Self::UnclearZone => text![
+                "{affected}. Check the instance group's subnet, because a node attaches only \
+                 volumes in its own zone. A manual restore can name another zone"
+            ],
             Self::Zone => text![
                 "{affected}. When a member moves, restore its other etcd clusters to the same \
                  zone, and give its instance group a subnet there (",
@@ -113,13 +120,19 @@ fn unreadable_settings(source: &RestoreSource<'_>) -> Option<String> {
 
 fn describe_zone_change(
     source: &RestoreSource<'_>,
-    member_ref: &MemberRef,
+    sources: &RestoreSources<'_>,
     volumes: &[Volume],
 ) -> Option<String> {
-    // A scheduled copy always leaves its original's zone.
-    let old_zone = match source.snapshot.copied_from {
-        Some(_) => &claiming_volumes(volumes, member_ref).next()?.zone,
-        None => &source.recorded.as_ref()?.zone,
+    let member_ref = &sources.member_ref(source.member());
+    let old_zone = if source.snapshot.copied_from.is_some() {
+        // A scheduled copy always leaves its original's zone.
+        &claiming_volumes(volumes, member_ref).next()?.zone
+    } else {
+        let recorded = source.recorded.as_ref().map(|recorded| &recorded.zone);
+        sources
+            .backup_zones
+            .current_zone(member_ref, volumes)
+            .or(recorded)?
     };
     let new_zone = &source.zone;
     if old_zone == new_zone {
@@ -128,6 +141,26 @@ fn describe_zone_change(
     let member = source.member();
     Some(format!(
         "member {member} moves from {old_zone} to {new_zone}"
+    ))
+}
+
+fn describe_unclear_zone(
+    source: &RestoreSource<'_>,
+    sources: &RestoreSources<'_>,
+    volumes: &[Volume],
+) -> Option<String> {
+    let member = source.member();
+    let zones = sources
+        .backup_zones
+        .possible_zones(&sources.member_ref(member), volumes);
+    if zones.len() < 2 || source.snapshot.copied_from.is_some() {
+        return None;
+    }
+    Some(format!(
+        "member {member} is restored to {}, but its volumes and its newest snapshot are in \
+         different zones ({})",
+        source.zone,
+        join(zones)
     ))
 }
 

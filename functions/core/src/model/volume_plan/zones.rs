@@ -1,0 +1,94 @@
+//! Finds the Availability Zone of each member's node, which may have moved since a snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::model::ec2::ids::{Member, MemberRef, Zone};
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::claiming_volumes;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::restore_tags::id::RestoreId;
+
+/// The start time and zone of each member's newest snapshot.
+#[derive(Debug, Default)]
+pub(crate) struct BackupZones(BTreeMap<Member, (Timestamp, Zone)>);
+
+impl BackupZones {
+    pub(crate) fn from_points(points: &[RecoveryPoint]) -> Self {
+        let mut zones = Self::default();
+        for snapshot in points.iter().flat_map(RecoveryPoint::all_snapshots) {
+            zones.add(
+                &snapshot.member_ref.member,
+                snapshot.started,
+                &snapshot.volume.zone,
+            );
+        }
+        zones
+    }
+
+    pub(super) fn add(&mut self, member: &Member, started: Timestamp, zone: &Zone) {
+        if self
+            .0
+            .get(member)
+            .is_none_or(|(newest, _)| *newest < started)
+        {
+            self.0.insert(member.clone(), (started, zone.clone()));
+        }
+    }
+
+    fn get(&self, member: &Member) -> Option<&Zone> {
+        self.0.get(member).map(|(_, zone)| zone)
+    }
+
+    /// Returns the zones in which the member's node may be. Only an attached volume proves one.
+    pub(super) fn possible_zones<'a>(
+        &'a self,
+        member_ref: &MemberRef,
+        volumes: &'a [Volume],
+    ) -> BTreeSet<&'a Zone> {
+        let claiming = || claiming_volumes(volumes, member_ref);
+        if let Some(attached) = claiming().find(|volume| volume.is_attached()) {
+            return BTreeSet::from([&attached.zone]);
+        }
+        claiming()
+            .map(|volume| &volume.zone)
+            .chain(self.get(&member_ref.member))
+            .collect()
+    }
+
+    /// Returns the zone of the member's volume, or else of its newest snapshot.
+    pub(crate) fn current_zone<'a>(
+        &'a self,
+        member_ref: &MemberRef,
+        volumes: &'a [Volume],
+    ) -> Option<&'a Zone> {
+        let backed_up = self.get(&member_ref.member);
+        // A duplicate can be in any zone, and nothing is attached once the nodes have stopped.
+        let volume = claiming_volumes(volumes, member_ref).max_by_key(|volume| {
+            (
+                volume.is_attached(),
+                Some(&volume.zone) == backed_up,
+                volume.created,
+            )
+        });
+        volume.map(|volume| &volume.zone).or(backed_up)
+    }
+
+    /// Returns the zone of the member's new volume. Once the restore has created that volume, the
+    /// answer no longer depends on the old one, which it retires.
+    pub(crate) fn target_zone<'a>(
+        &'a self,
+        member_ref: &MemberRef,
+        volumes: &'a [Volume],
+        restore: &RestoreId,
+    ) -> Option<&'a Zone> {
+        match volumes
+            .iter()
+            .find(|volume| volume.awaits_cutover(member_ref, restore))
+        {
+            Some(created) => Some(&created.zone),
+            None => self.current_zone(member_ref, volumes),
+        }
+    }
+}
