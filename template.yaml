@@ -106,10 +106,11 @@ Parameters:
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
     Description: >-
       Which complete recovery points to keep. The rules work like the options of "restic forget". In addition to those
-      in the default, you can use keep-yearly and keep-within (for example, keep-within=7d or 1y2m3d4h). Days, weeks and
-      months are in UTC. Your value replaces the whole policy, so include every rule that you want to keep.
-    AllowedPattern: '^(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})(,(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4}))*$'
-    ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
+      in the default, you can use keep-yearly and keep-within (for example, keep-within=7d or 1y2m3d4h, where m means
+      months, not minutes). Days, weeks and months are in UTC. Your value replaces the whole policy, so include every
+      rule that you want to keep.
+    AllowedPattern: '^\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*(,\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*)*$'
+    ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas
   Prune:
     Type: String
     Default: "on"
@@ -178,8 +179,8 @@ Parameters:
     Description: >-
       Which copied recovery points to keep, in the same format as Retention. Your value replaces the whole default.
       Deleting a snapshot in the source region does not delete its copy.
-    AllowedPattern: '^(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})(,(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4}))*$'
-    ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas without spaces
+    AllowedPattern: '^\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*(,\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*)*$'
+    ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas
   CopyKmsKeyArn:
     Type: String
     Default: ""
@@ -321,19 +322,22 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      Tags to add to every snapshot, if your organization requires them, as comma-separated key=value pairs. Keys used
-      by kops or this tool are not allowed.
-    AllowedPattern: '^$|^[^=,\s][^=,]{0,127}=[^,]{0,256}(,[^=,\s][^=,]{0,127}=[^,]{0,256})*$'
-    ConstraintDescription: must be tags such as CostCenter=42,team=platform, separated by commas without spaces, or empty
+      Tags to add to every snapshot, if your organization requires them, as comma-separated key=value pairs. The tag
+      syntax of SAM and of the AWS CLI also works. Put quotes around a value that contains a comma or looks like another
+      pair. Keys used by kops or this tool are not allowed.
+    # Comma-separated pairs, several pairs without commas, or pairs with quotes. The functions check the last two in full.
+    AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*["''\u2018\u201C])[\s\S]*$'
+    ConstraintDescription: must be tags such as CostCenter=42,team=platform, or empty
   VolumeTags:
     Type: String
     Default: ""
     Description: >-
-      Tags to add to every volume that a restore creates, if your organization requires them, as comma-separated
-      key=value pairs. The restore removes them when it assigns the volume to its etcd member, because kops would remove
+      Tags to add to every volume that a restore creates, if your organization requires them, in the same format as
+      SnapshotTags. The restore removes them when it assigns the volume to its etcd member, because kops would remove
       them anyway.
-    AllowedPattern: '^$|^[^=,\s][^=,]{0,127}=[^,]{0,256}(,[^=,\s][^=,]{0,127}=[^,]{0,256})*$'
-    ConstraintDescription: must be tags such as CostCenter=42,team=platform, separated by commas without spaces, or empty
+    # Comma-separated pairs, several pairs without commas, or pairs with quotes. The functions check the last two in full.
+    AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*["''\u2018\u201C])[\s\S]*$'
+    ConstraintDescription: must be tags such as CostCenter=42,team=platform, or empty
   CopyLabels:
     Type: String
     Default: "on"
@@ -542,12 +546,6 @@ Resources:
           SNAPSHOT_TAGS: !Ref SnapshotTags
           COPY_LABELS: !Ref CopyLabels
           COPY_FROM_REGION: !Ref CopyFromRegion
-      EventInvokeConfig:
-        # A retry does only the remaining work.
-        MaximumRetryAttempts: 2
-        MaximumEventAgeInSeconds: !FindInMap [Slots, !Ref Slot, EventAge]
-        DestinationConfig:
-          OnFailure: {Type: SQS, Destination: !GetAtt Failures.Arn}
       Events:
         Schedule:
           Type: Schedule
@@ -557,6 +555,19 @@ Resources:
             State: !If [IsScheduled, ENABLED, DISABLED]
             RetryPolicy: {MaximumRetryAttempts: 185, MaximumEventAgeInSeconds: !FindInMap [Slots, !Ref Slot, EventAge]}
             DeadLetterConfig: {Arn: !GetAtt Failures.Arn}
+
+  # Not a property of the function, because SAM would replace Slot with its value there. An update that keeps the
+  # template would then keep the old age.
+  BackupFunctionEventInvokeConfig:
+    Type: AWS::Lambda::EventInvokeConfig
+    Properties:
+      FunctionName: !Ref BackupFunction
+      Qualifier: $LATEST
+      # A retry does only the remaining work.
+      MaximumRetryAttempts: 2
+      MaximumEventAgeInSeconds: !FindInMap [Slots, !Ref Slot, EventAge]
+      DestinationConfig:
+        OnFailure: {Destination: !GetAtt Failures.Arn}
 
   BackupLog:
     Type: AWS::Logs::LogGroup

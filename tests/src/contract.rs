@@ -1,5 +1,6 @@
 //! Parses and validates responses and notifications with the `contract` types.
 
+use etcd_backup_contract::advice::with_command_region;
 use etcd_backup_contract::notification::Notification;
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -9,6 +10,8 @@ use etcd_backup_contract::{
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+
+use crate::{REGION, STANDBY_REGION};
 
 /// Deserializes a function's response.
 ///
@@ -82,6 +85,11 @@ pub(crate) fn validate_notification(detail_type: &str, detail: &Value) {
 
 fn assert_round_trips<T: DeserializeOwned + Serialize>(value: &Value) {
     let parsed: T = parse_response(value.clone()).unwrap();
+    // A function's commands name its region. Those of the CLI and of earlier releases do not.
+    let is_from = |region| with_command_region(region, || json!(parsed)) == *value;
+    if is_from(REGION) || is_from(STANDBY_REGION) {
+        return;
+    }
     assert_eq!(
         json!(parsed),
         *value,

@@ -8,6 +8,7 @@ mod error;
 mod process;
 mod runtime_api;
 
+use std::fmt::Display;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -48,6 +49,15 @@ impl RunningFunction {
     /// Returns the function's error, or `Runtime.ExitError` if its process exited.
     pub async fn invoke(&self, event: Value) -> Result<Value, InvocationError> {
         self.invoke_with_timeout(DEFAULT_TIMEOUT, event).await
+    }
+
+    /// Invokes the function with this exact JSON text.
+    ///
+    /// # Errors
+    /// See [`invoke`](Self::invoke).
+    pub async fn invoke_with_text(&self, event: &str) -> Result<Value, InvocationError> {
+        self.deliver(&request_id(), DEFAULT_TIMEOUT, &event, None)
+            .await
     }
 
     /// Invokes the function with the given request ID. Reuse an ID to simulate a redelivery.
@@ -99,9 +109,10 @@ impl RunningFunction {
         &self,
         id: &str,
         timeout: Duration,
-        event: &Value,
+        event: &impl Display,
         client: Option<String>,
     ) -> Result<Value, InvocationError> {
+        let event = &event.to_string();
         let label = format!("{} responds to {event}", self.name);
         tokio::select! {
             biased;

@@ -39,7 +39,7 @@ fn parse_delete_tags_command(message: &str) -> (&str, Vec<&str>, Vec<&str>) {
     let (_, command) = message
         .split_once("`aws ec2 delete-tags ")
         .expect("the message should include a delete-tags command");
-    let command = command.split('`').next().unwrap();
+    let command = command.split(" --region ").next().unwrap();
     let (ids, keys) = command
         .strip_prefix("--resources ")
         .unwrap()
@@ -160,7 +160,7 @@ async fn miscapitalized_name_is_refused_with_suggestion() {
     cluster.past_point("main", &hours_ago(2)).await;
     let error = start_plan(&account)
         .await
-        .invoke(json!({"cluster": CLUSTER, "etcd_cluster": "Main"}))
+        .invoke(json!({"cluster": CLUSTER.to_uppercase()}))
         .await
         .unwrap_err();
     assert_eq!(error.error_type, "NoSuchRecoveryPoint");

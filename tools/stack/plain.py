@@ -31,11 +31,9 @@ def plain(code: dict[str, Any] = CODE) -> Template:
     for function in resources(root, FUNCTION).values():
         function["Properties"]["CodeUri"] = dict(code)
     root["Globals"]["Function"].pop("CodeUri")
-    # Otherwise, the translator would write the parameters' defaults into some resources.
-    parameters = root.pop("Parameters")
     # The translator needs a region to know the partition. This stack contains nothing of that region.
     os.environ.setdefault("AWS_DEFAULT_REGION", "us-east-1")
-    root = json.loads(json.dumps(transform(root, {}, None))) | {"Parameters": parameters}
+    root = json.loads(json.dumps(transform(root, {}, None)))
     for name, stack in resources(root, NESTED).items():
         root = inlined(root, name, read(stack["Properties"]["TemplateURL"]))
     return root

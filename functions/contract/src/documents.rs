@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::alarm::Alarm;
 use crate::defaults::DefaultValue;
 use crate::error::{FailureKind, RefusalKind};
-use crate::fields::{EventField, SNAPSHOT_ALIASES, strip_links};
+use crate::fields::{EventField, FIELD_ALIASES, strip_links};
 use crate::metric::Metric;
 use crate::summary::Summary;
 use crate::warning::WarningType;
@@ -28,10 +28,10 @@ fn input_schema<T: JsonSchema>() -> Schema {
     let properties = schema
         .get_mut("properties")
         .expect("the event schema should have properties");
-    if let Some(mut snapshot) = properties.get("snapshot").cloned() {
-        snapshot["description"] = "Another name for `snapshot`.".into();
-        for alias in SNAPSHOT_ALIASES {
-            properties[alias] = snapshot.clone();
+    for (alias, field) in FIELD_ALIASES {
+        if let Some(mut property) = properties.get(field.as_str()).cloned() {
+            property["description"] = format!("Another name for `{}`.", field.as_str()).into();
+            properties[alias] = property;
         }
     }
     schema

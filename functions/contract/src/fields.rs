@@ -5,8 +5,12 @@ use std::collections::BTreeMap;
 use super::defaults::DefaultValue;
 use crate::{export, objects, restore};
 
-/// Other names for `snapshot` in every event that has it, as Terraform and the AWS CLI spell it.
-pub const SNAPSHOT_ALIASES: [&str; 2] = ["snapshot_id", "SnapshotId"];
+/// Other names for fields in every event that has them, as Terraform and the AWS CLI spell them.
+pub const FIELD_ALIASES: [(&str, FieldName); 3] = [
+    ("snapshot_id", crate::field!(restore.snapshot)),
+    ("SnapshotId", crate::field!(restore.snapshot)),
+    ("availability_zone", crate::field!(restore.zone)),
+];
 
 /// The name of an event field, created with [`field!`](crate::field).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -119,7 +123,11 @@ pub enum FieldKind {
     Number(u64),
     /// Another event, with these fields.
     Event(&'static [EventField]),
-    /// A string, or a list or map of strings.
+    /// A list of strings.
+    List,
+    /// A string for each member.
+    ByMember,
+    /// A string, or nested lists of strings.
     Text,
 }
 
@@ -144,9 +152,16 @@ impl FieldType for Box<restore::Event> {
     const KIND: FieldKind = FieldKind::Event(restore::Event::FIELDS);
 }
 
+impl FieldType for Vec<String> {
+    const KIND: FieldKind = FieldKind::List;
+}
+
+impl FieldType for BTreeMap<String, String> {
+    const KIND: FieldKind = FieldKind::ByMember;
+}
+
 impl FieldType for String {}
-impl<T> FieldType for Vec<T> {}
-impl FieldType for BTreeMap<String, String> {}
+impl FieldType for Vec<Vec<String>> {}
 impl FieldType for export::Mode {}
 impl FieldType for objects::Mode {}
 impl FieldType for restore::Mode {}

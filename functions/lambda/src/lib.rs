@@ -38,6 +38,7 @@ mod verify;
 
 use std::env;
 
+use etcd_backup_contract::advice::with_command_region;
 use etcd_backup_operations::aws::config::{
     EnvConfig as _, InvalidConfiguration, ReadOnlyRestoreConfig,
 };
@@ -52,6 +53,7 @@ use etcd_backup_operations::{Operation, block_on};
 pub use lambda_runtime::Error;
 
 pub use self::invocation::error::{ADVICE_CONTEXT_KEY, decode_error};
+use self::invocation::event::function_region;
 use self::invocation::run;
 
 /// Returns whether Lambda, or an emulator of its runtime API, started this process.
@@ -64,7 +66,8 @@ pub fn is_on_lambda() -> bool {
 /// function to run.
 #[inline(never)] // See `block_on`.
 pub fn serve() -> Result<(), Error> {
-    block_on(serve_named_function())?
+    let region = function_region().unwrap_or_default();
+    with_command_region(&region, || block_on(serve_named_function()))?
 }
 
 async fn serve_named_function() -> Result<(), Error> {

@@ -5,11 +5,11 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use clap::Args;
-use etcd_backup_contract::defaults;
 use etcd_backup_contract::error::InvalidInput;
-use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member, Region};
+use etcd_backup_contract::{defaults, field};
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, InvalidId, Member, Region, Zone};
 use etcd_backup_core::model::ec2::slot::Slot;
-use etcd_backup_core::model::event_input::normalize_text;
+use etcd_backup_core::model::event_input::{normalize_case, normalize_text};
 use etcd_backup_core::model::time_input::parse_absolute_time;
 use etcd_backup_core::objects::PointSelector;
 
@@ -21,7 +21,7 @@ pub(super) struct ClusterFlags {
     #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
     pub(super) cluster: Option<Cluster>,
     /// The etcd cluster, such as events [default: main]
-    #[arg(long, value_name = "NAME", value_parser = trimmed(EtcdCluster::parse))]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(parse_etcd_cluster))]
     pub(super) etcd_cluster: Option<EtcdCluster>,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct ClusterFilterFlags {
     #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
     pub(super) cluster: Option<Cluster>,
     /// Only this etcd cluster, such as main or events
-    #[arg(long, value_name = "NAME", value_parser = trimmed(EtcdCluster::parse))]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(parse_etcd_cluster))]
     pub(super) etcd_cluster: Option<EtcdCluster>,
 }
 
@@ -107,6 +107,14 @@ pub(super) fn trimmed<T, E>(
     parse: fn(&str) -> Result<T, E>,
 ) -> impl Fn(&str) -> Result<T, E> + Clone {
     move |text| parse(normalize_text(text))
+}
+
+pub(super) fn parse_etcd_cluster(text: &str) -> Result<EtcdCluster, InvalidId> {
+    EtcdCluster::parse(&normalize_case(field!(restore.etcd_cluster), text))
+}
+
+pub(super) fn parse_zone(text: &str) -> Result<Zone, InvalidId> {
+    Zone::parse(&normalize_case(field!(restore.zone), text))
 }
 
 /// Returns a parser that accepts any string, for values that are validated later.

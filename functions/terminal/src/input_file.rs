@@ -8,7 +8,7 @@ use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::fields::EventField;
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::{field, text};
-use etcd_backup_core::model::event_input::normalize;
+use etcd_backup_core::model::event_input::{normalize, parse_unambiguous_json};
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -63,7 +63,7 @@ fn parse_object(text: &str) -> Result<InputJson, InvalidInput> {
         .trim_start_matches('\u{feff}')
         .trim_end_matches(['\0', '\u{1a}'])
         .trim();
-    let error = match serde_json::from_str(text) {
+    let error = match parse_unambiguous_json(text) {
         Ok(Value::Object(object)) => return Ok(object),
         Ok(_) => return Err("is not a JSON object".to_owned().into()),
         Err(_) if text.is_empty() => {
@@ -71,6 +71,7 @@ fn parse_object(text: &str) -> Result<InputJson, InvalidInput> {
                 .to_owned()
                 .into());
         }
+        Err(error) if error.is_data() => return Err(format!("is ambiguous: {error}").into()),
         Err(error) => error,
     };
     let cause = if text.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{a0}']) {
@@ -94,7 +95,7 @@ pub(super) fn parse_event<E: DeserializeOwned>(
     mut saved: InputJson,
     fields: &[EventField],
 ) -> Result<E, OperationError> {
-    normalize(&mut saved, fields).map_err(invalid_file_error)?;
+    normalize(&mut saved, fields, None).map_err(invalid_file_error)?;
     let parsed = serde_path_to_error::deserialize(Value::from(saved));
     parsed.map_err(|error| {
         OperationError::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))

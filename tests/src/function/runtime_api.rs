@@ -108,7 +108,7 @@ impl RuntimeApi {
         &self,
         id: &str,
         timeout: Duration,
-        event: &Value,
+        event: &str,
         client_context: Option<String>,
     ) -> InvocationOutcome {
         let (reply, outcome) = oneshot::channel();

@@ -80,7 +80,7 @@ async fn missing_cluster_tag_on_only_volume_fails_run() {
             ["failed", "failed", "created"],
             "{result:#}"
         );
-        let expected = "--tags Key=KubernetesCluster,Value=k8s.example.com`";
+        let expected = "--tags Key=KubernetesCluster,Value=k8s.example.com --region eu-central-1`";
         assert!(
             member_fields(&result, "main", "error")[..2]
                 .iter()

@@ -1,7 +1,8 @@
 //! The events that a plan suggests are safe to send.
 
+use regex_lite::Regex;
 use scenarios::contract::has_warning;
-use scenarios::{DiskFixture, LocalAws, events};
+use scenarios::{DiskFixture, LocalAws, REGION, events};
 use serde_json::json;
 
 use super::operator::{Invocation, summary};
@@ -29,6 +30,31 @@ async fn policy_check_event_changes_nothing() {
             .any(|call| call.param("DryRun") == Some("true"))
     );
     assert!(account.writes().await.is_empty());
+}
+
+#[tokio::test]
+async fn aws_commands_name_the_region_once() {
+    let account = LocalAws::account();
+    let cluster = cluster_with_lost_members(&account, &[]).await;
+    cluster.attach("main", "a").await;
+    let plan = TestFunction::plan()
+        .with_deployed_name("plan")
+        .account(&account)
+        .start()
+        .await;
+    let mut event = json!({"cluster": CLUSTER, "replace": true});
+    let response = plan.invoke(event.clone()).await.unwrap();
+    event["widgetContext"] = json!({});
+    let view = plan.invoke(event).await.unwrap();
+
+    let command = Regex::new("[`>]aws [^`<]+").unwrap();
+    for shown in [response["next_steps"].to_string(), view.to_string()] {
+        assert!(command.is_match(&shown), "{shown}");
+        for found in command.find_iter(&shown) {
+            let (_, region) = found.as_str().split_once(" --region ").unwrap_or_default();
+            assert_eq!(region, REGION, "{}", found.as_str());
+        }
+    }
 }
 
 #[tokio::test]

@@ -23,10 +23,85 @@ async fn typed_plans_equal_the_exact_one() {
     let in_summary = point.strftime("%F %R UTC").to_string();
     let in_berlin = point + SignedDuration::from_mins(90);
     let in_ec2_console = in_berlin.strftime("%Y/%m/%d %R GMT+1").to_string();
-    for (field, time) in [("recoveryPoint", in_summary), ("at", in_ec2_console)] {
+    let in_lambda_console = in_berlin.strftime("%B %-d, %Y, %R (UTC+01:00)").to_string();
+    let in_12_hours = in_berlin.strftime("%F %-I:%M%P +01:00").to_string();
+    for (field, time) in [
+        ("recoveryPoint", in_summary),
+        ("at", in_ec2_console),
+        ("at", in_lambda_console),
+        ("at", in_12_hours),
+    ] {
         let typed = json!({"cluster": CLUSTER, field: time, "size": "40", "replace": "true"});
         assert_eq!(planned(typed).await, expected, "{time}");
     }
+
+    let exact = json!({
+        "cluster": CLUSTER, "cut_over": false, "etcd_cluster": "main", "members": ["a"],
+        "size": 40, "zone": "eu-central-1b",
+    });
+    let expected = planned(exact).await;
+    assert!(expected.is_string());
+    let typed = json!({
+        "cluster": CLUSTER, "cut_over": false, "etcd_cluster": "Main", "members": "a",
+        "size": 40.0, "availability_zone": "eu-central-1B",
+    });
+    assert_eq!(planned(typed).await, expected);
+}
+
+#[tokio::test]
+async fn refused_input_names_the_cause_or_what_to_type() {
+    let account = LocalAws::account();
+    cluster_with_lost_members(&account, &ALL_MEMBERS).await;
+    let plan = TestFunction::plan().account(&account).start().await;
+    let mut unhelpful = Vec::new();
+    for (fields, expected) in [
+        (r#""snapshots": ["snap-1"]"#, r#"{"a": "snap-1"}"#),
+        (r#""volume_id": "vol-1""#, r#""etcd_cluster": "main""#),
+        (r#""at": "11:30 CET""#, "11:30 +01:00"),
+        (
+            r#""snapshot": "arn:aws:ec2:us-east-1::snapshot/snap-1""#,
+            "us-east-1",
+        ),
+        (
+            r#""replace": false, "replace": true"#,
+            "`replace` is given twice",
+        ),
+        (r#""etcd_cluster": "etcd-main""#, "main"),
+    ] {
+        let event = format!(r#"{{"cluster": "{CLUSTER}", {fields}}}"#);
+        let error = plan.invoke_with_text(&event).await.err();
+        let message = error.as_ref().map_or("", |error| error.summary());
+        if !message.contains(expected) || message.contains("needs no restore") {
+            unhelpful.push(format!("{fields}: {message}"));
+        }
+    }
+    assert!(unhelpful.is_empty(), "{unhelpful:#?}");
+}
+
+#[tokio::test]
+async fn snapshots_get_tags_typed_in_another_syntax() {
+    let mut misread = Vec::new();
+    for typed in [
+        "a=1 b=2",
+        "Key=a,Value=1 Key=b,Value=2",
+        r#"a="1",b=2"#,
+        "a = 1, b = 2",
+    ] {
+        let account = LocalAws::account();
+        let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]).single_node();
+        cluster.create(&account).await;
+        let backup = TestFunction::named("backup").account(&account);
+        let backup = backup.env("SNAPSHOT_TAGS", typed).start().await;
+
+        let result = backup.invoke(json!({})).await;
+
+        let tags = account.snapshots().await.remove(0).tags;
+        let values = ["a", "b"].map(|key| tags.get(key).map(String::as_str));
+        if result.is_err() || values != [Some("1"), Some("2")] {
+            misread.push(typed);
+        }
+    }
+    assert!(misread.is_empty(), "{misread:?}");
 }
 
 #[tokio::test]

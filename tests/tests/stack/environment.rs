@@ -286,6 +286,7 @@ const PARAMETER_CASES: [ParameterCase<'static>; 10] = [
             "keep-last=1",
             "keep-last=3,keep-hourly=24,keep-yearly=2,keep-within=1y2m3d4h",
             "keep-within=7d",
+            " keep-last=3, keep-daily=7 ,keep-weekly=4 ",
         ],
         &[
             "",
@@ -317,8 +318,15 @@ const PARAMETER_CASES: [ParameterCase<'static>; 10] = [
             "CostCenter=42",
             "CostCenter=42,team=",
             "url=https://a.example.com/?b=c,a b=c d",
+            " a = 1, b=2,",
+            "a=1 b=2",
+            "a=1;b=2",
+            "a='1,2'",
+            "a=“1,2”",
+            r#""a,b"=1"#,
+            "[{Key=a,Value=1}, {Key=b,Value=2}]",
         ],
-        &["CostCenter", "=42", "a=1,", "a=1, b=2", ",a=1"],
+        &["CostCenter", "=42", "a=1,2", r#"{"a": "1"}"#],
     ),
     (
         "EventBus",
@@ -438,6 +446,17 @@ fn template_accepts_every_retention_rule() {
     assert!(
         config_with_variable("RETENTION", &all).is_ok() && accepts("Retention", &all),
         "{all}"
+    );
+}
+
+/// In `Slot` and `MaxSkew`, the same letter means minutes.
+#[test]
+fn retention_description_explains_the_unit_m() {
+    let retention = &TemplateStack::with_defaults().template("Parameters")["Retention"];
+    assert!(
+        retention["Description"]
+            .to_string()
+            .contains("m means months")
     );
 }
 

@@ -3,7 +3,7 @@
 //! event, a button or a command.
 
 mod blocks;
-mod docs_url;
+mod context;
 mod join;
 mod part;
 mod precondition;
@@ -15,7 +15,7 @@ mod tests;
 mod text;
 
 pub use blocks::{CopyableCommand, MessageBlock};
-pub use docs_url::with_docs_url;
+pub use context::{with_command_region, with_docs_url};
 pub use join::join;
 pub use part::{Fields, Part, Remedy, Request, enabled_flag, field_value, fields};
 pub use precondition::Precondition;

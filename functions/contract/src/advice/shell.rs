@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::context::COMMAND_REGION;
+
 names! {
     /// A program that the operator runs.
     pub enum Tool {
@@ -56,6 +58,10 @@ impl fmt::Display for Shell {
         self.tool.fmt(f)?;
         for argument in &self.arguments {
             write!(f, " {}", shell_quote(argument))?;
+        }
+        let region = COMMAND_REGION.with_borrow(String::clone);
+        if self.tool == Tool::Aws && !region.is_empty() {
+            write!(f, " --region {}", shell_quote(&region))?;
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use std::{fmt, mem};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::docs_url;
+use super::context::DOCS_URL;
 use super::part::{Part, Remedy, Request};
 use super::precondition::Precondition;
 use crate::fields::FieldName;
@@ -395,7 +395,7 @@ impl Text {
     /// Returns the message for JSON output, with the current base URL, if any, applied to its
     /// links.
     pub(super) fn for_json(&self) -> Self {
-        docs_url::with_current(|address| self.with_base_url(address))
+        DOCS_URL.with_borrow(|address| self.with_base_url(address))
     }
 
     /// Returns the structured pieces, or nothing if the message has no parts.

@@ -36,7 +36,7 @@ event! {
         /// `a/a,b,c`.
         member: String = Described("from the snapshot's tags"),
         /// The Availability Zone for the new volume, when restoring a single member.
-        zone: String = Described("from the snapshot's tags"),
+        zone: String = Described("as for `zones`"),
         /// Retires the members' current volumes: removes their kops tags, but does not delete them.
         /// Required if a member still has a volume.
         replace: bool = Switch(false),
@@ -91,10 +91,11 @@ event! {
         /// Accepts copies, including those from another region, and other tools' snapshots. In
         /// `apply` mode: the planned snapshots.
         snapshots: BTreeMap<String, String>,
-        /// Each member's Availability Zone: `"zones": {"a": "us-east-1a"}`. Required if the
-        /// snapshots' tags do not specify a zone in this region.
-        zones: BTreeMap<String, String> = Described("from the snapshot's tags; for a scheduled \
-                                                     copy, from the member's current volume"),
+        /// Each member's Availability Zone: `"zones": {"a": "us-east-1a"}`. A plan pins the zone of
+        /// a member that has moved. Without this field, an `apply` or an inspection of a local
+        /// snapshot uses that snapshot's zone.
+        zones: BTreeMap<String, String> = Described("that of the member's volume, or else of its \
+                                                     newest snapshot"),
         /// In `apply` mode: the volumes to retire.
         retire: Vec<String>,
         /// In `apply` mode: the members of each [stage](../restore.md#two-stages).

@@ -2,7 +2,7 @@
 //! other commands and events.
 
 use etcd_backup_contract::advice::{
-    CopyableCommand, Part, Remedy, Request, Span, Text, Tool, enabled_flag,
+    CopyableCommand, Part, Remedy, Request, Span, Text, enabled_flag,
 };
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::{field, links, text};
@@ -53,15 +53,11 @@ impl ViewContext {
         self.render_message(&sentences)
     }
 
-    /// Returns a copyable command for the part. Adds the region, because the operator's shell may
-    /// default to a different one.
+    /// Returns a copyable command for the part. Adds the region to a CLI command, because the
+    /// operator's shell may default to a different one.
     pub(super) fn copyable(&self, part: &Part) -> Option<CopyableCommand> {
         let mut copyable = CopyableCommand::from_part(part)?;
-        let takes_region = match part {
-            Part::Run(command) => command.tool == Tool::Aws,
-            _ => matches!(part, Part::Do(Remedy::Recover(_))),
-        };
-        if takes_region && let Some(functions) = &self.functions {
+        if let (Part::Do(Remedy::Recover(_)), Some(functions)) = (part, &self.functions) {
             copyable.line = format!("{} --region {}", copyable.line, functions.region());
         }
         if let (Part::Do(Remedy::Send(request)), Some(functions)) = (part, &self.functions) {

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use etcd_backup_contract::fields::EventField;
-use etcd_backup_core::model::event_input::normalize;
+use etcd_backup_core::model::event_input::{normalize, parse_unambiguous_json};
 use etcd_backup_operations::OperationError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
@@ -32,7 +32,7 @@ fn parse_json(text: &str) -> Result<Value, OperationError> {
             text.len()
         )));
     }
-    serde_json::from_str(text).map_err(unreadable_error)
+    parse_unambiguous_json(text).map_err(unreadable_error)
 }
 
 fn unreadable_error(error: impl Display) -> OperationError {
@@ -61,9 +61,14 @@ pub(crate) fn parse_manual_event<T: DeserializeOwned>(
     fields: &[EventField],
 ) -> Result<T, OperationError> {
     if let Value::Object(event) = &mut event {
-        normalize(event, fields).map_err(OperationError::invalid)?;
+        normalize(event, fields, function_region().as_deref()).map_err(OperationError::invalid)?;
     }
     parse_event(event)
+}
+
+/// Returns the region in which Lambda runs this function.
+pub(crate) fn function_region() -> Option<String> {
+    std::env::var("AWS_REGION").ok()
 }
 
 /// Returns whether the event came from a scheduled EventBridge rule, or from EventBridge Scheduler

@@ -21,7 +21,7 @@ use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::flags::{
     ClusterFlags, EventFileFlag, RecoveryPointFlags, SourceRegionFlag, member_pair_parser,
-    string_parser, to_field, to_member_map, trimmed,
+    parse_zone, string_parser, to_field, to_member_map, trimmed,
 };
 use crate::input_file::{InputJson, parse_event};
 use crate::output::CliOutput;
@@ -91,7 +91,7 @@ pub(crate) struct PlanCommand {
     member: Option<String>,
     /// When a single member is restored: creates its volume in this availability zone instead of
     /// the original one
-    #[arg(long, value_parser = trimmed(Zone::parse), help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
+    #[arg(long, value_parser = trimmed(parse_zone), help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
     zone: Option<Zone>,
     /// Restores these snapshots together, one for each member. They can be copies of a recovery
     /// point's snapshots, even from another region. They can also be snapshots that other tools
@@ -102,7 +102,7 @@ pub(crate) struct PlanCommand {
     snapshots: Option<Vec<(Member, SnapshotId)>>,
     /// The availability zone of each member, if it is not the original one
     #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',')]
-    #[arg(value_parser = member_pair_parser(Zone::parse))]
+    #[arg(value_parser = member_pair_parser(parse_zone))]
     #[arg(help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
     zones: Option<Vec<(Member, Zone)>>,
     #[command(flatten)]

@@ -12,6 +12,7 @@ pub mod scope;
 pub(crate) mod shared_warning;
 pub mod slot;
 pub mod status_checks;
+mod tag_syntax;
 pub mod tags;
 pub(crate) mod typos;
 pub mod volume;

@@ -3,6 +3,7 @@
 
 use etcd_backup_contract::printable;
 
+use super::tag_syntax::{TypedTag, split_tags, unquote};
 use super::tags::{self, Tags};
 
 /// The maximum length of a tag key, in characters.
@@ -11,19 +12,16 @@ const MAX_KEY_LEN: usize = 128;
 /// essential tags.
 const MAX_REQUIRED_TAGS: usize = 40;
 
-/// Parses `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty string means no tags. Values may contain `=`,
-/// but neither keys nor values may contain commas.
+/// Parses `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty string means no tags.
 pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
     let mut tags = Tags::new();
-    if text.is_empty() {
-        return Ok(tags);
-    }
-    for tag in text.split(',') {
+    for TypedTag { key, value } in split_tags(text) {
         let invalid = |reason| InvalidTag {
-            tag: tag.to_owned(),
+            tag: value.map_or(key.to_owned(), |value| format!("{key}={value}")),
             reason,
         };
-        let (key, value) = tag.split_once('=').ok_or_else(|| invalid("has no `=`"))?;
+        let value = value.ok_or_else(|| invalid("has no `=`"))?;
+        let (key, value) = (unquote(key), unquote(value));
         validate_tag(key, value).map_err(invalid)?;
         if tags.keys().any(|other| tags::eq_ignore_case(other, key)) {
             return Err(invalid(
@@ -44,25 +42,24 @@ pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
 #[must_use]
 pub fn salvage_valid_tags(text: &str) -> String {
     let mut valid = Vec::new();
-    for (key, value) in text.split(',').filter_map(|tag| tag.split_once('=')) {
-        valid.push(format!("{}={}", key.trim(), value.trim()));
-        if parse(&valid.join(",")).is_err() {
+    for TypedTag { key, value } in split_tags(text) {
+        let Some(value) = value else { continue };
+        // With its comma, even a single entry is not split at its spaces.
+        valid.push(format!("{key}={value},"));
+        if parse(&valid.concat()).is_err() {
             valid.pop();
         }
     }
     valid.truncate(tags::MAX_TAGS / 2);
-    valid.join(",")
+    valid.concat()
 }
 
 /// Validates a required tag. The error text is worded to follow the tag in a message.
 fn validate_tag(key: &str, value: &str) -> Result<(), &'static str> {
     // Count UTF-16 code units, so that the text fits however EC2 counts characters.
     let length = |text: &str| text.encode_utf16().count();
-    let is_trimmed = |text: &str| text == text.trim();
-    if key.is_empty() {
+    if key.trim().is_empty() {
         Err("has no key")
-    } else if !is_trimmed(key) || !is_trimmed(value) {
-        Err("has a space at the start or end of its key or value")
     } else if key.contains(char::is_control) || value.contains(char::is_control) {
         Err("has a control character")
     } else if length(key) > MAX_KEY_LEN {
@@ -110,32 +107,88 @@ pub struct InvalidTag {
 mod tests {
     use super::*;
 
+    #[track_caller]
+    fn assert_parses(text: &str, expected: &[(&str, &str)]) {
+        let expected = expected
+            .iter()
+            .map(|&(key, value)| (key.to_owned(), value.to_owned()));
+        assert_eq!(parse(text), Ok(expected.collect()), "{text}");
+    }
+
     #[test]
-    fn parses_aws_cli_tag_format() {
-        let read = |text| parse(text).map(|tags| tags.into_iter().collect::<Vec<_>>());
-        let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
-        assert_eq!(read(""), Ok(Vec::new()));
-        assert_eq!(
-            read("CostCenter=42,team="),
-            Ok(vec![pair("CostCenter", "42"), pair("team", "")])
-        );
-        assert_eq!(
-            read("url=https://a.example.com/?b=c"),
-            Ok(vec![pair("url", "https://a.example.com/?b=c")])
-        );
-        assert_eq!(
-            read(&format!("{}={}", "k".repeat(128), "v".repeat(256))).map(|tags| tags.len()),
-            Ok(1)
-        );
+    fn every_syntax_gives_the_same_tags() {
+        assert_parses("", &[]);
+        assert_parses("Key=a,Value=1", &[("a", "1")]);
+        for text in [
+            "a=1 b=2",
+            "a=1;b=2;",
+            "Key=a,Value=1; key=b,value=2",
+            "Key=a,Value=1,b=2",
+            "a=1\r\nb=2\r\n",
+            "'a=1 b=2'",
+            "'a=1' 'b=2'",
+        ] {
+            assert_parses(text, &[("a", "1"), ("b", "2")]);
+        }
+        for text in [
+            "Cost Center=42,team=Platform Team",
+            " Cost Center = 42 , team = Platform Team, ",
+            "Cost Center=42; team=Platform Team",
+            r#""Cost Center"="42" team='Platform Team'"#,
+            "Cost Center=42,team=“Platform Team”",
+            r#"Key="Cost Center",Value=42 Key=team,Value=Platform Team"#,
+            "Tags=[{Key=Cost Center,Value=42}, {Value=Platform Team,Key=team}]",
+        ] {
+            assert_parses(text, &[("Cost Center", "42"), ("team", "Platform Team")]);
+        }
+    }
+
+    #[test]
+    fn quotes_protect_any_value() {
+        for value in ["1,2", "1 c=2", "1;c=2", "x,Value=y", "it's", " 1", ""] {
+            assert_parses(&format!(r#"Key="{value}""#), &[("Key", value)]);
+            assert_parses(&format!(r#"a="{value}" b=2"#), &[("a", value), ("b", "2")]);
+        }
+    }
+
+    /// Version 0.11 split a list at each comma, and an entry at its first `=`.
+    #[test]
+    fn values_that_0_11_read_as_intended_are_unchanged() {
+        for text in [
+            "team=Platform Team",
+            "Cost Center=42",
+            "schedule=start=8;stop=18",
+            "days=mon;tue;",
+            "day=mon;",
+            "a=1 b=2,team=",
+            "a=1 b=",
+            "url=https://a.example.com/?b=c",
+            "Key=a",
+            "Key=a,team=b",
+            "Key=a,Business Value=high",
+            "owner=O'Brien,team=the admins'",
+            "from='90s,until='00s",
+            r#"note="a" and "b",json={"a":"b"}"#,
+            &format!("{}={}", "k".repeat(128), "v".repeat(256)),
+        ] {
+            let expected = text.split(',').map(|tag| tag.split_once('=').unwrap());
+            assert_parses(text, &expected.collect::<Vec<_>>());
+        }
     }
 
     #[test]
     fn invalid_list_keeps_its_valid_tags() {
-        assert_eq!(
-            salvage_valid_tags("Name=etcd,a=1 , b = 2,c,A=3,"),
-            "a=1,b=2"
-        );
-        assert_eq!(salvage_valid_tags("Name=etcd"), "");
+        for (text, expected) in [
+            (
+                "Name=etcd,a=1 , b = 2,c,A=3,",
+                &[("a", "1"), ("b", "2")][..],
+            ),
+            ("Name=etcd a='1,2'", &[("a", "1,2")]),
+            ("Name=etcd,a=1 b=2", &[("a", "1 b=2")]),
+            ("Name=etcd", &[]),
+        ] {
+            assert_parses(&salvage_valid_tags(text), expected);
+        }
     }
 
     #[test]
@@ -144,11 +197,10 @@ mod tests {
         let long_value = format!("x={}", "v".repeat(257));
         for (text, reason) in [
             ("CostCenter", "has no `=`"),
-            ("a=1,", "has no `=`"),
-            (",a=1", "has no `=`"),
             ("=1", "has no key"),
-            ("a=1, b=2", "has a space"),
-            ("a=1 ", "has a space"),
+            ("a=1,2", "has no `=`"),
+            ("a=1 Name=x", "has a key that kops uses"),
+            ("Key=Name,Value=x", "has a key that kops uses"),
             ("a=1\n2", "has a control character"),
             (long_key.as_str(), "more than 128"),
             (long_value.as_str(), "more than 256"),

@@ -21,6 +21,9 @@ pub enum ParseTimeError {
          14:00` or `2h ago`"
     )]
     UnknownFormat,
+    /// The time is followed by a word other than the abbreviation of the caller's time zone.
+    #[error("ends in an ambiguous or unknown time zone. Write its offset, as in `11:30 +01:00`")]
+    AmbiguousZone,
     /// The order of day and month is ambiguous.
     #[error("is an ambiguous date. Write the year first, as in `2026-12-25 19:00`")]
     AmbiguousDate,
@@ -68,7 +71,7 @@ pub fn parse_time(
     // `date` prints a zone abbreviation. These are ambiguous, so accept only the caller's own.
     if let (Some((rest, name)), None, Some(zone)) = (text.rsplit_once(' '), &explicit_zone, zone)
         && name.chars().all(|letter| letter.is_ascii_alphabetic())
-        && rest.ends_with(|last: char| last.is_ascii_digit())
+        && ends_with_time(rest)
     {
         let time = parse_time(rest, now, Some(zone))?;
         let is_local_zone = zone
@@ -78,7 +81,7 @@ pub fn parse_time(
         return if is_local_zone {
             Ok(time)
         } else {
-            Err(ParseTimeError::UnknownFormat)
+            Err(ParseTimeError::AmbiguousZone)
         };
     }
     let zone = explicit_zone
@@ -158,6 +161,12 @@ fn is_ambiguous_date(text: &str) -> bool {
     is_date && (1..=2).contains(&numbers[0].len())
 }
 
+fn ends_with_time(text: &str) -> bool {
+    let time = text.strip_suffix("AM").or(text.strip_suffix("PM"));
+    time.unwrap_or(text)
+        .ends_with(|last: char| last.is_ascii_digit())
+}
+
 /// Returns the most recent occurrence of this time of day, up to `now`.
 fn last_occurrence(time: Time, today: Date, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     // Search three days: today's occurrence may be in the future, and yesterday's may have been
@@ -212,11 +221,18 @@ fn split_zone(text: &str) -> (&str, Option<TimeZone>) {
     (text, None)
 }
 
-/// Parses a time of day such as `9:05`, `19:00` or `19:00:30`.
+/// Parses a time of day such as `9:05`, `19:00`, `19:00:30` or `7:00PM`.
 fn parse_time_of_day(text: &str) -> Option<Time> {
-    ["%H:%M", "%H:%M:%S", "%H:%M:%S%.f"]
-        .iter()
-        .find_map(|pattern| Time::strptime(pattern, text).ok())
+    [
+        "%H:%M",
+        "%H:%M:%S",
+        "%H:%M:%S%.f",
+        "%I%p",
+        "%I:%M%p",
+        "%I:%M:%S%p",
+    ]
+    .iter()
+    .find_map(|pattern| Time::strptime(pattern, text).ok())
 }
 
 /// Returns the zero, one or two timestamps that a civil time maps to in `zone`.

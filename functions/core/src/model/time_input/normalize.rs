@@ -8,8 +8,13 @@ const WEEKDAYS: [&str; 7] = ["MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
 /// `2026-12-25 19:00:00 +0100`. Other formats pass through.
 /// `text` must be uppercase, with single spaces.
 pub(super) fn normalize_date(text: &str) -> String {
-    let mut words: Vec<&str> = strip_age(text).split(' ').collect();
-    if WEEKDAYS.contains(&words[0].trim_end_matches(',')) {
+    let text = strip_age(text)
+        .replace(", ", " ")
+        .replace(" AM", "AM")
+        .replace(" PM", "PM")
+        .replace("(UTC)", "UTC");
+    let mut words: Vec<&str> = text.split(' ').collect();
+    if WEEKDAYS.contains(&words[0]) {
         words.remove(0);
     }
     let console_offset = words.last().and_then(|zone| parse_console_offset(zone));
@@ -24,8 +29,9 @@ pub(super) fn normalize_date(text: &str) -> String {
         words.pop();
     }
     let rewritten = match words[..] {
-        [day, month, year, time, ref zone @ ..] if time.contains(':') => {
-            format_year_first(year, month, day, time, zone)
+        [first, second, year, time, ref zone @ ..] if time.contains(':') => {
+            format_year_first(year, second, first, time, zone)
+                .or_else(|| format_year_first(year, first, second, time, zone))
         }
         [month, day, time, ref zone @ .., year] => format_year_first(year, month, day, time, zone),
         _ => None,
@@ -59,7 +65,7 @@ fn format_year_first(
     time: &str,
     zone: &[&str],
 ) -> Option<String> {
-    let date = Date::strptime("%Y %b %d", format!("{year} {month} {day}")).ok()?;
-    let date = date.to_string();
+    let parse = |pattern| Date::strptime(pattern, format!("{year} {month} {day}")).ok();
+    let date = parse("%Y %b %d").or_else(|| parse("%Y %B %d"))?.to_string();
     Some([&[date.as_str(), time], zone].concat().join(" "))
 }

@@ -34,6 +34,10 @@ fn parses_common_user_time_formats() {
         ("2026/12/25 9:05", BERLIN, "2026-12-25T08:05Z"),
         ("2026-07-01 19:00", BERLIN, "2026-07-01T17:00Z"),
         ("19:00", BERLIN, "2026-12-25T18:00Z"),
+        ("10:30am", BERLIN, "2026-12-25T09:30Z"),
+        ("12:30 AM", BERLIN, "2026-12-25T23:30Z"),
+        ("12:30 pm CET", BERLIN, "2026-12-25T11:30Z"),
+        ("yesterday 7pm", BERLIN, "2026-12-25T18:00Z"),
         ("3:15", BERLIN, "2026-12-26T02:15Z"),
         ("03:31", BERLIN, "2026-12-25T02:31Z"),
         ("19:00", NEW_YORK, "2026-12-26T00:00Z"),
@@ -66,6 +70,10 @@ fn parses_times_printed_by_other_tools() {
         ("helm history", "Fri Dec 25 20:00:00 2026"),
         ("date", "Fri Dec 25 19:00:00 UTC 2026"),
         ("date", "Fri Dec 25 20:00:00 CET 2026"),
+        ("date", "Fri 25 Dec 2026 07:00:00 PM UTC"),
+        ("date", "Fri Dec 25 08:00:00 PM CET 2026"),
+        ("the AWS console", "December 25, 2026, 22:00 (UTC+03:00)"),
+        ("the AWS console", "Dec 25, 2026, 19:00:00 (UTC)"),
         ("date +%s", "1798225200"),
         ("date -d", "@1798225200"),
         ("a Grafana URL", "1798225200000"),
@@ -187,16 +195,20 @@ fn ambiguous_times_are_rejected() {
             "{input}"
         );
     }
+    for input in ["Fri Dec 25 19:00:00 CST 2026", "19:00 EST", "7:00 pm EST"] {
+        assert_eq!(
+            parse_in_zone(input, now, BERLIN),
+            Err(ParseTimeError::AmbiguousZone),
+            "{input}"
+        );
+    }
     for input in [
         "",
         "19.00",
         "2",
-        "Fri Dec 25 19:00:00 CST 2026",
-        "Fri 25 Dec 2026 07:00:00 PM UTC",
         "179822520",
         "ago",
-        "7:00 pm",
-        "19:00 EST",
+        "19:00 am",
         "25:00",
         "1900",
         "2026-13-01",

@@ -24,7 +24,7 @@ use self::prompt::ConfirmationMode;
 use crate::command::CliCommand;
 use crate::command_line::{CommandLine, InvokePolicy};
 use crate::failure::interrupted_read_error;
-use crate::flags::trimmed;
+use crate::flags::{parse_etcd_cluster, trimmed};
 use crate::input_file::InputJson;
 use crate::output::CliOutput;
 use crate::resolve::cluster_from_env;
@@ -59,7 +59,7 @@ pub(crate) struct RecoverCommand {
     cluster: Option<Cluster>,
     /// The etcd clusters to restore [default: all that are lost; with --replace, the etcd cluster
     /// `main`]
-    #[arg(long, value_name = "NAME,…", value_delimiter = ',', value_parser = trimmed(EtcdCluster::parse))]
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',', value_parser = trimmed(parse_etcd_cluster))]
     etcd_cluster: Vec<EtcdCluster>,
     /// Uses the last recovery point at or before this time: 19:00, '2h ago', 'yesterday 14:00',
     /// '2026-12-25 19:00'. A time without a UTC offset is local time [default: the data of a

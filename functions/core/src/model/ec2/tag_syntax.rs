@@ -1,0 +1,150 @@
+//! Splits a list of tags, as an operator typed it, into keys and values.
+//!
+//! Spaces, `;` and `=` are all valid in a tag, and a changed tag can make a policy deny every
+//! snapshot. So a space or `;` separates tags only if the whole list then consists of plain pairs.
+
+/// Opening and closing quotes, including those that word processors substitute.
+const QUOTES: [(char, char); 4] = [('"', '"'), ('\'', '\''), ('“', '”'), ('‘', '’')];
+
+/// One entry of a list. The key and the value are trimmed, and still have their quotes.
+#[derive(Clone, Copy)]
+pub(super) struct TypedTag<'a> {
+    pub key: &'a str,
+    /// `None` if the entry has no `=`.
+    pub value: Option<&'a str>,
+}
+
+impl<'a> TypedTag<'a> {
+    fn parse(entry: &'a str) -> Self {
+        let (key, value) = split_once_unquoted(unquote(entry), |rest| rest.starts_with('='));
+        Self {
+            key: key.trim(),
+            value: value.map(str::trim),
+        }
+    }
+
+    fn value_of(&self, key: &str) -> Option<&'a str> {
+        self.value.filter(|_| self.key.eq_ignore_ascii_case(key))
+    }
+
+    /// Returns whether the entry has exactly one `=` outside quotes, with text on both sides.
+    fn is_simple(&self) -> bool {
+        let Some(value) = self.value else {
+            return false;
+        };
+        let is_quoted = unquote(value) != value;
+        !self.key.is_empty() && !value.is_empty() && (is_quoted || !value.contains('='))
+    }
+}
+
+/// Splits `a=1,b=2`, SAM's `a=1 b=2`, `a=1;b=2`, or the AWS CLI's `Key=a,Value=1 Key=b,Value=2`.
+pub(super) fn split_tags(text: &str) -> Vec<TypedTag<'_>> {
+    let text = unquote(text.trim());
+    split_aws_cli_tags(text)
+        .or_else(|| split_without_commas(text, is_space_or_semicolon))
+        .or_else(|| split_without_commas(text, |c| matches!(c, ';' | '\n')))
+        .unwrap_or_else(|| split_entries(text, |rest| rest.starts_with(',')))
+}
+
+fn is_space_or_semicolon(c: char) -> bool {
+    c.is_whitespace() || c == ';'
+}
+
+fn split_without_commas(text: &str, is_separator: fn(char) -> bool) -> Option<Vec<TypedTag<'_>>> {
+    let (_, after_comma) = split_once_unquoted(text, |rest| rest.starts_with(','));
+    let tags = split_entries(text, |rest| rest.starts_with(is_separator));
+    let is_list = after_comma.is_none() && tags.len() > 1 && tags.iter().all(TypedTag::is_simple);
+    is_list.then_some(tags)
+}
+
+/// Joins each adjacent `Key=` and `Value=` into one tag. Returns `None` if there is no such pair.
+fn split_aws_cli_tags(text: &str) -> Option<Vec<TypedTag<'_>>> {
+    const BRACKETS: [char; 4] = ['[', ']', '{', '}'];
+    let text = text
+        .strip_prefix("Tags=")
+        .filter(|list| list.starts_with(BRACKETS))
+        .unwrap_or(text);
+    let has_brackets = text.starts_with(BRACKETS);
+    let entries = split_entries(text, |rest| {
+        let next = rest.trim_start_matches(is_space_or_semicolon);
+        let precedes_key = rest.starts_with(is_space_or_semicolon)
+            && TypedTag::parse(next).value_of("Key").is_some();
+        rest.starts_with(',') || precedes_key || (has_brackets && rest.starts_with(BRACKETS))
+    });
+    let mut tags: Vec<TypedTag<'_>> = Vec::new();
+    let mut remaining = entries.as_slice();
+    while let [first, others @ ..] = remaining {
+        let field = |name| {
+            remaining
+                .iter()
+                .take(2)
+                .find_map(|entry| entry.value_of(name))
+        };
+        if let (Some(key), value @ Some(_)) = (field("Key"), field("Value")) {
+            tags.push(TypedTag { key, value });
+            remaining = &others[1..];
+        } else {
+            tags.push(*first);
+            remaining = others;
+        }
+    }
+    (tags.len() < entries.len()).then_some(tags)
+}
+
+/// Splits the text at every separator outside quotes, and skips empty entries.
+fn split_entries(text: &str, starts_with_separator: impl Fn(&str) -> bool) -> Vec<TypedTag<'_>> {
+    let mut entries = Vec::new();
+    let mut remaining = Some(text);
+    while let Some(text) = remaining {
+        let (entry, rest) = split_once_unquoted(text, &starts_with_separator);
+        if !entry.trim().is_empty() {
+            entries.push(TypedTag::parse(entry.trim()));
+        }
+        remaining = rest;
+    }
+    entries
+}
+
+/// Splits the text around the first separator outside quotes. A quote counts only at the start of
+/// a key or value, so that an apostrophe stays text.
+fn split_once_unquoted(
+    text: &str,
+    starts_with_separator: impl Fn(&str) -> bool,
+) -> (&str, Option<&str>) {
+    let mut quoted_until = 0;
+    let mut may_open_quote = true;
+    for (index, c) in text.char_indices() {
+        if index < quoted_until {
+            continue;
+        }
+        let rest = &text[index..];
+        if starts_with_separator(rest) {
+            return (&text[..index], Some(&rest[c.len_utf8()..]));
+        }
+        if may_open_quote
+            && let Some((_, after)) = split_quoted(rest)
+            && !after.starts_with(char::is_alphanumeric)
+        {
+            quoted_until = text.len() - after.len();
+        }
+        if !c.is_whitespace() {
+            may_open_quote = c == '=';
+        }
+    }
+    (text, None)
+}
+
+/// If the text starts with a quoted string, returns its content and the text after it.
+fn split_quoted(text: &str) -> Option<(&str, &str)> {
+    QUOTES
+        .iter()
+        .find_map(|&(open, close)| text.strip_prefix(open)?.split_once(close))
+}
+
+/// Removes the quotes if they enclose the whole text.
+pub(super) fn unquote(text: &str) -> &str {
+    match split_quoted(text) {
+        Some((content, "")) => content,
+        _ => text,
+    }
+}
