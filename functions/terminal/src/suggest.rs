@@ -1,6 +1,6 @@
 //! Renders advice for the CLI, as text and complete commands.
 
-use etcd_backup_contract::advice::{Part, Remedy, Request, Shell, Text, Tool, shell_quote};
+use etcd_backup_contract::advice::{Fields, Part, Remedy, Request, Shell, Text, Tool, shell_quote};
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::recover::Recover;
 
@@ -118,6 +118,13 @@ impl Suggester<'_> {
                 "The same command",
                 Some(current),
             ),
+            Remedy::Again(fields) if current.input.is_some() && !self.has_flags_for(fields) => {
+                let text = format!(
+                    "set {} in the file, and run it again",
+                    Part::Fields(fields.clone())
+                );
+                deferred(&text, "", Some(current))
+            }
             Remedy::Again(fields) => {
                 let text = format!("run it with {}", format_flags(fields).join(" "));
                 deferred(&text, "", Some(&current.clone().with_fields(fields)))
@@ -149,6 +156,12 @@ impl Suggester<'_> {
             ),
             Remedy::Undo => deferred("undo the restore", "To undo it", undo.as_ref()),
         }
+    }
+
+    fn has_flags_for(&self, fields: &Fields) -> bool {
+        let command = &self.related.current.command;
+        let mut names = fields.0.keys();
+        names.all(|name| self.definition.command_has_flag(command, &flag_name(name)))
     }
 
     /// Builds the command for a request.

@@ -269,3 +269,20 @@ async fn verify_only_returns_the_plan_event_even_if_it_fails() {
     assert_eq!(error.suggested_event("plan").unwrap()["size"], 40);
     assert_eq!(send(plan.clone()).await.unwrap()["plan"], plan);
 }
+
+#[tokio::test]
+async fn plan_of_a_started_restore_does_not_deny_its_changes() {
+    let account = LocalAws::account();
+    cluster_with_lost_members(&account, &ALL_MEMBERS).await;
+    let LambdaConsole { plan, restore, .. } = LambdaConsole::start(&account).await;
+    let before = plan.invoke(json!({"cluster": CLUSTER})).await.unwrap();
+    restore.invoke(before["apply"].clone()).await.unwrap();
+
+    let after = plan
+        .invoke(json!({"cluster": CLUSTER, "id": before["apply"]["id"]}))
+        .await
+        .unwrap();
+
+    let denies = [before, after].map(|plan| summary(&plan).contains("Nothing has changed"));
+    assert_eq!(denies, [true, false]);
+}

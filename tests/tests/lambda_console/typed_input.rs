@@ -1,6 +1,7 @@
 //! Tests events and tags as operators type them.
 
 use jiff::SignedDuration;
+use scenarios::cli::TestShell;
 use scenarios::{LocalAws, REGION};
 use serde_json::json;
 
@@ -233,4 +234,24 @@ async fn pin_key_may_have_another_case_or_spaces() {
             "{key}={value}"
         );
     }
+}
+
+#[tokio::test]
+async fn mistyped_cluster_in_a_saved_event_is_corrected_in_that_event() {
+    let account = LocalAws::account();
+    cluster_with_lost_members(&account, &ALL_MEMBERS).await;
+    let shell = TestShell::new(&account);
+    let mut apply = shell.run_json("plan").await["apply"].take();
+    apply["cluster"] = format!("{CLUSTER}.").into();
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, apply.to_string()).unwrap();
+    let output = shell.run(&format!("apply {}", file.path().display())).await;
+
+    let mut lines = output.stderr.lines();
+    let suggested = lines.find(|line| line.contains("etcd-backup apply"));
+    assert!(
+        suggested.is_some_and(|line| !line.contains("--cluster")),
+        "{output:?}"
+    );
 }

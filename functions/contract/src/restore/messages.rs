@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{Acceptance, Outcome, RestoreResult};
+use super::{Acceptance, Outcome, RestoreResult, StepState};
 use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
@@ -191,6 +191,16 @@ impl RestoreResult {
                 ", which loses all later writes"
             ]
         };
+        if self
+            .steps
+            .iter()
+            .any(|step| step.state == StepState::Already)
+        {
+            return (
+                Tone::Good,
+                text![text, ". This restore has already started"],
+            );
+        }
         (Tone::Good, text![text, ". Nothing has changed yet"])
     }
 

@@ -21,6 +21,10 @@ pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
             reason,
         };
         let value = value.ok_or_else(|| invalid("has no `=`"))?;
+        let has_spaced_pairs = value.contains(" = ") && text.contains(&format!("{key} = {value}"));
+        if has_spaced_pairs && unquote(value) == value {
+            return Err(invalid("looks like several tags"));
+        }
         let (key, value) = (unquote(key), unquote(value));
         validate_tag(key, value).map_err(invalid)?;
         if tags.keys().any(|other| tags::eq_ignore_case(other, key)) {
@@ -122,6 +126,9 @@ mod tests {
         for text in [
             "a=1 b=2",
             "a=1;b=2;",
+            r#"{a = "1", b = "2"}"#,
+            r#"a=\"1\" b=\"2\""#,
+            "Key=a Value=1 Key=b Value=2",
             "Key=a,Value=1; key=b,value=2",
             "Key=a,Value=1,b=2",
             "a=1\r\nb=2\r\n",
@@ -137,7 +144,7 @@ mod tests {
             r#""Cost Center"="42" team='Platform Team'"#,
             "Cost Center=42,team=“Platform Team”",
             r#"Key="Cost Center",Value=42 Key=team,Value=Platform Team"#,
-            "Tags=[{Key=Cost Center,Value=42}, {Value=Platform Team,Key=team}]",
+            "ResourceType=volume,Tags=[{Key=Cost Center,Value=42}, {Value=Platform Team,Key=team}]",
         ] {
             assert_parses(text, &[("Cost Center", "42"), ("team", "Platform Team")]);
         }
@@ -160,6 +167,7 @@ mod tests {
             "schedule=start=8;stop=18",
             "days=mon;tue;",
             "day=mon;",
+            "rule=a = b",
             "a=1 b=2,team=",
             "a=1 b=",
             "url=https://a.example.com/?b=c",
@@ -198,6 +206,7 @@ mod tests {
         for (text, reason) in [
             ("CostCenter", "has no `=`"),
             ("=1", "has no key"),
+            ("a = 1 b = 2", "several tags"),
             ("a=1,2", "has no `=`"),
             ("a=1 Name=x", "has a key that kops uses"),
             ("Key=Name,Value=x", "has a key that kops uses"),

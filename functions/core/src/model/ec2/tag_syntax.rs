@@ -3,8 +3,15 @@
 //! Spaces, `;` and `=` are all valid in a tag, and a changed tag can make a policy deny every
 //! snapshot. So a space or `;` separates tags only if the whole list then consists of plain pairs.
 
-/// Opening and closing quotes, including those that word processors substitute.
-const QUOTES: [(char, char); 4] = [('"', '"'), ('\'', '\''), ('“', '”'), ('‘', '’')];
+/// Opening and closing quotes, including escaped ones from `samconfig.toml`, and those that word
+/// processors substitute.
+const QUOTES: [(&str, &str); 5] = [
+    ("\"", "\""),
+    ("'", "'"),
+    (r#"\""#, r#"\""#),
+    ("“", "”"),
+    ("‘", "’"),
+];
 
 /// One entry of a list. The key and the value are trimmed, and still have their quotes.
 #[derive(Clone, Copy)]
@@ -40,10 +47,18 @@ impl<'a> TypedTag<'a> {
 /// Splits `a=1,b=2`, SAM's `a=1 b=2`, `a=1;b=2`, or the AWS CLI's `Key=a,Value=1 Key=b,Value=2`.
 pub(super) fn split_tags(text: &str) -> Vec<TypedTag<'_>> {
     let text = unquote(text.trim());
-    split_aws_cli_tags(text)
-        .or_else(|| split_without_commas(text, is_space_or_semicolon))
+    if let Some(tags) = join_keys_and_values(&split_aws_cli_fields(text)) {
+        return tags;
+    }
+    // Terraform puts braces around a map.
+    let in_braces = text
+        .strip_prefix('{')
+        .and_then(|rest| rest.strip_suffix('}'));
+    let text = in_braces.unwrap_or(text);
+    let tags = split_without_commas(text, is_space_or_semicolon)
         .or_else(|| split_without_commas(text, |c| matches!(c, ';' | '\n')))
-        .unwrap_or_else(|| split_entries(text, |rest| rest.starts_with(',')))
+        .unwrap_or_else(|| split_entries(text, |rest| rest.starts_with(',')));
+    join_keys_and_values(&tags).unwrap_or(tags)
 }
 
 fn is_space_or_semicolon(c: char) -> bool {
@@ -57,22 +72,26 @@ fn split_without_commas(text: &str, is_separator: fn(char) -> bool) -> Option<Ve
     is_list.then_some(tags)
 }
 
-/// Joins each adjacent `Key=` and `Value=` into one tag. Returns `None` if there is no such pair.
-fn split_aws_cli_tags(text: &str) -> Option<Vec<TypedTag<'_>>> {
+fn split_aws_cli_fields(text: &str) -> Vec<TypedTag<'_>> {
     const BRACKETS: [char; 4] = ['[', ']', '{', '}'];
-    let text = text
-        .strip_prefix("Tags=")
-        .filter(|list| list.starts_with(BRACKETS))
-        .unwrap_or(text);
+    // The argument of `--tag-specifications` has the list at its end.
+    let text = match text.split_once("Tags=[") {
+        Some(("" | "ResourceType=snapshot," | "ResourceType=volume,", list)) => list,
+        _ => text,
+    };
     let has_brackets = text.starts_with(BRACKETS);
-    let entries = split_entries(text, |rest| {
+    split_entries(text, |rest| {
         let next = rest.trim_start_matches(is_space_or_semicolon);
         let precedes_key = rest.starts_with(is_space_or_semicolon)
             && TypedTag::parse(next).value_of("Key").is_some();
         rest.starts_with(',') || precedes_key || (has_brackets && rest.starts_with(BRACKETS))
-    });
-    let mut tags: Vec<TypedTag<'_>> = Vec::new();
-    let mut remaining = entries.as_slice();
+    })
+}
+
+/// Joins each adjacent `Key=` and `Value=` into one tag. Returns `None` if there is no such pair.
+fn join_keys_and_values<'a>(entries: &[TypedTag<'a>]) -> Option<Vec<TypedTag<'a>>> {
+    let mut tags = Vec::new();
+    let mut remaining = entries;
     while let [first, others @ ..] = remaining {
         let field = |name| {
             remaining

@@ -10,6 +10,8 @@ const WEEKDAYS: [&str; 7] = ["MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
 pub(super) fn normalize_date(text: &str) -> String {
     let text = strip_age(text)
         .replace(", ", " ")
+        .replace(" AT ", " ")
+        .replace(".M.", "M")
         .replace(" AM", "AM")
         .replace(" PM", "PM")
         .replace("(UTC)", "UTC");

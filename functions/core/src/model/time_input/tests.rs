@@ -37,7 +37,7 @@ fn parses_common_user_time_formats() {
         ("10:30am", BERLIN, "2026-12-25T09:30Z"),
         ("12:30 AM", BERLIN, "2026-12-25T23:30Z"),
         ("12:30 pm CET", BERLIN, "2026-12-25T11:30Z"),
-        ("yesterday 7pm", BERLIN, "2026-12-25T18:00Z"),
+        ("yesterday at 7 p.m.", BERLIN, "2026-12-25T18:00Z"),
         ("3:15", BERLIN, "2026-12-26T02:15Z"),
         ("03:31", BERLIN, "2026-12-25T02:31Z"),
         ("19:00", NEW_YORK, "2026-12-26T00:00Z"),

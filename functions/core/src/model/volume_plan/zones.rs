@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::{Member, MemberRef, Zone};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -51,10 +52,14 @@ impl BackupZones {
         if let Some(attached) = claiming().find(|volume| volume.is_attached()) {
             return BTreeSet::from([&attached.zone]);
         }
-        claiming()
-            .map(|volume| &volume.zone)
-            .chain(self.get(&member_ref.member))
-            .collect()
+        let mut zones: BTreeSet<&Zone> = claiming().map(|volume| &volume.zone).collect();
+        if let Some((backed_up, zone)) = self.0.get(&member_ref.member) {
+            zones.insert(zone);
+            let newer = volumes.iter().filter(|volume| volume.created > *backed_up);
+            let on_same_node = newer.filter(|volume| is_named_after(volume, member_ref));
+            zones.extend(on_same_node.map(|volume| &volume.zone));
+        }
+        zones
     }
 
     /// Returns the zone of the member's volume, or else of its newest snapshot.
@@ -91,4 +96,16 @@ impl BackupZones {
             None => self.current_zone(member_ref, volumes),
         }
     }
+}
+
+/// Returns whether kops has named the volume after this member, in any etcd cluster. Members of the
+/// same name usually run on the same node.
+fn is_named_after(volume: &Volume, member_ref: &MemberRef) -> bool {
+    let prefix = format!("{}.etcd-", member_ref.member);
+    let name = volume.tags.get(tags::NAME);
+    tags::has_value(
+        &volume.tags,
+        tags::CLUSTER,
+        member_ref.etcd_cluster.cluster.as_str(),
+    ) && name.is_some_and(|name| name.starts_with(&prefix))
 }

@@ -84,6 +84,22 @@ fn duplicate_decides_the_zone_only_if_attached() {
     }
 }
 
+#[test]
+fn move_that_only_another_etcd_cluster_shows_is_warned_about() {
+    let mut events = moved(old_volume("a"))
+        .with_id("vol-events")
+        .with_tag("Name", "a.etcd-events.k8s.example.com");
+    events.tags.remove("k8s.io/etcd/main");
+    for (created, has_moved) in [("2026-11-23T02:05:00Z", true), (OLDER_SLOT, false)] {
+        let plan = plan_restore(
+            &replace_request(),
+            vec![events.clone().created_at(created)],
+            snapshots(),
+        );
+        assert_eq!(warns_of_difference(&plan), has_moved);
+    }
+}
+
 /// Version 0.11 planned as if nothing had moved.
 #[test]
 fn inspection_and_apply_without_zones_keep_zone_of_snapshot() {

@@ -45,6 +45,11 @@ pub(crate) fn volume_difference_warnings(
         if let Some(value) = unreadable_settings(source) {
             differences.add(VolumeDifference::UnknownSettings, member, value);
         }
+        // Once the new volume exists, the old one may be retired and no longer show its zone.
+        let mut created = volumes.iter().filter_map(Volume::target_member);
+        if created.any(|(target, _)| target == sources.member_ref(member)) {
+            continue;
+        }
         if let Some(change) = describe_zone_change(source, sources, volumes) {
             differences.add(VolumeDifference::Zone, member, change);
         } else if let Some(doubt) = describe_unclear_zone(source, sources, volumes) {
@@ -157,7 +162,7 @@ fn describe_unclear_zone(
         return None;
     }
     Some(format!(
-        "member {member} is restored to {}, but its volumes and its newest snapshot are in \
+        "member {member} is restored to {}, but its node's volumes and its newest snapshot are in \
          different zones ({})",
         source.zone,
         join(zones)
