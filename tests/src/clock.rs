@@ -90,6 +90,13 @@ pub async fn sleep(time: Duration) {
     sleep_until(instant() + time).await;
 }
 
+/// Advances the simulated clock at once, whereas sleeping for an hour takes over a minute. Use it
+/// only between invocations, because any call in progress would time out.
+pub fn skip(time: Duration) {
+    let clock = simulated().expect("only a simulated clock can skip time");
+    clock.advance_to(clock.now() + time);
+}
+
 /// Sleeps until [`instant`] reaches `end`.
 pub async fn sleep_until(end: Instant) {
     let remaining = end.saturating_duration_since(instant());

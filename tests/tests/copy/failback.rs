@@ -16,7 +16,7 @@ use crate::recover::start_backed_up_cluster;
 /// Waits for the slot `hour` hours after the start of the test. Then backs up `source`, which has
 /// had further writes, and copies that point.
 async fn back_up_and_copy(source: &LocalAccount, standby: &LocalAccount, hour: u32) {
-    clock::sleep(Duration::from_hours(1)).await;
+    clock::skip(Duration::from_hours(1));
     back_up(source, -i64::from(hour)).await;
     run_copy(source, standby, json!({})).await;
     for account in [source, standby] {
@@ -30,7 +30,7 @@ async fn fail_over_and_copy_back(original: &LocalAccount, standby: &LocalAccount
     let stale = seed_standby(original, standby, KopsCluster::builder(CLUSTER)).await;
     Operator::start(standby).await.follow(json!({})).await;
     back_up_and_copy(standby, original, 1).await;
-    clock::sleep(Duration::from_hours(1)).await;
+    clock::skip(Duration::from_hours(1));
     for age in [-1, -2] {
         seed_points(&stale, age).await;
     }

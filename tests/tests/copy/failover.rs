@@ -222,7 +222,7 @@ async fn after_failover_status_is_true_and_local_backups_win() {
     lose_region(&source).await;
     let operator = Operator::start(&standby).await;
     operator.follow(json!({})).await;
-    clock::sleep(Duration::from_hours(1)).await;
+    clock::skip(Duration::from_hours(1));
 
     back_up(&standby, -1).await;
     mark_verified(&standby, 1000).await;
