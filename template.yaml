@@ -326,7 +326,7 @@ Parameters:
       syntax of SAM and of the AWS CLI also works. Put quotes around a value that contains a comma or looks like another
       pair. Keys used by kops or this tool are not allowed.
     # Comma-separated pairs, several pairs without commas, or pairs with quotes. The functions check the last two in full.
-    AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*["''\u2018\u201C])[\s\S]*$'
+    AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*\\?["''\u2018\u201C])[\s\S]*$'
     ConstraintDescription: must be tags such as CostCenter=42,team=platform, or empty
   VolumeTags:
     Type: String
@@ -336,7 +336,7 @@ Parameters:
       SnapshotTags. The restore removes them when it assigns the volume to its etcd member, because kops would remove
       them anyway.
     # Comma-separated pairs, several pairs without commas, or pairs with quotes. The functions check the last two in full.
-    AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*["''\u2018\u201C])[\s\S]*$'
+    AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*\\?["''\u2018\u201C])[\s\S]*$'
     ConstraintDescription: must be tags such as CostCenter=42,team=platform, or empty
   CopyLabels:
     Type: String

@@ -322,6 +322,7 @@ const PARAMETER_CASES: [ParameterCase<'static>; 10] = [
             "a=1 b=2",
             "a=1;b=2",
             "a='1,2'",
+            r#"a=\"1,2\""#,
             "a=“1,2”",
             r#""a,b"=1"#,
             "[{Key=a,Value=1}, {Key=b,Value=2}]",
