@@ -3,7 +3,7 @@
 
 use etcd_backup_contract::printable;
 
-use super::tag_syntax::{TypedTag, split_tags, unquote};
+use super::tag_syntax::{RawTag, split_tags, unquote};
 use super::tags::{self, Tags};
 
 /// The maximum length of a tag key, in characters.
@@ -15,12 +15,13 @@ const MAX_REQUIRED_TAGS: usize = 40;
 /// Parses `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty string means no tags.
 pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
     let mut tags = Tags::new();
-    for TypedTag { key, value } in split_tags(text) {
+    for RawTag { key, value } in split_tags(text) {
         let invalid = |reason| InvalidTag {
             tag: value.map_or(key.to_owned(), |value| format!("{key}={value}")),
             reason,
         };
         let value = value.ok_or_else(|| invalid("has no `=`"))?;
+        // `a = 1 b = 2` is probably two tags, whereas `rule=a = b` is one.
         let has_spaced_pairs = value.contains(" = ") && text.contains(&format!("{key} = {value}"));
         if has_spaced_pairs && unquote(value) == value {
             return Err(invalid("looks like several tags"));
@@ -46,7 +47,7 @@ pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
 #[must_use]
 pub fn salvage_valid_tags(text: &str) -> String {
     let mut valid = Vec::new();
-    for TypedTag { key, value } in split_tags(text) {
+    for RawTag { key, value } in split_tags(text) {
         let Some(value) = value else { continue };
         // With its comma, even a single entry is not split at its spaces.
         valid.push(format!("{key}={value},"));

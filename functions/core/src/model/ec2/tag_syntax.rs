@@ -15,13 +15,13 @@ const QUOTES: [(&str, &str); 5] = [
 
 /// One entry of a list. The key and the value are trimmed, and still have their quotes.
 #[derive(Clone, Copy)]
-pub(super) struct TypedTag<'a> {
+pub(super) struct RawTag<'a> {
     pub key: &'a str,
     /// `None` if the entry has no `=`.
     pub value: Option<&'a str>,
 }
 
-impl<'a> TypedTag<'a> {
+impl<'a> RawTag<'a> {
     fn parse(entry: &'a str) -> Self {
         let (key, value) = split_once_unquoted(unquote(entry), |rest| rest.starts_with('='));
         Self {
@@ -35,7 +35,7 @@ impl<'a> TypedTag<'a> {
     }
 
     /// Returns whether the entry has exactly one `=` outside quotes, with text on both sides.
-    fn is_simple(&self) -> bool {
+    fn is_plain_pair(&self) -> bool {
         let Some(value) = self.value else {
             return false;
         };
@@ -45,7 +45,7 @@ impl<'a> TypedTag<'a> {
 }
 
 /// Splits `a=1,b=2`, SAM's `a=1 b=2`, `a=1;b=2`, or the AWS CLI's `Key=a,Value=1 Key=b,Value=2`.
-pub(super) fn split_tags(text: &str) -> Vec<TypedTag<'_>> {
+pub(super) fn split_tags(text: &str) -> Vec<RawTag<'_>> {
     let text = unquote(text.trim());
     if let Some(tags) = join_keys_and_values(&split_aws_cli_fields(text)) {
         return tags;
@@ -58,6 +58,7 @@ pub(super) fn split_tags(text: &str) -> Vec<TypedTag<'_>> {
     let tags = split_without_commas(text, is_space_or_semicolon)
         .or_else(|| split_without_commas(text, |c| matches!(c, ';' | '\n')))
         .unwrap_or_else(|| split_entries(text, |rest| rest.starts_with(',')));
+    // This finds `Key=a Value=1`, which lacks the comma.
     join_keys_and_values(&tags).unwrap_or(tags)
 }
 
@@ -65,14 +66,16 @@ fn is_space_or_semicolon(c: char) -> bool {
     c.is_whitespace() || c == ';'
 }
 
-fn split_without_commas(text: &str, is_separator: fn(char) -> bool) -> Option<Vec<TypedTag<'_>>> {
+/// Returns `None` if the text has a comma outside quotes, or is not several plain pairs.
+fn split_without_commas(text: &str, is_separator: fn(char) -> bool) -> Option<Vec<RawTag<'_>>> {
     let (_, after_comma) = split_once_unquoted(text, |rest| rest.starts_with(','));
     let tags = split_entries(text, |rest| rest.starts_with(is_separator));
-    let is_list = after_comma.is_none() && tags.len() > 1 && tags.iter().all(TypedTag::is_simple);
+    let is_list = after_comma.is_none() && tags.len() > 1 && tags.iter().all(RawTag::is_plain_pair);
     is_list.then_some(tags)
 }
 
-fn split_aws_cli_fields(text: &str) -> Vec<TypedTag<'_>> {
+/// Splits at commas, at a list's brackets, and at the space or `;` before each `Key=`.
+fn split_aws_cli_fields(text: &str) -> Vec<RawTag<'_>> {
     const BRACKETS: [char; 4] = ['[', ']', '{', '}'];
     // The argument of `--tag-specifications` has the list at its end.
     let text = match text.split_once("Tags=[") {
@@ -83,41 +86,41 @@ fn split_aws_cli_fields(text: &str) -> Vec<TypedTag<'_>> {
     split_entries(text, |rest| {
         let next = rest.trim_start_matches(is_space_or_semicolon);
         let precedes_key = rest.starts_with(is_space_or_semicolon)
-            && TypedTag::parse(next).value_of("Key").is_some();
+            && RawTag::parse(next).value_of("Key").is_some();
         rest.starts_with(',') || precedes_key || (has_brackets && rest.starts_with(BRACKETS))
     })
 }
 
 /// Joins each adjacent `Key=` and `Value=` into one tag. Returns `None` if there is no such pair.
-fn join_keys_and_values<'a>(entries: &[TypedTag<'a>]) -> Option<Vec<TypedTag<'a>>> {
-    let mut tags = Vec::new();
-    let mut remaining = entries;
-    while let [first, others @ ..] = remaining {
-        let field = |name| {
-            remaining
-                .iter()
-                .take(2)
-                .find_map(|entry| entry.value_of(name))
-        };
-        if let (Some(key), value @ Some(_)) = (field("Key"), field("Value")) {
-            tags.push(TypedTag { key, value });
-            remaining = &others[1..];
+fn join_keys_and_values<'a>(entries: &[RawTag<'a>]) -> Option<Vec<RawTag<'a>>> {
+    let mut tags: Vec<RawTag<'a>> = Vec::new();
+    let mut remaining = entries.iter().peekable();
+    while let Some(entry) = remaining.next() {
+        if let Some(next) = remaining.peek()
+            && let Some(key) = entry.value_of("Key").or(next.value_of("Key"))
+            && let Some(value) = entry.value_of("Value").or(next.value_of("Value"))
+        {
+            tags.push(RawTag {
+                key,
+                value: Some(value),
+            });
+            remaining.next();
         } else {
-            tags.push(*first);
-            remaining = others;
+            tags.push(*entry);
         }
     }
-    (tags.len() < entries.len()).then_some(tags)
+    let has_joined = tags.len() < entries.len();
+    has_joined.then_some(tags)
 }
 
 /// Splits the text at every separator outside quotes, and skips empty entries.
-fn split_entries(text: &str, starts_with_separator: impl Fn(&str) -> bool) -> Vec<TypedTag<'_>> {
+fn split_entries(text: &str, starts_with_separator: impl Fn(&str) -> bool) -> Vec<RawTag<'_>> {
     let mut entries = Vec::new();
     let mut remaining = Some(text);
     while let Some(text) = remaining {
         let (entry, rest) = split_once_unquoted(text, &starts_with_separator);
         if !entry.trim().is_empty() {
-            entries.push(TypedTag::parse(entry.trim()));
+            entries.push(RawTag::parse(entry.trim()));
         }
         remaining = rest;
     }

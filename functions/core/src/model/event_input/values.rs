@@ -164,7 +164,8 @@ fn normalize_texts(
     Ok(())
 }
 
-/// Removes a fraction of zero, which some tools add to every number.
+/// Removes a fraction of zero, which some tools add to every number. `3.000` stays, because it
+/// means 3,000 in many countries.
 fn without_zero_fraction(number: &str) -> &str {
     match number.split_once('.') {
         Some((whole, "0" | "00")) => whole,

@@ -8,6 +8,7 @@ const WEEKDAYS: [&str; 7] = ["MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
 /// `2026-12-25 19:00:00 +0100`. Other formats pass through.
 /// `text` must be uppercase, with single spaces.
 pub(super) fn normalize_date(text: &str) -> String {
+    // Drop the fillers, and join AM or PM to its time, so that each part of the date is one word.
     let text = strip_age(text)
         .replace(", ", " ")
         .replace(" AT ", " ")

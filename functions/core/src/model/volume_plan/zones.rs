@@ -53,9 +53,12 @@ impl BackupZones {
             return BTreeSet::from([&attached.zone]);
         }
         let mut zones: BTreeSet<&Zone> = claiming().map(|volume| &volume.zone).collect();
-        if let Some((backed_up, zone)) = self.0.get(&member_ref.member) {
+        if let Some((backup_time, zone)) = self.0.get(&member_ref.member) {
             zones.insert(zone);
-            let newer = volumes.iter().filter(|volume| volume.created > *backed_up);
+            // A volume that was created since the backup may be the only sign of a move.
+            let newer = volumes
+                .iter()
+                .filter(|volume| volume.created > *backup_time);
             let on_same_node = newer.filter(|volume| is_named_after(volume, member_ref));
             zones.extend(on_same_node.map(|volume| &volume.zone));
         }
@@ -68,16 +71,17 @@ impl BackupZones {
         member_ref: &MemberRef,
         volumes: &'a [Volume],
     ) -> Option<&'a Zone> {
-        let backed_up = self.get(&member_ref.member);
-        // A duplicate can be in any zone, and nothing is attached once the nodes have stopped.
+        let backup_zone = self.get(&member_ref.member);
+        // Among duplicates, prefer the attached volume. If the nodes have stopped, prefer the zone
+        // of the newest snapshot, and then the newest volume.
         let volume = claiming_volumes(volumes, member_ref).max_by_key(|volume| {
             (
                 volume.is_attached(),
-                Some(&volume.zone) == backed_up,
+                Some(&volume.zone) == backup_zone,
                 volume.created,
             )
         });
-        volume.map(|volume| &volume.zone).or(backed_up)
+        volume.map(|volume| &volume.zone).or(backup_zone)
     }
 
     /// Returns the zone of the member's new volume. Once the restore has created that volume, the
