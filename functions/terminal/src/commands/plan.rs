@@ -90,7 +90,7 @@ pub(crate) struct PlanCommand {
     #[arg(hide_short_help = true)]
     member: Option<String>,
     /// When a single member is restored: creates its volume in this availability zone instead of
-    /// the original one
+    /// its current one
     #[arg(long, value_parser = trimmed(parse_zone), help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
     zone: Option<Zone>,
     /// Restores these snapshots together, one for each member. They can be copies of a recovery
@@ -100,7 +100,7 @@ pub(crate) struct PlanCommand {
     #[arg(value_parser = member_pair_parser(SnapshotId::parse))]
     #[arg(conflicts_with = "at", help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]
     snapshots: Option<Vec<(Member, SnapshotId)>>,
-    /// The availability zone of each member, if it is not the original one
+    /// The availability zone of each member, if it is not its current one
     #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',')]
     #[arg(value_parser = member_pair_parser(parse_zone))]
     #[arg(help_heading = PARTIAL_RESTORE_HEADING, hide_short_help = true)]

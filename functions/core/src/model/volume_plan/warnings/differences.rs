@@ -1,8 +1,8 @@
 //! Warnings about differences between the new volumes and the backed-up ones.
 
-use etcd_backup_contract::advice::{Text, join};
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{links, printable, text};
+use etcd_backup_contract::{field, links, printable, text};
 
 use super::cleanup_marks::cleanup_mark_warnings;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
@@ -76,8 +76,10 @@ impl VolumeDifference {
                 tags::VOLUME
             )),
             Self::UnclearZone => text![
-                "{affected}. Check the instance group's subnet, because a node attaches only \
-                 volumes in its own zone. A manual restore can name another zone"
+                "the current volumes and the newest snapshots are in different zones. Check that \
+                 each member's instance group is in its planned zone: {affected}. If one is not, \
+                 its node cannot attach the volume, so use `plan` with ",
+                field!(restore.zones)
             ],
             Self::Zone => text![
                 "{affected}. When a member moves, restore its other etcd clusters to the same \
@@ -161,12 +163,7 @@ fn describe_unclear_zone(
     if zones.len() < 2 || source.snapshot.copied_from.is_some() {
         return None;
     }
-    Some(format!(
-        "member {member} is restored to {}, but its node's volumes and its newest snapshot are in \
-         different zones ({})",
-        source.zone,
-        join(zones)
-    ))
+    Some(format!("{member} in {}", source.zone))
 }
 
 /// Returns warnings about the custom tags that the new volumes inherit or lose.
