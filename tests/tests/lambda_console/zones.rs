@@ -96,6 +96,11 @@ async fn unknown_zone_is_refused_if_zones_can_be_listed() {
     assert_eq!(refused["refusals"][0]["type"], "InvalidRequest");
     assert!(refused["apply"].is_null());
 
+    let lookups = account.on_next("DescribeAvailabilityZones").always();
+    lookups.delay_response(Duration::from_mins(5)).await;
+    assert!(plan.invoke(event.clone()).await.unwrap()["apply"].is_object());
+
+    account.clear_faults().await;
     account
         .fail_next("DescribeAvailabilityZones")
         .with_error("UnauthorizedOperation", 403)

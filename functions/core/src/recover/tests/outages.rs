@@ -41,6 +41,16 @@ fn zone_outage_refuses_new_recovery() {
 }
 
 #[test]
+fn no_plan_is_offered_if_a_quorum_has_moved_to_the_failed_zone() {
+    let mut sim = RecoverySimulation::with_three_members();
+    sim.volume("vol-old-main-b").zone = sim.volume("vol-old-main-a").zone.clone();
+    sim.fail_zone("a");
+    let refusal = sim.recover(&rollback_request()).refusals.remove(0);
+    assert_eq!(refusal.kind, RefusalKind::ZoneImpaired);
+    assert_eq!(refusal.message.requests().next(), None);
+}
+
+#[test]
 fn impaired_volume_is_neither_lost_nor_blocking() {
     let mut sim = RecoverySimulation::with_three_members();
     for member in ["a", "b"] {
