@@ -28,7 +28,7 @@ pub(super) const ETCD_2: &str = "2.2";
 
 /// Returns the findings that `verify` would report for a disk. etcd 2 has no database, so the
 /// fields read from one are cleared.
-pub(in crate::recover::tests) fn visible_findings(disk: &Findings) -> Findings {
+fn visible_findings(disk: &Findings) -> Findings {
     let mut findings = disk.clone();
     if findings.etcd_version.as_deref() == Some(ETCD_2) {
         (
@@ -89,8 +89,15 @@ pub(in crate::recover::tests) struct EtcdSimulator {
 
 impl EtcdSimulator {
     /// Iterates backward over the log that ends with `last`.
-    fn log(&self, last: WriteId) -> impl Iterator<Item = WriteId> {
+    pub(super) fn log(&self, last: WriteId) -> impl Iterator<Item = WriteId> {
         std::iter::successors(Some(last), |later| self.predecessors[later])
+    }
+
+    /// Iterates over all writes in the order in which they were made, each with its predecessor.
+    pub(super) fn writes(&self) -> impl Iterator<Item = (WriteId, Option<WriteId>)> {
+        self.predecessors
+            .iter()
+            .map(|(write, predecessor)| (*write, *predecessor))
     }
 
     pub(super) fn first_write(&self, last: WriteId) -> WriteId {

@@ -1,5 +1,8 @@
 //! Simulates the stack's Lambda functions by executing the plans that the core produces.
 
+use std::time::Duration;
+
+use etcd_backup_contract::restore::RestoreResult;
 use etcd_backup_contract::status::Status;
 use jiff::SignedDuration;
 
@@ -10,16 +13,18 @@ use crate::backup::{self, BackupPlan, BackupTrigger};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::SlotInterval;
 use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::recovery::storage::RecordTags;
 use crate::model::restore_tags::id::RestoreId;
-use crate::model::restore_tags::retirement::retire;
+use crate::model::restore_tags::retirement::{retire, retire_unrestored};
 use crate::model::settings::BackupSettings;
 use crate::recover::tests::operator;
+use crate::recover::tests::simulation::RecoverySimulation;
 use crate::recover::{AwsCall, CreateSnapshotParams};
-use crate::restore::{self, Refusal, RestorePlan};
+use crate::restore::{self, ApplyProgress, Refusal, RestorePlan, RestoreRequest, UndoOutcome, UndoRequest};
 use crate::status::{Assessment, assess};
-use crate::verify::{self, InspectionPlan, VerifyPlan, VerifyPolicy, VerifySchedule};
+use crate::verify::{self, InspectionOutcome, KnownPoints, SnapshotInspection, VerifyPlan, VerifyPolicy, VerifySchedule};
 
 pub(super) const ALL_CLUSTERS: Scope = Scope {
     clusters: ClusterSet::All,
@@ -76,7 +81,7 @@ impl ClusterLifecycle {
 
     pub(super) fn listing(&self) -> Ec2Listing {
         Ec2Listing {
-            volumes: self.sim.aws.volumes.clone(),
+            volumes: self.tagged_volumes(),
             snapshots: self.sim.aws.snapshots.iter().collect(),
             ..Ec2Listing::default()
         }
@@ -198,12 +203,12 @@ impl ClusterLifecycle {
         self.write_verdicts(request, reads).map(drop)
     }
 
-    /// Runs `verify`, tags the snapshots with their verdicts, and returns the ones that were read.
+    /// Runs `verify`: records its alarms, and tags the snapshots with their verdicts.
     pub(super) fn write_verdicts(
         &mut self,
         request: &verify::VerifyRequest,
         policy: VerifyPolicy,
-    ) -> Result<InspectionPlan, String> {
+    ) -> Result<verify::VerifyReport, String> {
         let sim = &mut self.sim;
         let observed = verify::ObservedSnapshots {
             snapshots: sim.aws.snapshots.clone(),
@@ -214,25 +219,23 @@ impl ClusterLifecycle {
             policy,
         };
         let plan = verify::plan(&observed, request, &settings, sim.now);
-        let Ok(VerifyPlan::Inspect(inspections)) = plan else {
+        let Ok(VerifyPlan::Inspect(plan)) = plan else {
             return Err(format!("`verify` refuses: {plan:?}"));
         };
-        for snapshot in &mut sim.aws.snapshots {
-            if let Some(inspection) = inspections
-                .list
-                .iter()
-                .find(|inspection| inspection.snapshot == snapshot.id)
-                && let Some(tag) = inspection.tag_after_reading(
-                    &read_disk(&sim.snapshot_contents[&snapshot.id], inspection.deep),
-                    sim.now,
-                )
-            {
-                snapshot
-                    .tags
-                    .insert(tags::VERIFIED.to_owned(), tag.to_string());
-            }
+        let mut known = KnownPoints::new(&observed, &plan.list);
+        let mut outcomes = Vec::new();
+        let mut replacements = Vec::new();
+        for point in plan.list.chunk_by(SnapshotInspection::is_same_point) {
+            let first = outcomes.len();
+            outcomes.extend(point.iter().map(|inspection| inspect(sim, inspection)));
+            replacements.extend(known.add_findings(point, &outcomes[first..], sim.now));
         }
-        Ok(inspections)
+        let mut report = verify::report(&plan, &outcomes);
+        for replacement in replacements {
+            report.response.warn(replacement.warning());
+            self.data_alarms.push(replacement.notification());
+        }
+        Ok(report)
     }
 
     pub(super) fn plan(&self, event: restore::Event) -> Result<RestorePlan, Refusal> {
@@ -244,17 +247,31 @@ impl ClusterLifecycle {
                 "expected a plan request: {accepted:?}"
             )));
         };
-        restore::plan(
-            &self.observed_by_restore(),
-            &request,
-            &operator::settings().restore,
-            now,
-        )
+        self.plan_request(&request)
+    }
+
+    pub(super) fn plan_request(&self, request: &RestoreRequest) -> Result<RestorePlan, Refusal> {
+        let settings = operator::settings().restore;
+        let mut observed = self.observed_by_restore();
+        let etcd_cluster = restore::target_etcd_cluster(request, &observed, &settings)?;
+        for id in restore::lost_volumes(&observed, &etcd_cluster) {
+            observed
+                .untagged_volumes
+                .extend(self.sim.aws.volume(&id).cloned());
+        }
+        restore::plan(&observed, request, &settings, self.sim.now)
+    }
+
+    /// Returns the volumes that a listing by tags finds.
+    fn tagged_volumes(&self) -> Vec<Volume> {
+        let mut volumes = self.sim.aws.volumes.clone();
+        volumes.retain(|volume| !volume.tags.is_empty());
+        volumes
     }
 
     pub(super) fn observed_by_restore(&self) -> restore::RestoreObservation {
         restore::RestoreObservation {
-            volumes: self.sim.aws.volumes.clone(),
+            volumes: self.tagged_volumes(),
             snapshots: self.sim.aws.snapshots.clone(),
             ..restore::RestoreObservation::default()
         }
@@ -272,28 +289,62 @@ impl ClusterLifecycle {
     }
 
     /// Applies a restore plan in a single step. `restore_model` tests the intermediate states.
-    pub(super) fn apply(&mut self, plan: &RestorePlan) {
+    pub(super) fn apply(&mut self, plan: &RestorePlan) -> ApplyProgress {
         let sim = &mut self.sim;
-
+        let mut progress = ApplyProgress::default();
         for member in &plan.members {
             sim.execute(&AwsCall::CreateVolume(Box::new(member.new.clone())));
             let created = sim.aws.created[&member.new.snapshot].clone();
             sim.volume(created.as_str()).tags = member.final_tags.clone();
+            progress
+                .created
+                .insert(member.member_ref.member.clone(), created);
         }
         let first_created = sim.aws.created[&plan.members[0].new.snapshot].clone();
         for old in &plan.retire {
             let owner = plan.members.iter().find(|member| member.old.contains(old));
-            let new = owner.map_or(&first_created, |member| {
-                &sim.aws.created[&member.new.snapshot]
-            });
-            let change = retire(
-                sim.aws.volume(old).unwrap(),
-                Some(&plan.id),
-                Some(new),
-                sim.now,
-            )
-            .unwrap();
+            let old = sim.aws.volume(old).unwrap();
+            let change = match owner {
+                Some(member) => {
+                    let new = &sim.aws.created[&member.new.snapshot];
+                    retire(old, Some(&plan.id), Some(new), sim.now)
+                }
+                None => retire_unrestored(old, &plan.id, Some(&first_created), sim.now),
+            };
+            sim.execute(&AwsCall::Retag(change.unwrap()));
+        }
+        progress
+    }
+
+    /// Undoes a restore in a single step.
+    pub(super) fn undo(&mut self, request: &UndoRequest) -> Result<RestoreResult, Refusal> {
+        let plan = restore::plan_undo(&self.observed_by_restore(), request)
+            .map_err(|refusals| Refusal::combine(&refusals).unwrap())?;
+        let sim = &mut self.sim;
+        for (_, change) in plan.retirement_changes(&sim.aws.volumes, sim.now).unwrap() {
             sim.execute(&AwsCall::Retag(change));
         }
+        for (_, change) in plan.reinstatement_changes(&sim.aws.volumes).unwrap() {
+            sim.execute(&AwsCall::Retag(change));
+        }
+        let progress = ApplyProgress::default();
+        Ok(restore::report_undo(&plan, &progress, UndoOutcome::Finished))
+    }
+}
+
+/// Reads a snapshot, and tags it with the verdict.
+fn inspect(sim: &mut RecoverySimulation, inspection: &SnapshotInspection) -> InspectionOutcome {
+    let findings = read_disk(&sim.snapshot_contents[&inspection.snapshot], inspection.deep);
+    if let Some(verdict) = inspection.tag_after_reading(&findings, sim.now) {
+        sim.execute(&AwsCall::WriteRecord(RecordTags {
+            snapshot: inspection.snapshot.clone(),
+            tags: [(tags::VERIFIED.to_owned(), verdict.to_string())].into(),
+        }));
+    }
+    InspectionOutcome::Inspected {
+        findings: Box::new(findings),
+        blocks_read: 0,
+        duration: Duration::ZERO,
+        tag_error: None,
     }
 }

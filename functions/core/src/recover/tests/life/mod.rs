@@ -10,6 +10,7 @@ mod etcds;
 mod events;
 mod front_ends;
 mod functions;
+mod histories;
 mod interpreter;
 mod invariants;
 mod kops;
@@ -24,13 +25,14 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+use etcd_backup_contract::notification::DataReplaced;
 use jiff::Timestamp;
 use proptest::prelude::RngExt;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use self::etcds::WriteId;
 pub(super) use self::etcds::{
-    EtcdSimulator, blank_disk, damage_leaf_page, last_write, read_disk, visible_findings,
+    EtcdSimulator, blank_disk, damage_leaf_page, last_write, read_disk,
 };
 use self::invariants::{LifecycleResult, StartablePoint};
 use super::simulation::RecoverySimulation;
@@ -69,6 +71,8 @@ struct ClusterLifecycle {
     abandoned_at: Option<Timestamp>,
     /// The `Slot` parameter.
     period: SlotInterval,
+    /// The `DataReplaced` alarms that `verify` has raised.
+    data_alarms: Vec<DataReplaced>,
 }
 
 impl ClusterLifecycle {
@@ -89,6 +93,7 @@ impl ClusterLifecycle {
             was_warned: false,
             abandoned_at: None,
             period: functions::settings().interval,
+            data_alarms: Vec::new(),
         }
     }
 
@@ -98,9 +103,8 @@ impl ClusterLifecycle {
         } else {
             ONLY_MAIN
         };
-        let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
         let mut lifecycle = Self {
-            rng: Some(rng),
+            rng: Some(seeded_rng(seed)),
             has_etcd_2: seed % 7 == 2,
             uses_replace_member: seed % 5 < 3,
             ..Self::new(etcd_clusters)
@@ -147,6 +151,10 @@ impl ClusterLifecycle {
     fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[self.random_below(choices.len())]
     }
+}
+
+fn seeded_rng(seed: u64) -> TestRng {
+    TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4))
 }
 
 fn simulate_each_seed(simulate: impl Fn(&mut ClusterLifecycle) -> LifecycleResult) {

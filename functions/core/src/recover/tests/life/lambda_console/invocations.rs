@@ -1,7 +1,6 @@
 //! Invokes `plan`, `restore` and `verify`, and returns what the Lambda console would show.
 
-use std::time::Duration;
-
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::restore::{Event, ListResult, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
 
@@ -9,49 +8,49 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::inventory::list::{ListOptions, list_points};
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::tests::life::functions::settings;
-use crate::recover::tests::life::{ClusterLifecycle, visible_findings};
+use crate::recover::tests::life::ClusterLifecycle;
 use crate::recover::tests::operator;
-use crate::restore::{self, ApplyProgress, Refusal, RestoreOperation};
-use crate::verify::{self, InspectionOutcome, VerifyPolicy, VerifyRequest};
+use crate::restore::{self, Refusal, RestoreOperation};
+use crate::verify::{self, VerifyPolicy, VerifyRequest};
 use crate::{status, summary};
 
 pub(in crate::recover::tests::life) struct Reply {
     pub summary: Summary,
     /// The result of a plan or an apply.
     pub result: Option<RestoreResult>,
+    pub suggestion: Option<Text>,
 }
 
 impl ClusterLifecycle {
-    pub(super) fn invoke_restore(&mut self, event: &Event) -> Result<Reply, Refusal> {
+    pub(in crate::recover::tests::life) fn invoke_restore(&mut self, event: &Event) -> Result<Reply, Refusal> {
         let now = self.sim.now;
         let operation =
             RestoreOperation::from_event(event.clone(), &ClusterSet::All, RestoreId::new(now, 0));
-        let observed = self.observed_by_restore();
-        let plan = |request| restore::plan(&observed, &request, &operator::settings().restore, now);
         let result = match operation.expect("a suggested event should be valid") {
             RestoreOperation::List(request) => {
-                let response = Response::List(self.list(&request));
+                let list = self.list(&request);
                 return Ok(Reply {
-                    summary: summary::restore::summarize(&response, event, now),
+                    suggestion: list.suggestion.clone(),
+                    summary: summary::restore::summarize(&Response::List(list), event, now),
                     result: None,
                 });
             }
             RestoreOperation::Plan(request) => {
-                restore::report_plan(&plan(request)?, &observed.volumes)
+                restore::report_plan(&self.plan_request(&request)?, &self.sim.aws.volumes)
             }
             RestoreOperation::Apply(request) => {
-                let plan = plan(request)?;
+                let plan = self.plan_request(&request)?;
                 if let Some(refusal) = Refusal::combine(&plan.refusals) {
                     return Err(refusal);
                 }
-                self.apply(&plan);
-                restore::report_applied(&plan, &ApplyProgress::default())
+                restore::report_applied(&plan, &self.apply(&plan))
             }
-            RestoreOperation::Undo(_) => unreachable!("no summary suggests an undo"),
+            RestoreOperation::Undo(request) => self.undo(&request)?,
         };
         let response = Response::Restore(Box::new(result.clone()));
         Ok(Reply {
             summary: summary::restore::summarize(&response, event, now),
+            suggestion: result.suggestion.clone(),
             result: Some(result),
         })
     }
@@ -82,26 +81,16 @@ impl ClusterLifecycle {
         }
     }
 
-    pub(super) fn invoke_verify(&mut self, event: &verify::Event) -> Result<Reply, Refusal> {
+    pub(in crate::recover::tests::life) fn invoke_verify(&mut self, event: &verify::Event) -> Result<Reply, Refusal> {
         let request = VerifyRequest::from_event(event, &ClusterSet::All, self.sim.now)
             .expect("a suggested event should be valid");
-        let plan = self
+        let response = self
             .write_verdicts(&request, VerifyPolicy::Off)
-            .map_err(Refusal::invalid)?;
-        let mut outcomes = Vec::new();
-        for inspection in &plan.list {
-            outcomes.push(InspectionOutcome::Inspected {
-                findings: Box::new(visible_findings(
-                    &self.sim.snapshot_contents[&inspection.snapshot],
-                )),
-                blocks_read: 0,
-                duration: Duration::ZERO,
-                tag_error: None,
-            });
-        }
-        let response = verify::report(&plan, &outcomes).response;
+            .map_err(Refusal::invalid)?
+            .response;
         Ok(Reply {
             summary: summary::verify::summarize(&response, event.plan.as_deref()),
+            suggestion: None,
             result: None,
         })
     }

@@ -28,14 +28,14 @@ pub(super) fn cluster_event() -> Event {
 }
 
 impl Reply {
-    fn names(&self, key: &str) -> bool {
+    pub(super) fn names(&self, key: &str) -> bool {
         self.summary
             .sentences
             .contains(&format!("the event under `{key}` to"))
     }
 
     /// Returns the event that the summary names for the `plan` function.
-    fn named_plan(&self) -> Option<&Event> {
+    pub(super) fn named_plan(&self) -> Option<&Event> {
         self.summary.plan.as_ref().filter(|_| self.names("plan"))
     }
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::time::Duration;
 
 use etcd_backup_contract::metric::Metric;
 
@@ -13,8 +12,8 @@ use crate::backup::{
 use crate::model::ec2::slot::SlotInterval;
 use crate::model::settings::BackupSettings;
 use crate::recover::tests::life::functions::{ALL_CLUSTERS, settings};
-use crate::recover::tests::life::{ClusterLifecycle, ONLY_MAIN, visible_findings};
-use crate::verify::{self, InspectionOutcome, KnownPoints, VerifyPolicy, VerifySchedule};
+use crate::recover::tests::life::{ClusterLifecycle, ONLY_MAIN};
+use crate::verify::{self, VerifyPolicy, VerifySchedule};
 
 /// A fault outside the cluster. The end-to-end scenarios confirm that the functions publish the
 /// metrics assumed here.
@@ -197,29 +196,10 @@ impl SimulatedStack {
                 slot,
             }),
         };
-        let before = verify::ObservedSnapshots {
-            snapshots: self.lifecycle.sim.aws.snapshots.clone(),
-            unreadable: Vec::new(),
-        };
-        let read = self
-            .lifecycle
-            .write_verdicts(&verify::VerifyRequest::Sweep, reads)
-            .unwrap();
-        let outcome = |inspection: &verify::SnapshotInspection| InspectionOutcome::Inspected {
-            findings: Box::new(visible_findings(
-                &self.lifecycle.sim.snapshot_contents[&inspection.snapshot],
-            )),
-            blocks_read: 0,
-            duration: Duration::ZERO,
-            tag_error: None,
-        };
-        let outcomes: Vec<_> = read.list.iter().map(outcome).collect();
-        let replaced = KnownPoints::new(&before, &read.list).add_findings(
-            &read.list,
-            &outcomes,
-            self.lifecycle.sim.now,
-        );
-        for metrics in verify::report(&read, &outcomes).metrics {
+        let sweep = verify::VerifyRequest::Sweep;
+        let report = self.lifecycle.write_verdicts(&sweep, reads).unwrap();
+        let replaced = std::mem::take(&mut self.lifecycle.data_alarms);
+        for metrics in report.metrics {
             for (metric, value) in metrics.counts() {
                 self.publish(metric, time, count(value));
             }

@@ -1,0 +1,1 @@
+//! Histories that were once handled wrongly.

@@ -1,0 +1,416 @@
+//! The guarantees about data, judged by the writes that each volume and snapshot really holds.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::restore::RestoreResult;
+use etcd_backup_contract::status::Need;
+use jiff::Timestamp;
+
+use super::History;
+use super::ledger::Writes;
+use super::operator::{Conversation, Way, plan_events};
+use super::steps::{Backup, Step};
+use super::storage::{UsablePoint, slot};
+use super::tally::{Undecidable, Violation};
+use crate::model::fixtures::main_etcd_cluster;
+use crate::recover::tests::life::etcds::last_write;
+use crate::recover::{ProposalOutcome, RecoveryRequest};
+use crate::restore::RefusalKind;
+
+const SILENT_LOSS: &str = "1: a point with more wanted writes is not named";
+const SILENT_VOLUME: &str = "1: a volume with more wanted writes is not named";
+const WRONG_POINT: &str = "1: the verified point with all wanted writes is not restored";
+const NO_WAIT: &str = "1: nothing says to wait for a pending point";
+const NO_ANSWER: &str = "1: the summaries lead to no data";
+const NEEDLESS_QUESTION: &str = "1: the operator is asked, although no new etcd ran for a day";
+const NO_QUESTION: &str = "1: a new etcd that ran for a day is skipped without a question";
+const DISCARDED: &str = "2: discarded writes return";
+const FALSE_ALARM: &str = "3: an alarm is false";
+const NO_ALARM: &str = "3: lost writes raise no alarm";
+const FALSE_STATUS: &str = "3: the status reports replaced data, although none is lost";
+const QUIET_STATUS: &str = "3: the status is `backed up`, although writes are lost";
+const TWO_ANSWERS: &str = "4: two ways to ask lead to different data";
+const PRUNED_BEST: &str = "5: pruning deletes the recommended data";
+const PRUNED_DAY: &str = "5: pruning leaves a day without a usable point";
+
+/// The `keep-daily` count of the simulation's retention policy.
+const DAYS_KEPT: usize = 2;
+
+const SECONDS_PER_DAY: i64 = 24 * 3600;
+
+impl Undecidable {
+    pub(super) fn excuses(self, violation: &Violation) -> bool {
+        let excused: &[&str] = match self {
+            Self::SameIds => &[
+                SILENT_LOSS,
+                SILENT_VOLUME,
+                WRONG_POINT,
+                DISCARDED,
+                NO_ALARM,
+                FALSE_STATUS,
+                QUIET_STATUS,
+            ],
+            Self::CompleteStoreBackup => &[FALSE_ALARM, FALSE_STATUS],
+            Self::UnrecordedSwitch => &[WRONG_POINT, DISCARDED],
+        };
+        excused.contains(&violation.kind)
+    }
+}
+
+fn violation(kind: &'static str, conversation: &Conversation) -> Violation {
+    Violation {
+        kind,
+        details: conversation.transcript.join("\n"),
+    }
+}
+
+impl History {
+    pub(super) fn check_guarantees(&mut self) -> Vec<Violation> {
+        self.note_overtaken_revision();
+        let mut violations = self.check_alarms();
+        let mut unlimited = Vec::new();
+        for way in [
+            Way::Empty,
+            Way::Cluster,
+            Way::Rollback,
+            Way::EarlierTime,
+            Way::OldestSnapshot,
+            Way::NewestSnapshot,
+        ] {
+            let Some((event, limit)) = self.first_event(way) else {
+                continue;
+            };
+            let conversation = self.converse(event.into());
+            let kinds = self.check_conversation(&conversation, way, limit);
+            violations.extend(kinds.into_iter().map(|kind| violation(kind, &conversation)));
+            if limit.is_none() {
+                unlimited.push(conversation);
+            }
+        }
+        // A rollback has an answer even where the other ways end at a repair.
+        let rollback = unlimited.pop().unwrap();
+        violations.extend(self.check_one_answer(&rollback, unlimited));
+        violations.extend(self.check_pruning(&rollback));
+        violations
+    }
+
+    fn converse(&self, first: Request) -> Conversation {
+        self.life.clone().converse(first)
+    }
+
+    fn restored_writes(&self, plan: &RestoreResult) -> Writes {
+        let is_restored = |id: &str| {
+            let mut members = plan.members.iter();
+            members.any(|member| member.snapshot.as_deref() == Some(id))
+        };
+        let contents = self.life.sim.snapshot_contents.iter();
+        let restored = contents.filter(|(id, _)| is_restored(id.as_str()));
+        self.log(restored.filter_map(|(_, disk)| last_write(disk)).max())
+    }
+
+    /// Returns the point within the limit that has the most wanted writes, and no others.
+    fn best_point(&self, limit: Option<Timestamp>) -> Option<UsablePoint> {
+        let mut points = self.usable_points();
+        points.retain(|point| {
+            limit.is_none_or(|limit| point.started <= limit)
+                && self.ledger.kept.wanted.contains(&point.last_write)
+        });
+        points
+            .into_iter()
+            .max_by_key(|point| (point.last_write, !point.is_pending))
+    }
+
+    /// Returns whether an unaccepted etcd has verified points that are more than a day apart.
+    fn has_long_unaccepted_etcd(&self) -> bool {
+        let mut points = self.usable_points();
+        points.retain(|point| self.ledger.kept.unaccepted.contains(&point.last_write));
+        points.iter().any(|last| {
+            let log = self.log(Some(last.last_write));
+            points.iter().any(|first| {
+                log.contains(&first.last_write)
+                    && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
+            })
+        })
+    }
+
+    /// Checks guarantees 1 and 2.
+    fn check_conversation(
+        &self,
+        conversation: &Conversation,
+        way: Way,
+        limit: Option<Timestamp>,
+    ) -> Vec<&'static str> {
+        if conversation.is_endless {
+            return vec![NO_ANSWER];
+        }
+        let best = self.best_point(limit);
+        let Some(plan) = &conversation.plan else {
+            let must_answer = way == Way::Rollback && best.as_ref().is_some_and(|b| !b.is_pending);
+            if conversation.options.len() > 1 {
+                return Vec::from_iter(self.check_question(conversation));
+            }
+            return Vec::from_iter(must_answer.then_some(NO_ANSWER));
+        };
+        let restored = self.restored_writes(plan);
+        let mut kinds = Vec::new();
+        if let Some(best) = best.filter(|best| !restored.contains(&best.last_write)) {
+            if !self.names_data(conversation, &best) {
+                kinds.push(SILENT_LOSS);
+            } else if best.is_pending && !conversation.summaries.contains("wait") {
+                kinds.push(NO_WAIT);
+            } else if best.is_verified && limit.is_none() {
+                kinds.push(WRONG_POINT);
+            }
+        }
+        if limit.is_none() && self.skips_volume_silently(conversation, &restored) {
+            kinds.push(SILENT_VOLUME);
+        }
+        if way == Way::NewestSnapshot && self.skips_long_unaccepted_etcd(&restored) {
+            kinds.push(NO_QUESTION);
+        }
+        if !restored.is_subset(&self.permitted_writes(limit)) {
+            kinds.push(DISCARDED);
+        }
+        kinds
+    }
+
+    /// Returns whether a summary names a point that has all of this point's writes.
+    fn names_data(&self, conversation: &Conversation, best: &UsablePoint) -> bool {
+        self.usable_points().iter().any(|point| {
+            self.last_wanted(point.last_write) >= Some(best.last_write)
+                && conversation.summaries.contains(&point.slot.to_string())
+        })
+    }
+
+    fn skips_long_unaccepted_etcd(&self, restored: &Writes) -> bool {
+        let unaccepted = &self.ledger.kept.unaccepted;
+        let points = self.usable_points();
+        let Some(last) = points.last().filter(|last| last.is_verified) else {
+            return false;
+        };
+        let log = self.log(Some(last.last_write));
+        let is_early = |first: &UsablePoint| {
+            unaccepted.contains(&first.last_write)
+                && log.contains(&first.last_write)
+                && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
+        };
+        let named = self.life.sim.aws.snapshots.last().and_then(slot);
+        named == Some(last.slot) && points.iter().any(is_early) && restored.is_disjoint(unaccepted)
+    }
+
+    /// Checks that a question is needed, and that its events lead to two different restores.
+    fn check_question(&self, conversation: &Conversation) -> Option<&'static str> {
+        if !self.has_long_unaccepted_etcd() {
+            return Some(NEEDLESS_QUESTION);
+        }
+        let options = conversation.options.iter();
+        let points: BTreeSet<Timestamp> = options
+            .filter_map(|event| self.converse(event.clone().into()).point())
+            .collect();
+        (points.len() != conversation.options.len()).then_some(NO_ANSWER)
+    }
+
+    /// Returns the writes that nobody has discarded, or that were live at the requested time.
+    fn permitted_writes(&self, limit: Option<Timestamp>) -> Writes {
+        let mut permitted = self.ledger.undiscarded();
+        if let Some(limit) = limit {
+            // The writes of the step during which that time lies, and those before it.
+            let next = self.moments.partition_point(|(time, _)| *time < limit);
+            for (_, writes) in self.moments.iter().take(next + 1).rev().take(2) {
+                permitted.extend(writes);
+            }
+        }
+        permitted
+    }
+
+    fn skips_volume_silently(&self, conversation: &Conversation, restored: &Writes) -> bool {
+        let sim = &self.life.sim;
+        let intact = sim.aws.volumes.iter().filter_map(|volume| {
+            let disk = &sim.disks[&volume.id];
+            let write = last_write(disk).filter(|_| disk.verdict == Verdict::Ok)?;
+            let is_wanted = self.ledger.kept.wanted.contains(&write);
+            (is_wanted && !restored.contains(&write)).then_some((write, &volume.id))
+        });
+        let holders: Vec<_> = intact.collect();
+        let newest = holders.iter().map(|(write, _)| *write).max();
+        // Every plan says that a rollback loses the running etcd's later writes.
+        let is_rollback = self.is_running() && self.live_data().last().copied() == newest;
+        let is_named = holders.iter().any(|(write, id)| {
+            Some(*write) == newest && conversation.summaries.contains(id.as_str())
+        });
+        newest.is_some() && !is_rollback && !is_named
+    }
+
+    /// Returns the newest point if this step has verified it.
+    fn just_verified(&self) -> Option<UsablePoint> {
+        let step = self.steps.last()?;
+        let newest = self.usable_points().pop()?;
+        let is_fresh = self.life.period.slot(self.life.sim.now).time() == newest.slot;
+        let has_verified = matches!(step, Step::BackUp(Backup::Verified) | Step::Wait(_));
+        (has_verified && is_fresh && newest.is_verified).then_some(newest)
+    }
+
+    fn note_overtaken_revision(&mut self) {
+        let Some(old) = self.last_verified_wanted() else {
+            return;
+        };
+        let mut points = self.usable_points().into_iter();
+        let first_new = points.find(|point| {
+            point.slot > old.slot && self.ledger.kept.unaccepted.contains(&point.last_write)
+        });
+        if let Some(new) = first_new
+            && new.disk.cluster_id == old.disk.cluster_id
+            && new.disk.revision >= old.disk.revision
+        {
+            self.undecidable = Some(Undecidable::SameIds);
+        }
+    }
+
+    /// Checks guarantee 3.
+    fn check_alarms(&mut self) -> Vec<Violation> {
+        let mut kinds = Vec::new();
+        let has_alarm = !self.life.data_alarms.is_empty();
+        self.ledger.kept.is_loss_reported |= has_alarm;
+        let status = self.life.status().etcd_clusters.remove(0);
+        let is_live_data_lost = self.lacks_verified_writes(&self.live_data());
+        if let Some(point) = self.just_verified() {
+            let is_lost = self.lacks_verified_writes(&self.log(Some(point.last_write)));
+            if is_lost && !self.ledger.kept.is_loss_reported {
+                kinds.push(NO_ALARM);
+            }
+            // During a long wait, a new etcd raises the alarm and then counts as accepted.
+            if !is_lost && has_alarm && !matches!(self.steps.last(), Some(Step::Wait(30..))) {
+                kinds.push(FALSE_ALARM);
+            }
+            if !is_lost && status.need == Need::Compare {
+                kinds.push(FALSE_STATUS);
+            }
+            self.ledger.kept.is_loss_reported &= is_lost;
+        }
+        let is_visible = self.usable_points().iter().any(|point| {
+            point.is_verified
+                && self.ledger.kept.unaccepted.contains(&point.last_write)
+                && self.live_data().contains(&point.last_write)
+        });
+        if is_live_data_lost && is_visible && status.need == Need::Nothing {
+            kinds.push(QUIET_STATUS);
+        }
+        // Only a verified backup can show that data was moved back within its volumes.
+        let has_switched = !self.leftovers.switched_to.is_empty();
+        if has_switched && self.is_running() && !is_live_data_lost && status.need == Need::Compare {
+            kinds.push(FALSE_STATUS);
+        }
+        let details = format!("  {:?} {}", status.need, status.next_steps.to_strings().join(" "));
+        let to_violation = |kind| Violation {
+            kind,
+            details: details.clone(),
+        };
+        kinds.into_iter().map(to_violation).collect()
+    }
+
+    /// Checks guarantee 4.
+    fn check_one_answer(
+        &self,
+        rollback: &Conversation,
+        mut others: Vec<Conversation>,
+    ) -> Vec<Violation> {
+        let status = self.life.status().etcd_clusters.remove(0);
+        let mut messages: Vec<Text> = Vec::new();
+        if matches!(status.need, Need::Compare | Need::Restore) {
+            messages.extend(status.next_steps.iter().map(|step| step.full_text()));
+        }
+        if !matches!(self.steps.last(), Some(Step::Wait(_))) {
+            let alarms = self.life.data_alarms.iter();
+            messages.extend(alarms.map(|alarm| alarm.message.clone()));
+        }
+        for events in messages.iter().map(plan_events) {
+            if let [event] = &events[..] {
+                others.push(self.converse(event.clone().into()));
+            }
+        }
+        let mut violations = Vec::new();
+        let mut disagree = |details: String| {
+            let details = format!("{}\n  but:\n{details}", rollback.transcript.join("\n"));
+            violations.push(Violation {
+                kind: TWO_ANSWERS,
+                details,
+            });
+        };
+        for other in others {
+            if other.plan.is_some() && other.point() != rollback.point() {
+                disagree(other.transcript.join("\n"));
+            }
+        }
+        if let Err(details) = self.life.check_front_ends_agree() {
+            disagree(details);
+        }
+        // Neither the readiness check nor `recover` would write the verdicts that this has added.
+        let Some(point) = rollback.point().filter(|_| !rollback.has_verified) else {
+            return violations;
+        };
+        if let Ok(report) = self.life.check_restore(&main_etcd_cluster())
+            && report.checked[0].recovery_point != point
+        {
+            disagree(format!("the readiness check: {:?}", report.checked));
+        }
+        if let Some(details) = self.check_recover_names(point) {
+            disagree(format!("`recover`: {details}"));
+        }
+        violations
+    }
+
+    /// Returns what `recover` says, unless it chooses or names this point.
+    fn check_recover_names(&self, point: Timestamp) -> Option<String> {
+        let request = RecoveryRequest {
+            replace: true,
+            again: true,
+            ..RecoveryRequest::default()
+        };
+        let said = match self.life.sim.clone().dry_run(&request) {
+            ProposalOutcome::Ready(proposal) => {
+                let chosen = proposal.record.intent.etcd[&main_etcd_cluster().name].point;
+                format!("{chosen} {:?}", proposal.response.warnings)
+            }
+            ProposalOutcome::Refused(refusals)
+                if refusals[0].kind == RefusalKind::NoSuchRecoveryPoint =>
+            {
+                refusals[0].message.to_string()
+            }
+            _ => return None,
+        };
+        (!said.contains(&point.to_string())).then_some(said)
+    }
+
+    /// Checks guarantee 5.
+    fn check_pruning(&self, rollback: &Conversation) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        let plan = self.plan_backup();
+        let plans = plan.etcd_clusters.iter();
+        let mut deletions = plans.flat_map(|plan| &plan.prune.deletions);
+        if !rollback.has_verified
+            && deletions.any(|deletion| Some(deletion.slot.time()) == rollback.point())
+        {
+            violations.push(violation(PRUNED_BEST, rollback));
+        }
+
+        let day = |time: &Timestamp| time.as_second() / SECONDS_PER_DAY;
+        let taken = &self.leftovers.taken;
+        let days: BTreeSet<i64> = taken.keys().map(day).collect();
+        let mut kept: BTreeSet<i64> = self.usable_points().iter().map(|p| day(&p.slot)).collect();
+        // Pruning cannot know that an unverified point is unusable.
+        let snapshots = self.life.sim.aws.snapshots.iter();
+        let unverified = snapshots.filter(|snapshot| {
+            !snapshot.tags.contains_key(crate::model::ec2::tags::VERIFIED)
+        });
+        kept.extend(unverified.map(|snapshot| day(&snapshot.started)));
+        if let Some(missing) = days.iter().rev().take(DAYS_KEPT).find(|day| !kept.contains(day)) {
+            violations.push(Violation {
+                kind: PRUNED_DAY,
+                details: format!("  day {missing}"),
+            });
+        }
+        violations
+    }
+}

@@ -1,0 +1,114 @@
+//! What the operator's choices mean for each write.
+//!
+//! A restore discards the writes that its data lacks. Undoing it revives them, and discards those
+//! made since. Accepting a new etcd discards the data from before it. Nothing else discards a write.
+
+use std::collections::BTreeSet;
+
+use crate::recover::tests::life::etcds::{EtcdSimulator, WriteId};
+
+pub(super) type Writes = BTreeSet<WriteId>;
+
+/// The writes that nobody has discarded.
+#[derive(Clone, Default)]
+pub(super) struct KeptWrites {
+    pub wanted: Writes,
+    /// The writes to a new etcd that nobody has accepted.
+    pub unaccepted: Writes,
+    /// Whether an alarm has reported that etcd lacks wanted writes.
+    pub is_loss_reported: bool,
+}
+
+#[derive(Clone)]
+pub(super) struct Ledger {
+    pub kept: KeptWrites,
+    /// What each restore has replaced, oldest first, unless it was undone.
+    before_restores: Vec<KeptWrites>,
+    recorded: usize,
+    /// Whether the next write is the first of an etcd that was built from a backup.
+    is_next_etcd_new: bool,
+}
+
+impl Ledger {
+    pub(super) fn new(etcds: &EtcdSimulator) -> Self {
+        let wanted: Writes = etcds.writes().map(|(write, _)| write).collect();
+        Self {
+            recorded: wanted.len(),
+            kept: KeptWrites {
+                wanted,
+                ..KeptWrites::default()
+            },
+            before_restores: Vec::new(),
+            is_next_etcd_new: false,
+        }
+    }
+
+    pub(super) fn undiscarded(&self) -> Writes {
+        &self.kept.wanted | &self.kept.unaccepted
+    }
+
+    pub(super) fn restore_count(&self) -> usize {
+        self.before_restores.len()
+    }
+
+    pub(super) fn record_writes(&mut self, etcds: &EtcdSimulator) {
+        self.record_only(etcds, |_| true);
+    }
+
+    fn record_only(&mut self, etcds: &EtcdSimulator, is_kept: impl Fn(&WriteId) -> bool) {
+        for (write, predecessor) in etcds.writes().skip(self.recorded) {
+            self.recorded += 1;
+            let is_new_etcd = std::mem::take(&mut self.is_next_etcd_new);
+            if !is_kept(&write) {
+                continue;
+            }
+            if !is_new_etcd && predecessor.is_some_and(|last| self.kept.wanted.contains(&last)) {
+                self.kept.wanted.insert(write);
+            } else {
+                self.kept.unaccepted.insert(write);
+            }
+        }
+    }
+
+    pub(super) fn record_store_restore(&mut self) {
+        self.is_next_etcd_new = true;
+    }
+
+    /// Records a restore, after which the members' volumes hold `data`.
+    pub(super) fn record_restore(&mut self, etcds: &EtcdSimulator, data: Writes) {
+        self.record_only(etcds, |write| !data.contains(write));
+        self.before_restores.push(std::mem::take(&mut self.kept));
+        self.kept.wanted = data;
+    }
+
+    /// Records that all but the first `remaining` restores were undone, after which the members'
+    /// volumes hold `data`.
+    pub(super) fn record_undo(&mut self, etcds: &EtcdSimulator, remaining: usize, data: &Writes) {
+        if let Some(revived) = self.before_restores.drain(remaining..).next() {
+            self.kept = revived;
+        }
+        self.record_only(etcds, |write| data.contains(write));
+    }
+
+    /// Records that the etcd which made this write was accepted.
+    pub(super) fn record_acceptance(&mut self, etcds: &EtcdSimulator, write: WriteId) {
+        let mut wanted: Writes = etcds.log(write).collect();
+        let mut later = Writes::new();
+        for (other, predecessor) in etcds.writes().filter(|(other, _)| *other > write) {
+            if !self.kept.unaccepted.contains(&other) {
+                continue;
+            }
+            if predecessor.is_some() && predecessor == wanted.last().copied() {
+                wanted.insert(other);
+            } else {
+                later.insert(other);
+            }
+        }
+        self.kept = KeptWrites {
+            wanted,
+            unaccepted: later,
+            // An alarm for a later etcd was raised before this one was accepted.
+            is_loss_reported: self.kept.is_loss_reported,
+        };
+    }
+}

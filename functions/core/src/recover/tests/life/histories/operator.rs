@@ -1,0 +1,169 @@
+//! An operator who asks in one way, and then sends whatever event each summary names.
+
+use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::restore::{Event, Mode, RestoreResult};
+use jiff::{SignedDuration, Timestamp};
+
+use super::History;
+use super::storage::slot;
+use crate::model::ec2::volume::VolumeState;
+use crate::model::fixtures::main_etcd_cluster;
+use crate::model::snapshot::SnapshotState;
+use crate::recover::tests::life::ClusterLifecycle;
+use crate::recover::tests::life::lambda_console::{Reply, cluster_event};
+
+/// More events than a restore needs, even if most points must be verified.
+const MAX_EVENTS: usize = 40;
+
+/// How the operator asks for a restore.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Way {
+    /// `{}`.
+    Empty,
+    Cluster,
+    /// `etcd_cluster` and `replace`.
+    Rollback,
+    /// `at`, with the time before the last step but one.
+    EarlierTime,
+    OldestSnapshot,
+    NewestSnapshot,
+    /// The newest point's `apply`, whatever the summary advises.
+    NewestPointAnyway,
+}
+
+/// What the operator has read, and where the summaries have led.
+#[derive(Default)]
+pub(super) struct Conversation {
+    pub transcript: Vec<String>,
+    pub summaries: String,
+    /// The plan whose `apply` the last summary names.
+    pub plan: Option<RestoreResult>,
+    /// The events between which the last summary leaves the choice.
+    pub options: Vec<Event>,
+    pub has_verified: bool,
+    pub is_endless: bool,
+}
+
+impl Conversation {
+    pub(super) fn point(&self) -> Option<Timestamp> {
+        self.plan.as_ref()?.recovery_point
+    }
+}
+
+/// Returns the `plan` events in the advice.
+pub(super) fn plan_events(advice: &Text) -> Vec<Event> {
+    let plans = advice.requests().filter_map(|request| match request {
+        Request::Restore(event) if event.mode == Some(Mode::Plan) => Some(event.clone()),
+        _ => None,
+    });
+    plans.collect()
+}
+
+impl History {
+    /// Returns the first event, and the time that it asks for.
+    pub(super) fn first_event(&self, way: Way) -> Option<(Event, Option<Timestamp>)> {
+        let rollback = Event {
+            replace: Some(true),
+            ..main_etcd_cluster().event(Mode::Plan)
+        };
+        let snapshots = self.life.sim.aws.snapshots.iter();
+        let mut completed = snapshots.filter(|snapshot| snapshot.state == SnapshotState::Completed);
+        let named = match way {
+            Way::Empty => return Some((Event::default(), None)),
+            Way::Cluster => return Some((cluster_event(), None)),
+            Way::Rollback => return Some((rollback, None)),
+            Way::EarlierTime => {
+                let (time, _) = self.moments.iter().nth_back(1)?;
+                let at = Some(time.to_string());
+                return Some((Event { at, ..rollback }, Some(*time)));
+            }
+            Way::OldestSnapshot => completed.next()?,
+            Way::NewestSnapshot | Way::NewestPointAnyway => completed.next_back()?,
+        };
+        let event = if way == Way::NewestPointAnyway {
+            Event {
+                recovery_point: Some(slot(named)?.to_string()),
+                ..rollback
+            }
+        } else {
+            Event {
+                snapshot: Some(named.id.to_string()),
+                ..Event::default()
+            }
+        };
+        Some((event, Some(named.started + SignedDuration::from_secs(1))))
+    }
+}
+
+impl ClusterLifecycle {
+    /// Stops the nodes. They attach the tagged volumes again as soon as time passes.
+    pub(super) fn detach_volumes(&mut self) {
+        for volume in &mut self.sim.aws.volumes {
+            (volume.state, volume.attached_since) = (VolumeState::Available, None);
+            volume.attached_to.clear();
+        }
+    }
+
+    /// Follows the summaries up to an `apply`, which it does not send.
+    pub(super) fn converse(&mut self, first: Request) -> Conversation {
+        let mut conversation = Conversation::default();
+        let mut next = Some(first);
+        for _ in 0..MAX_EVENTS {
+            let Some(request) = next else {
+                return conversation;
+            };
+            conversation.transcript.push(format!("  > {request}"));
+            let outcome = match &request {
+                Request::Restore(event) => self.invoke_restore(event),
+                Request::Verify(event) => self.invoke_verify(event),
+                other => panic!("a restore should not need {other:?}"),
+            };
+            conversation.has_verified |= matches!(request, Request::Verify(_));
+            let said = match &outcome {
+                Ok(reply) => reply.summary.sentences.clone(),
+                Err(error) => error.message.to_string(),
+            };
+            conversation.transcript.push(format!("    {said}"));
+            conversation.summaries.push_str(&said);
+            next = match outcome {
+                Ok(reply) => self.read(reply, &mut conversation),
+                Err(error) => only_request(&error.message, &mut conversation),
+            };
+        }
+        conversation.is_endless = true;
+        conversation
+    }
+
+    /// Returns the request that the reply's summary names.
+    fn read(&mut self, reply: Reply, conversation: &mut Conversation) -> Option<Request> {
+        let summary = &reply.summary;
+        if summary.sentences.contains("to stop the control-plane") {
+            self.detach_volumes();
+        }
+        if let Some(plan) = reply.named_plan() {
+            return Some(plan.clone().into());
+        }
+        if reply.names("verify") {
+            return summary.verify.clone().map(Request::from);
+        }
+        if reply.names("apply") {
+            conversation.plan = reply.result;
+        } else if let Some(suggestion) = &reply.suggestion {
+            conversation.options = plan_events(suggestion);
+        }
+        None
+    }
+}
+
+/// Returns the request that an error suggests, unless it offers a choice.
+fn only_request(message: &Text, conversation: &mut Conversation) -> Option<Request> {
+    let plans = plan_events(message);
+    if plans.len() > 1 {
+        conversation.options = plans;
+        return None;
+    }
+    let is_list = |request: &&Request| {
+        matches!(request, Request::Restore(event) if event.mode == Some(Mode::List))
+    };
+    message.requests().find(|request| !is_list(request)).cloned()
+}

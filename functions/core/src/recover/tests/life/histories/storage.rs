@@ -1,0 +1,150 @@
+//! What the volumes and snapshots really hold.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::restore::Event;
+use jiff::Timestamp;
+
+use super::History;
+use super::ledger::Writes;
+use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::recover::tests::life::etcds::{WriteId, last_write};
+
+/// What earlier steps have left for later ones.
+#[derive(Clone, Default)]
+pub(super) struct Leftovers {
+    /// The data that each wiped volume has in etcd-manager's trashcan.
+    pub trashcan: BTreeMap<VolumeId, Findings>,
+    pub lost_tags: BTreeMap<VolumeId, Tags>,
+    /// How many restores there had been when those tags were lost.
+    pub restores_before_lost_tags: usize,
+    /// The undo event of each restore that the ledger counts, or `None` for a recovery.
+    pub undo_events: Vec<Option<Event>>,
+    /// The volumes that a restore, an undo or a retagging has put in use since the last backup.
+    pub switched_to: Vec<VolumeId>,
+    /// The last write in the oldest backup in etcd-manager's store.
+    pub store_backup: Option<WriteId>,
+    /// Every usable recovery point that was ever taken.
+    pub taken: BTreeMap<Timestamp, UsablePoint>,
+}
+
+/// A recovery point in which a quorum of the members has the same etcd, intact.
+#[derive(Clone)]
+pub(super) struct UsablePoint {
+    pub slot: Timestamp,
+    pub started: Timestamp,
+    /// The disk of the member with the last write.
+    pub disk: Findings,
+    pub last_write: WriteId,
+    pub is_verified: bool,
+    pub is_pending: bool,
+}
+
+pub(super) fn slot(snapshot: &Snapshot) -> Option<Timestamp> {
+    snapshot.tags.get(tags::RECOVERY_POINT)?.parse().ok()
+}
+
+pub(super) fn is_tagged(volume: &Volume) -> bool {
+    tags::etcd_tags(&volume.tags).next().is_some()
+}
+
+impl History {
+    pub(super) fn log(&self, last: Option<WriteId>) -> Writes {
+        let etcds = self.life.etcds();
+        last.into_iter().flat_map(|last| etcds.log(last)).collect()
+    }
+
+    /// Returns the volumes that have kops' tags.
+    pub(super) fn member_volumes(&self) -> Vec<VolumeId> {
+        let tagged = self.life.sim.aws.volumes.iter().filter(|v| is_tagged(v));
+        tagged.map(|volume| volume.id.clone()).collect()
+    }
+
+    /// Returns the writes on the most advanced of the members' volumes.
+    pub(super) fn live_data(&self) -> Writes {
+        let disks = &self.life.sim.disks;
+        let volumes = self.member_volumes();
+        self.log(volumes.iter().filter_map(|id| last_write(&disks[id])).max())
+    }
+
+    pub(super) fn is_quorum(&self, members: usize) -> bool {
+        members * 2 > self.life.sim.members.len()
+    }
+
+    /// Returns whether etcd accepts writes on volumes that have kops' tags.
+    pub(super) fn is_running(&self) -> bool {
+        let mut serving = self.life.etcds().serving["main"].clone();
+        serving.retain(|volume| self.member_volumes().contains(volume));
+        self.is_quorum(serving.len())
+    }
+
+    /// Returns the points that still exist, oldest first.
+    pub(super) fn usable_points(&self) -> Vec<UsablePoint> {
+        let mut by_slot: BTreeMap<Timestamp, Vec<&Snapshot>> = BTreeMap::new();
+        for snapshot in &self.life.sim.aws.snapshots {
+            if let Some(slot) = slot(snapshot) {
+                by_slot.entry(slot).or_default().push(snapshot);
+            }
+        }
+        by_slot
+            .into_iter()
+            .filter_map(|(slot, snapshots)| self.usable_point(slot, snapshots))
+            .collect()
+    }
+
+    fn usable_point(&self, slot: Timestamp, mut snapshots: Vec<&Snapshot>) -> Option<UsablePoint> {
+        let members: BTreeSet<&String> = snapshots
+            .iter()
+            .map(|snapshot| &snapshot.tags[tags::SNAPSHOT_MEMBER])
+            .collect();
+        // With two volumes for a member, nothing records which one it used.
+        if members.len() < snapshots.len() {
+            return None;
+        }
+        let disk = |snapshot: &Snapshot| &self.life.sim.snapshot_contents[&snapshot.id];
+        snapshots.retain(|snapshot| disk(snapshot).verdict == Verdict::Ok);
+        let newest = *snapshots
+            .iter()
+            .max_by_key(|snapshot| last_write(disk(snapshot)))?;
+        snapshots.retain(|snapshot| {
+            (disk(snapshot).cluster_id, &disk(snapshot).voters)
+                == (disk(newest).cluster_id, &disk(newest).voters)
+        });
+        self.is_quorum(snapshots.len()).then_some(UsablePoint {
+            slot,
+            started: newest.started,
+            disk: disk(newest).clone(),
+            last_write: last_write(disk(newest))?,
+            is_verified: snapshots
+                .iter()
+                .all(|snapshot| snapshot.tags.contains_key(tags::VERIFIED)),
+            is_pending: newest.state == SnapshotState::Pending,
+        })
+    }
+
+    /// Returns the last wanted write in the log that ends with `last`.
+    pub(super) fn last_wanted(&self, last: WriteId) -> Option<WriteId> {
+        let mut log = self.life.etcds().log(last);
+        log.find(|write| self.ledger.kept.wanted.contains(write))
+    }
+
+    /// Returns the verified point that has the most wanted writes, and no others.
+    pub(super) fn last_verified_wanted(&self) -> Option<UsablePoint> {
+        let mut points = self.usable_points();
+        points.retain(|point| {
+            point.is_verified && self.ledger.kept.wanted.contains(&point.last_write)
+        });
+        points.into_iter().max_by_key(|point| point.last_write)
+    }
+
+    /// Returns whether `data` lacks a wanted write that a verified point holds.
+    pub(super) fn lacks_verified_writes(&self, data: &Writes) -> bool {
+        self.last_verified_wanted()
+            .is_some_and(|point| !data.contains(&point.last_write))
+    }
+}
