@@ -32,8 +32,8 @@ explained! {
         "If it lacks etcd's data, [replace the \
          member](../repairs.md#one-of-three-members-is-lost) or [recover](../recover.md), as the \
          message advises",
-    /// etcd has a new cluster ID or has lost writes, without a volume restore. etcd-manager ran or
-    /// attempted its own restore, or started on blank volumes.
+    /// etcd has a new cluster ID or has lost writes, and no restore or undo explains that.
+    /// etcd-manager ran or attempted its own restore, or started on blank volumes.
     DataReplaced = "DataReplaced" =>
         "If unintended, [restore the old data](../restore.md#etcd-is-empty-or-has-old-data)",
     /// A snapshot with this tool's tags is [untrusted](backup.md#trusted-snapshots). It is

@@ -7,7 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The model's modules in layer order. Each may import only those before it.
-const MODEL: [&str; 21] = [
+const MODEL: [&str; 22] = [
     "time_input",
     "event_input",
     "ec2",
@@ -22,6 +22,7 @@ const MODEL: [&str; 21] = [
     "trial",
     "recovery",
     "groups",
+    "lineage",
     "members",
     "restores",
     "inventory",

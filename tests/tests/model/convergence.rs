@@ -9,7 +9,8 @@ use proptest::{prop_assert, prop_assert_eq};
 
 use super::points::{BackupModelPoint, PointsBySlot, slot_name};
 use super::retention::{
-    ExpectedRetention, may_be_kept_for_corruption, newest_complete, retention_decisions,
+    ExpectedRetention, kept_quorums, may_be_kept_for_corruption, newest_complete,
+    retention_decisions,
 };
 use super::simulation::BackupModel;
 
@@ -85,16 +86,19 @@ impl BackupModel<'_> {
         after: &PointsBySlot,
     ) -> BTreeMap<String, PointSnapshotCounts> {
         let newest = newest_complete(points);
+        let quorums = kept_quorums(points, &self.setup.rules);
         let mut end = BTreeMap::new();
         for (slot, decision) in retention_decisions(points, &self.setup.rules, self.slot) {
             let (mut good, failed) = counts(&points[&slot]);
             let is_spared = decision == ExpectedRetention::Delete
                 && after.contains_key(&slot)
-                && may_be_kept_for_corruption(after, slot);
+                && (quorums.contains(&slot) || may_be_kept_for_corruption(after, slot));
             let decision = if is_spared && points[&slot].is_defective() {
-                ExpectedRetention::Keep("its point shows where the corruption began")
+                ExpectedRetention::Keep("its point has a quorum, or shows where damage began")
             } else if is_spared {
-                ExpectedRetention::Deduplicate("its point may be the last good one")
+                ExpectedRetention::Deduplicate(
+                    "its point has a quorum, or may be the last good one",
+                )
             } else {
                 decision
             };

@@ -120,6 +120,14 @@ impl BackupModelPoint {
                 .all(|member| self.count(member, &["completed"]) > 0)
     }
 
+    /// Returns whether most members have a completed snapshot that counts.
+    pub(super) fn has_quorum(&self, counts: impl Fn(&BackupModelSnapshot) -> bool) -> bool {
+        let completed = self.0.iter().filter(|it| it.state == "completed");
+        let counted = completed.filter(|snapshot| counts(snapshot));
+        let members: BTreeSet<&String> = counted.map(|snapshot| &snapshot.member).collect();
+        members.len() > self.members().len() / 2
+    }
+
     /// Returns whether every member has a usable snapshot, but some are still pending.
     pub(super) fn is_pending(&self) -> bool {
         !self.is_complete()

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use super::points::{BackupModelPoint, PointsBySlot};
+use super::verdicts::RetentionVerdict;
 
 const HOUR: i64 = 3600;
 const DAY: i64 = 24 * HOUR;
@@ -187,6 +188,29 @@ fn kept_slots(
     let scheduled = complete.iter().filter(|(_, point)| !point.is_manual());
     for slot in rules.keep(&scheduled.map(|(slot, _)| *slot).collect::<Vec<_>>()) {
         kept.insert(slot, "RETENTION keeps it among the scheduled points");
+    }
+    kept
+}
+
+/// Returns the slots that the rules keep among the points with a quorum of completed snapshots: among
+/// all of them, those without conflicting volumes, and those whose quorum is also intact.
+pub(super) fn kept_quorums(points: &PointsBySlot, rules: &ModelRetentionRules) -> BTreeSet<i64> {
+    let passes: [fn(&BackupModelPoint) -> bool; 3] = [
+        |point| point.has_quorum(|_| true),
+        |point| point.has_quorum(|_| true) && !point.has_conflicting_volumes(),
+        |point| {
+            point.has_quorum(|snapshot| snapshot.verdict != RetentionVerdict::Corrupt)
+                && !point.has_conflicting_volumes()
+        },
+    ];
+    let mut kept = BTreeSet::new();
+    for counts in passes {
+        for is_scheduled_only in [false, true] {
+            let counted = points
+                .iter()
+                .filter(|(_, point)| counts(point) && !(is_scheduled_only && point.is_manual()));
+            kept.extend(rules.keep(&counted.map(|(slot, _)| *slot).collect::<Vec<_>>()));
+        }
     }
     kept
 }

@@ -305,7 +305,8 @@ names! {
         /// The latest complete point whose members are all `ok` and can be restored together. No
         /// policy prunes it.
         NewestVerified = "newest-verified",
-        /// The last point of a volume that was replaced less than 30 days before the newest point.
+        /// The last point of a volume that was replaced less than 30 days before the newest point,
+        /// or the point that such a restore or undo went back to.
         VolumeReplaced = "volume-replaced",
         /// The first point of a replacement volume. It shows when the volume was replaced, so it is
         /// kept for as long as any point of the old volume is kept.
@@ -321,7 +322,7 @@ names! {
         WouldStayIfSound = "would-stay-if-sound",
         /// The point may be the last good one before damage or replaced data that `verify` found.
         /// It is either unverified, or was checked and falls within the day before the last good
-        /// point.
+        /// point. The point that a restore would recommend is also kept for this reason.
         MayBeLastGood = "may-be-last-good",
         /// The point shows where damage began, and no later point is verified yet.
         ShowsDamage = "shows-damage",

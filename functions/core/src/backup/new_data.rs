@@ -15,10 +15,9 @@ use crate::model::ec2::tags;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::lineage::replacement::DataReplacement;
 use crate::model::members::HealthSignals;
 use crate::model::point::advice::{back_up_and_verify, verify_event};
-use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::{self, DataReplacement, PointFindings};
 
 /// Finds each etcd cluster's latest data replacement, and returns the tags to write with a dry-run
 /// response.
@@ -48,7 +47,7 @@ pub fn plan(
     let mut replacements = BTreeMap::new();
     let mut warnings = Vec::new();
     for state in &states {
-        let Some(replacement) = last_replacement(state.own_points()) else {
+        let Some(replacement) = state.lineage().replacement(None) else {
             continue;
         };
         warnings.extend(later_data_warning(state, &replacement));
@@ -90,22 +89,13 @@ pub fn plan(
     ))
 }
 
-/// Finds the latest data replacement up to the last verified point. Later points are ignored,
-/// because they may be backups of blank volumes that kops created after a loss.
-fn last_replacement(points: &[RecoveryPoint]) -> Option<DataReplacement> {
-    let last_verified = points
-        .iter()
-        .find(|point| PointFindings::from_point(point).is_some())?;
-    replaced_data::find_recent(points, last_verified)
-}
-
 /// Returns a warning if the data may have been replaced again in a point that `verify` has not read
 /// yet. The operator may have meant to accept that later replacement.
 fn later_data_warning(
     state: &EtcdClusterState<'_>,
     replacement: &DataReplacement,
 ) -> Option<Warning> {
-    let is_latest_verified = PointFindings::from_point(state.own_points().first()?).is_some();
+    let is_latest_verified = state.lineage().is_verified(state.points.first()?.slot);
     if is_latest_verified && !replacement.is_accepted {
         return None;
     }

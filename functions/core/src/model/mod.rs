@@ -8,6 +8,7 @@ pub(crate) mod fixtures;
 pub mod groups;
 pub mod inventory;
 pub mod kops;
+pub mod lineage;
 pub mod members;
 pub mod point;
 pub mod raft;

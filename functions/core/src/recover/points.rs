@@ -1,17 +1,19 @@
 //! The recovery points of one etcd cluster.
 
+use std::cell::OnceCell;
+
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::observed::ObservedCluster;
-use crate::model::catalog::timeline::DataTimeline;
 use crate::model::catalog::{DataCatalog, DataRequest};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::lineage::{Continuity, Lineage, LineageSources};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::is_within_time_limit;
-use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::scheduled_copy::has_copies;
 
 /// The etcd cluster without which Kubernetes cannot work.
 pub(super) const MAIN: &str = "main";
@@ -22,6 +24,7 @@ pub(super) struct PointCatalog<'a> {
     pub etcd_cluster: EtcdClusterId,
     /// All recovery points, newest first, including unusable ones.
     pub all: Vec<RecoveryPoint>,
+    lineage: OnceCell<Lineage>,
 }
 
 impl<'a> PointCatalog<'a> {
@@ -40,6 +43,7 @@ impl<'a> PointCatalog<'a> {
             observed,
             etcd_cluster,
             all,
+            lineage: OnceCell::new(),
         }
     }
 
@@ -47,13 +51,32 @@ impl<'a> PointCatalog<'a> {
         &self.etcd_cluster.name
     }
 
-    pub(super) fn timeline(&self, records: &[RecoveryRecord]) -> DataTimeline<'_> {
-        DataTimeline::new(
-            &self.etcd_cluster,
-            &self.all,
-            &self.observed.volumes,
-            records,
-        )
+    pub(super) fn lineage(&self) -> &Lineage {
+        self.lineage.get_or_init(|| {
+            let observed = self.observed;
+            let members = observed.member_list(self.name());
+            let (records, has_copies) = (observed.records(), has_copies(&observed.snapshots));
+            members.lineage(
+                &self.all,
+                LineageSources::new(&observed.volumes, &records, has_copies),
+            )
+        })
+    }
+
+    /// Returns the points whose data nobody has discarded, newest first, including unusable ones.
+    pub(super) fn undiscarded(&self) -> impl Iterator<Item = &RecoveryPoint> {
+        self.lineage().branch(None).undiscarded(&self.all)
+    }
+
+    /// Like [`Self::up_to`], but without the data that had been discarded by then. A deleted
+    /// cluster's points remain, because `--replace` restores them into its successor.
+    pub(super) fn live_at(&self, at: Option<Timestamp>) -> impl Iterator<Item = &RecoveryPoint> {
+        let branch = self.lineage().branch(at);
+        let own = self.observed.member_list(self.name()).own_points(&self.all);
+        self.up_to(at).filter(move |point| {
+            let is_own = own.last().is_some_and(|oldest| point.slot >= oldest.slot);
+            !is_own || branch.continuity(point.slot) != Continuity::Discarded
+        })
     }
 
     /// Lists the data as a manual restore would see it, given this run's verdicts.

@@ -8,21 +8,19 @@ use super::points::{MAIN, PointCatalog};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdCluster;
 
-/// Returns the command that rolls these etcd clusters back to the newest usable points on their
-/// timelines. If no single `--at` time selects all those points, the command covers only one etcd
+/// Returns the command that rolls these etcd clusters back to the newest usable points that nobody
+/// has discarded. If no single `--at` time selects all those points, the command covers only one etcd
 /// cluster: `main`, or else the first by name. Returns `None` if any etcd cluster has no usable
 /// point.
 pub(super) fn rollback_command<'n>(
     observed: &ObservedCluster,
     names: impl IntoIterator<Item = &'n EtcdCluster>,
 ) -> Option<Recover> {
-    let records = observed.records();
     let snapshots = observed.snapshots_with_verdicts();
     let mut wanted = Vec::new();
     for name in names {
         let points = PointCatalog::new(observed, &snapshots, name);
-        let timeline = points.timeline(&records);
-        let newest = timeline.points().find(|point| {
+        let newest = points.undiscarded().find(|point| {
             point.is_valid()
                 && point.unstartable_members().is_empty()
                 && point.assess_startup().contradiction().is_none()
@@ -36,7 +34,8 @@ pub(super) fn rollback_command<'n>(
     let latest = wanted.iter().map(|(_, time)| *time).max();
     let is_reached = |(points, time): &(PointCatalog<'_>, Timestamp)| {
         points
-            .newest_up_to(latest)
+            .live_at(latest)
+            .next()
             .is_some_and(|point| point.slot.time() == *time)
     };
     if !wanted.iter().all(is_reached) {

@@ -17,8 +17,8 @@ use super::request::validated::RestoreOperation;
 use super::selection::latest::has_default_point;
 use super::selection::zones::ZoneGuesser;
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
-use crate::model::catalog::{DataRequest, Recommendation};
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::catalog::{DataCatalog, DataRequest, Recommendation};
+use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::point::advice::verify_event;
 use crate::model::raft::startup::StartupAssessment;
@@ -63,16 +63,42 @@ impl RollbackCheck {
             interval,
             now,
         )?;
+        let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
+        let catalog = DataCatalog::new(
+            etcd_cluster,
+            &points.newest_first,
+            &snapshots,
+            &observed.volumes,
+            now,
+        );
+        let best = catalog.recommend(&DataRequest::default());
+        // A restore may prefer a later quorum. The check cannot follow it past a verification.
+        let recommended = best.filter(|best| best.verify.is_none()).and_then(|best| {
+            let mut all = points.newest_first.iter();
+            Some((
+                all.find(|point| Some(point.slot) == best.entry.point)?,
+                best,
+            ))
+        });
+        let (point, quorum) = match &recommended {
+            Some((point, best)) if best.members.len() < best.entry.member_count => (
+                *point,
+                Some(best.members.iter().map(Member::to_string).collect()),
+            ),
+            Some((point, _)) => (*point, None),
+            None => (&point, None),
+        };
         let event = Event {
             recovery_point: Some(point.slot.to_string()),
             replace: Some(true),
+            others: quorum.is_some().then(|| "empty".to_owned()),
+            members: quorum,
             // Accept an unknown start order. A real restore would determine the order by verifying
             // the point first, but the check must not write verdicts.
             allow_unordered: matches!(point.assess_startup(), StartupAssessment::Unknown { .. })
                 .then_some(true),
             ..etcd_cluster.event(Mode::Plan)
         };
-        let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
         Ok(Self {
             plan: plan_event(event, observed, settings, id)?,
             slot: point.slot,

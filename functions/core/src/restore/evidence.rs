@@ -11,13 +11,16 @@ use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::{ClusterRemains, is_recent};
+use crate::model::lineage::LineageSources;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::finished::finished_restores;
 use crate::model::restores::in_progress::restores_in_progress;
+use crate::model::snapshot::scheduled_copy::has_copies;
 use crate::model::volume_plan::point::RecoveryPoints;
 
 /// What is known about the etcd cluster to restore, and the others on its nodes.
@@ -165,9 +168,11 @@ pub fn lost_volumes(
         HealthSignals::from_volumes(&observed.volumes),
         &points,
     );
-    let snapshots = health.snapshots_of_lost_members(&points);
-    snapshots
-        .iter()
-        .map(|snapshot| snapshot.volume.id.clone())
-        .collect()
+    let snapshots = observed.snapshots.iter();
+    let records: Vec<_> = snapshots.flat_map(RecoveryRecord::parse_all).collect();
+    let members = &health.member_list;
+    let sources = LineageSources::new(&observed.volumes, &records, has_copies(&observed.snapshots));
+    let lineage = members.lineage(&points, sources);
+    let last = health.last_volumes(&points, &lineage, &records).into_iter();
+    last.map(|volume| volume.id).collect()
 }

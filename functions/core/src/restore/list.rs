@@ -15,6 +15,7 @@ use super::selection::zones::{RegionZones, ZoneGuesser};
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
+use crate::model::ec2::slot::Slot;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
@@ -88,6 +89,7 @@ pub fn suggest_restore(
         ]),
         HistoryChoice::Local => advisor.advise().or_else(|| {
             // The plan explains what is wrong with the point, and lists the options.
+            let newest = newest.filter(|time| !catalog.is_discarded(Slot::at(*time), None));
             let newest = newest?.to_string();
             Some(text![
                 "The newest recovery point is {newest}. To plan a manual restore, ",

@@ -15,7 +15,7 @@ pub struct RestoreObservation {
     /// them, or a tag of this tool. Also the volumes of the cluster's other etcd clusters.
     pub volumes: Vec<Volume>,
     /// The cluster's snapshots that have backup tags or kops tags, and any that the event names.
-    /// For an undo, only those that the restored volumes were created from.
+    /// For an undo, the backups and those that the restored volumes were created from.
     pub snapshots: Vec<Snapshot>,
     /// The volumes that the event's snapshots were taken of, if nothing else identifies them.
     pub source_volumes: Vec<Volume>,

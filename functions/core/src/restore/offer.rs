@@ -12,7 +12,6 @@ use super::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
-use crate::model::inventory::ignored_backup::IgnoreReason;
 use crate::model::point::advice::verify_event;
 use crate::model::settings::ForeignSnapshots;
 
@@ -54,6 +53,9 @@ impl<'a> Advisor<'a> {
     /// Returns the advice to restore the recommended data, which also names any that it skips.
     pub(super) fn advise(&self) -> Option<Text> {
         let best = self.catalog.recommend(self.wanted)?;
+        if let Some(question) = self.question(&best) {
+            return Some(question);
+        }
         let mut offer = self.offer(&best);
         let mut description = describe(&best);
         if let Some(region) = self.copied_from {
@@ -61,14 +63,37 @@ impl<'a> Advisor<'a> {
             description = text!["For {id}, use the copies from {region}. ", description];
         }
         offer.explanations.insert(0, description);
-        if let Some(skipped) = self
-            .catalog
-            .newest_skipped(best.entry.time, self.wanted.limit)
-        {
-            let skipped = skipped.describe_as_newer(self.wanted.as_of());
+        if let Some(skipped) = self.catalog.describe_skipped(best.entry.time, self.wanted) {
             offer.explanations.insert(0, skipped);
         }
         Some(offer.into_advice(self.etcd_cluster))
+    }
+
+    /// Asks which data the operator wants, if nothing shows that. The first step has both times, and
+    /// the second both events.
+    pub(super) fn question(&self, best: &Recommendation<'_>) -> Option<Text> {
+        let (old, new) = (Slot::at(best.entry.time), Slot::at(best.rival?));
+        let plan_at = |slot: Slot| {
+            Remedy::send(Event {
+                at: Some(slot.to_string()),
+                recovery_point: None,
+                next_at: None,
+                source_region: self.copied_from.map(ToString::to_string),
+                ..self.request.plan_point(&slot.to_string())
+            })
+        };
+        Some(Text::from_steps([
+            text![
+                "Decide which data you want: a new etcd that nobody accepted ran until {new}, and \
+                 the data that it replaced ends at {old}"
+            ],
+            text![
+                "For the new etcd's data, ",
+                plan_at(new),
+                ". For the earlier data, ",
+                plan_at(old)
+            ],
+        ]))
     }
 
     pub(super) fn offer(&self, best: &Recommendation<'_>) -> Offer {
@@ -101,7 +126,7 @@ impl<'a> Advisor<'a> {
             DataNeed::Repair => offer
                 .explanations
                 .push("etcd will need a repair to start".into()),
-            DataNeed::Consent(IgnoreReason::Foreign) if self.foreign == ForeignSnapshots::Off => {
+            DataNeed::Consent { is_foreign: true } if self.foreign == ForeignSnapshots::Off => {
                 offer
                     .explanations
                     .push(text!["You must ", ForeignSnapshots::Account.setting()]);
@@ -117,7 +142,7 @@ impl<'a> Advisor<'a> {
             newer.is_within(limit)
                 && matches!(
                     newer.need,
-                    DataNeed::Override | DataNeed::Repair | DataNeed::Consent(_)
+                    DataNeed::Override | DataNeed::Repair | DataNeed::Consent { .. }
                 )
         });
         if best.verify.is_some() && has_last_resort {

@@ -15,7 +15,7 @@ use super::request::validated::{
 };
 use super::selection::selected::RestoreSelection;
 use super::selection::zones::ZoneGuesser;
-use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice};
+use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{Member, Zone};
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
@@ -150,7 +150,9 @@ impl<'a> Situation<'a> {
         };
         let is_stopped_for_rollback =
             self.request.replace && diagnosis.need == Some(Need::Attach) && self.lost().is_none();
-        let may_be_stale = self.is_failover() || matches!(self.history(), HistoryChoice::Both(_));
+        let may_be_stale = self.is_failover()
+            || matches!(self.history(), HistoryChoice::Both(_))
+            || self.evidence.own.catalog.live_data == LiveData::Replaced;
         if diagnosis.treatment != Some(Treatment::Repair) || is_stopped_for_rollback || may_be_stale
         {
             return Vec::new();

@@ -26,13 +26,12 @@ use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::tag_limit_problem;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::inventory::unmigrated;
-use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
+use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment, diagnose};
 use crate::model::members::lost::MemberLoss;
 use crate::model::members::{HealthFault, HealthSignals, MembershipHealth, QuorumState};
 use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal;
-use crate::model::point::replaced_data::source_volumes;
 use crate::model::point::symptom::latest_inspected_snapshot;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::finished::{FinishedRecovery, last_finished_recovery};
@@ -224,6 +223,10 @@ impl<'a> HealthAssessor<'a> {
             members,
             lost: state.lost.clone(),
             repair: diagnosis.repair.clone(),
+            replaced_before_repair: symptoms
+                .replaced_data
+                .filter(|_| diagnosis.treatment == Some(Treatment::Repair))
+                .cloned(),
             urgency: Urgency {
                 need: prerequisite
                     .and_then(MembershipHealth::need)
@@ -336,7 +339,7 @@ fn point_to_verify_first(state: &EtcdClusterState<'_>, need: Need) -> Option<Slo
     let newest = state.points.first()?;
     let waits_for_verify = unread_partial_point(state).is_some();
     if need == Need::Restore && state.health.finding_kind() == Some(FindingKind::UnreadVolumes) {
-        let in_point = source_volumes(newest);
+        let in_point = newest.source_volumes();
         let mut current = state.health.member_list.volumes.iter();
         let covers_all_volumes = current.all(|(_, volume)| in_point.contains(&volume.id));
         return (waits_for_verify && covers_all_volumes).then_some(newest.slot);
@@ -417,6 +420,9 @@ fn describe_member_fault(
     let member = state.member.as_ref()?;
     if let Some(fault) = faults.iter().find(|fault| fault.member == *member) {
         return Some(fault.describe().into());
+    }
+    if lost.is_some_and(|lost| lost.strays.contains(member)) {
+        return Some("it runs an etcd of its own, with another cluster ID".into());
     }
     if lost.is_some_and(|lost| lost.members.contains(member)) {
         return Some("its volume was created blank, and `verify` has not found etcd on it".into());

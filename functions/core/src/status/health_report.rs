@@ -48,6 +48,8 @@ pub struct HealthReport {
     pub faults: Vec<HealthFault>,
     /// The steps to repair the members, if that is the most urgent action.
     pub(super) repair: Vec<Text>,
+    /// The warning about replaced data, if the repair would only bring back the new etcd.
+    pub(super) replaced_before_repair: Option<Text>,
     /// The sort key for lists of etcd clusters.
     pub(super) urgency: Urgency,
     /// Instructions to verify a recovery point, if no other step is safe before that.

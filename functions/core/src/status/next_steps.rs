@@ -18,6 +18,18 @@ pub(super) fn next_steps(health: &HealthReport, wait: Option<&Text>) -> Vec<Step
     if let Some(step) = health.verify_first.as_ref().or(wait) {
         return vec![Step::new(step)];
     }
+    let mut steps = steps_for_need(health);
+    if let Some(warning) = &health.replaced_before_repair {
+        let decide = Step::new(
+            "etcd's data was replaced. Unless that was intended, skip the other steps, and restore \
+             the last recovery point before the change",
+        );
+        steps.insert(0, decide.with_details(text!["Details: ", warning]));
+    }
+    steps
+}
+
+fn steps_for_need(health: &HealthReport) -> Vec<Step> {
     let with_details = |summary: &str| {
         let explanation = health.explanation.clone().unwrap_or_default();
         vec![Step::new(summary).with_details(text!["Details: ", explanation])]

@@ -11,7 +11,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
-use super::events::with_suggestion;
+use super::events::{is_question, with_suggestion};
 use super::status;
 use crate::model::point::time_limit::{with_absolute_times, yesterday_caution};
 
@@ -139,7 +139,7 @@ fn cautions(result: &RestoreResult) -> Vec<String> {
     cautions.extend(losses.next());
     match &result.highlights.skipped {
         // A suggestion of other data says why.
-        Some(_) if result.suggests_other_data() => {}
+        Some(_) if result.suggests_other_data() || result.suggestion.iter().any(is_question) => {}
         Some(skipped) => cautions.push(skipped.clone()),
         None => cautions.extend(gists(&[(
             WarningType::NewerPointPassedOver,
@@ -155,6 +155,9 @@ fn with_pointer_to_next_action(summary: Summary, result: &RestoreResult) -> Summ
     let NextAction::Suggestion(advice) = result.next_action() else {
         return summary.with_sentence("Decide between the options in `refusals`.");
     };
+    if is_question(advice) {
+        return with_suggestion(summary, advice);
+    }
     let send = advice
         .requests()
         .next()
@@ -167,6 +170,7 @@ fn with_pointer_to_next_action(summary: Summary, result: &RestoreResult) -> Summ
 fn plan_again(result: &RestoreResult, request: &ResolvedRequest) -> Option<Event> {
     match result.next_action() {
         NextAction::Steps(_) => Some(request.plan()),
+        NextAction::Suggestion(advice) if is_question(advice) => None,
         NextAction::Suggestion(advice) => match advice.requests().next() {
             Some(Request::Verify(verify)) => Some(request.plan_after(verify)),
             _ => result.apply.is_some().then(|| request.plan()),

@@ -14,9 +14,12 @@ use super::outcome::InspectionOutcome;
 use super::plan::{ObservedSnapshots, SnapshotInspection};
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::outcomes::zip_outcomes;
+use crate::model::lineage::replacement::DataReplacement;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::{DataReplacement, find_replacements};
+use crate::model::recovery::record::RecoveryRecord;
+use crate::model::snapshot::scheduled_copy::has_copies;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// A data replacement first detected by this run.
@@ -59,8 +62,12 @@ impl NewReplacement {
 }
 
 /// The recovery points of each etcd cluster being verified, updated with the findings so far.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KnownPoints(BTreeMap<(Option<Region>, EtcdClusterId), Vec<RecoveryPoint>>);
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct KnownPoints {
+    points: BTreeMap<(Option<Region>, EtcdClusterId), Vec<RecoveryPoint>>,
+    records: Vec<RecoveryRecord>,
+    has_copies: bool,
+}
 
 impl KnownPoints {
     /// Collects the recovery points of the etcd clusters that these inspections belong to.
@@ -71,7 +78,7 @@ impl KnownPoints {
             .map(|inspection| &inspection.member_ref.etcd_cluster)
             .collect();
         if etcd_clusters.is_empty() {
-            return Self(BTreeMap::new());
+            return Self::default();
         }
         let mut known = BTreeMap::new();
         let mut add = |region: Option<Region>, history: &ObservedSnapshots| {
@@ -89,47 +96,54 @@ impl KnownPoints {
         for (region, copies) in observed.copied_histories() {
             add(Some(region), &copies);
         }
-        Self(known)
+        Self {
+            points: known,
+            has_copies: has_copies(&observed.snapshots),
+            records: observed
+                .snapshots
+                .iter()
+                .flat_map(RecoveryRecord::parse_all)
+                .collect(),
+        }
     }
 
-    /// Adds the findings for one recovery point, and returns any newly detected data replacements.
-    /// A known replacement whose time is only refined does not count as new.
+    /// Adds the findings for one recovery point, and returns a data replacement if they reveal one.
+    /// A known replacement whose time is only refined does not count.
     pub fn add_findings(
         &mut self,
         inspections: &[SnapshotInspection],
         outcomes: &[InspectionOutcome],
         now: Timestamp,
-    ) -> Vec<NewReplacement> {
-        let Some(first) = inspections.first() else {
-            return Vec::new();
+    ) -> Option<NewReplacement> {
+        let first = inspections.first()?;
+        let points = self.points.get_mut(&first.history())?;
+        let is_local = first.source_region.is_none();
+        let find = |points: &[RecoveryPoint], records| {
+            let sources = LineageSources::new(&[], records, is_local && self.has_copies);
+            Lineage::without_volumes(points, sources).replacement(None)
         };
-        let etcd_cluster = &first.member_ref.etcd_cluster;
-        let Some(points) = self.0.get_mut(&first.history()) else {
-            return Vec::new();
-        };
-        let known_before = find_replacements(points);
+        let known = find(points, &[]);
         for (inspection, outcome) in zip_outcomes(inspections, outcomes) {
             if let Some(findings) = outcome.findings() {
                 apply_findings(points, inspection, findings, now);
             }
         }
-        let mut new = Vec::new();
-        for mut replacement in find_replacements(points) {
-            // Ignore any tag that marks the replacement as accepted. An operator cannot have
-            // accepted a replacement that is only now being detected, so the tag may be forged.
-            replacement.is_accepted = false;
-            let was_known = known_before.iter().any(|known| {
-                known.before == replacement.before || known.after == replacement.after
-            });
-            if !was_known {
-                new.push(NewReplacement {
-                    etcd_cluster: etcd_cluster.clone(),
-                    replacement,
-                    source_region: first.source_region.clone(),
-                });
-            }
+        let mut replacement = find(points, &[])?;
+        if known.is_some_and(|known| replacement.after <= known.after) {
+            return None;
         }
-        new
+        // A node could forge a recovery record, so one may only improve the advice.
+        if is_local && let Some(informed) = find(points, &self.records) {
+            replacement = informed;
+        }
+        // An operator cannot have accepted a replacement that is only now being detected, so any
+        // such tag may be forged.
+        replacement.is_accepted = false;
+        Some(NewReplacement {
+            etcd_cluster: first.member_ref.etcd_cluster.clone(),
+            replacement,
+            source_region: first.source_region.clone(),
+        })
     }
 }
 

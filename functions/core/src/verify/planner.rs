@@ -18,6 +18,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::remedy;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, position};
@@ -220,6 +221,8 @@ fn plan_sweep(
     let mut list = Vec::new();
     for points in by_etcd_cluster.values() {
         let mut due = last_good::candidates(points);
+        let lineage = Lineage::trace(points, LineageSources::default());
+        due.extend(lineage.points_around_setbacks(points));
         due.extend(
             due_points(points, settings.policy, now)
                 .iter()

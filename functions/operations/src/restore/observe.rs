@@ -146,7 +146,8 @@ async fn for_point(
 }
 
 /// Observes what an undo needs. The new volumes' source snapshots are required only if the event
-/// does not list the old volumes (version 0.1 events do not), because they then identify them.
+/// does not list the old volumes (version 0.1 events do not), because they then identify them. The
+/// backups only show whether the old volumes were wiped.
 pub(crate) async fn for_undo(
     ec2: &Ec2Client,
     request: &UndoRequest,
@@ -163,14 +164,17 @@ pub(crate) async fn for_undo(
         return Ok(observed);
     }
     let permit = ec2.permit().await;
-    let lookup = ec2.account_snapshots(&source_snapshots, &permit);
+    let lookup = async {
+        let (sources, _) = ec2.account_snapshots(&source_snapshots, &permit).await?;
+        let (backups, _) = ec2.backup_snapshots(&etcd_cluster.into(), &permit).await?;
+        Ok(merge(sources, backups))
+    };
     if request.old_volumes.is_none() {
-        let (snapshots, _unreadable) = lookup.await.map_err(listing_error)?;
-        observed.snapshots = snapshots;
+        observed.snapshots = Box::pin(lookup).await.map_err(listing_error)?;
         return Ok(observed);
     }
-    match optional_lookup("DescribeSnapshots", lookup).await {
-        Ok((snapshots, _unreadable)) => observed.snapshots = snapshots,
+    match optional_lookup("DescribeSnapshots", Box::pin(lookup)).await {
+        Ok(snapshots) => observed.snapshots = snapshots,
         Err(error) => {
             let message = format!("the restored snapshots could not be listed: {error}");
             let warning = etcd_cluster.warning(WarningType::AnswerIncomplete, message);
@@ -190,7 +194,7 @@ pub(crate) struct ListObservation {
 
 /// Lists the snapshots and volumes needed for the `list` mode.
 pub(crate) async fn for_list(ec2: &Ec2Client) -> Result<ListObservation, OperationError> {
-    let volumes = async { ec2.etcd_volumes(&ec2.permit().await).await };
+    let volumes = async { ec2.etcd_and_retired_volumes(&ec2.permit().await).await };
     let (snapshots, volumes) = tokio::join!(Box::pin(ec2.etcd_snapshots()), volumes);
     let (snapshots, parse_warnings) = snapshots.map_err(listing_error)?;
     let mut observed = Ec2Listing {

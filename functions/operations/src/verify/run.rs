@@ -145,7 +145,7 @@ impl VerifyRunner<'_> {
             };
             let replaced = known.add_findings(list, found, time::now());
             let report = verify::report(&point, found);
-            warnings.extend(self.publish_report(&report, &replaced).await);
+            warnings.extend(self.publish_report(&report, replaced.as_slice()).await);
             verdict_tag::write_verdicts(self.verify, list, found, self.run.deadline).await;
         }
         let mut report = verify::report(plan, &outcomes);

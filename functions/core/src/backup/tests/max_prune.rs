@@ -9,6 +9,7 @@ use super::histories::{RunInput, run_inputs, snapshot_ids};
 use super::plans::{PruneResult, run_prune};
 use crate::model::ec2::slot::Slot;
 use crate::model::fixtures::point;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::grouping::group_raw_points;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
@@ -33,8 +34,17 @@ fn prune_until_stable(
 proptest! {
     #[test]
     fn pruning_is_idempotent(RunInput { points, slot } in run_inputs(), policy in policies()) {
-        let left = run_prune(&points, slot, &BackupSettings::from_policy(policy)).remaining;
-        prop_assert_eq!(run_prune(&left, slot, &BackupSettings::from_policy(policy)).plan.deletions, []);
+        let first = run_prune(&points, slot, &BackupSettings::from_policy(policy));
+        let second = run_prune(&first.remaining, slot, &BackupSettings::from_policy(policy));
+        // A member counts again once the point that showed it to run another etcd has expired.
+        let (before, after) = (Lineage::trace(&points, LineageSources::default()), Lineage::trace(&first.remaining, LineageSources::default()));
+        let mut snapshots = first.remaining.iter().flat_map(|point| &point.snapshots);
+        let has_former_stray = snapshots.any(|it| {
+            before.is_stray(it.slot, &it.member_ref.member) && !after.is_stray(it.slot, &it.member_ref.member)
+        });
+        if !has_former_stray {
+            prop_assert_eq!(second.plan.deletions, [], "{:?}", first.plan.points);
+        }
     }
 
     #[test]

@@ -105,10 +105,16 @@ proptest! {
         for slot in &protected {
             prop_assert_eq!(find_point(&remaining, *slot), find_point(&points, *slot));
         }
-        // The lock and the restore do not change how many snapshots of other points expire.
+        // The lock and the restore keep no other point, except one that dates a later setback.
+        let dates_setback = |slot: Slot| plan.points.iter().any(|point| {
+            let is_kept = |reason| point.reasons.contains(&reason);
+            point.slot == slot && (is_kept(KeepReason::ReplacementData) || is_kept(KeepReason::ReplacementVolume))
+        });
         let expired = run_prune(&points, slot, &settings).plan.deletions;
-        let unprotected = expired.iter().filter(|deletion| !protected.contains(&deletion.slot)).count();
-        prop_assert_eq!(plan.deletions.len() + plan.backlog, unprotected);
+        let unprotected: Vec<_> = expired.iter().filter(|deletion| !protected.contains(&deletion.slot)).collect();
+        let may_be_kept = unprotected.iter().filter(|deletion| dates_setback(deletion.slot)).count();
+        let expected = unprotected.len() - may_be_kept..=unprotected.len();
+        prop_assert!(expected.contains(&(plan.deletions.len() + plan.backlog)));
     }
 
     #[test]
@@ -147,6 +153,7 @@ proptest! {
     ) {
         let deleted = run_prune(&points, slot, &BackupSettings::from_policy(policy)).deleted;
         let newest = intact_points(&points).first().map(|point| point.slot);
+        let has_quorum = |point: &RecoveryPoint| point.started_snapshots().len() * 2 > point.expected_members().len();
         let has_later_failure = |failed: &ManagedSnapshot| {
             points.iter().flat_map(|point| &point.snapshots).any(|other| {
                 let is_later = (other.started, &other.id) > (failed.started, &failed.id);
@@ -159,6 +166,8 @@ proptest! {
             for snapshot in &point.snapshots {
                 let is_deleted = match (snapshot.state, point.state()) {
                     (Error, _) => is_older || has_later_failure(snapshot),
+                    // The policy counts a quorum like a complete point.
+                    (Completed, PointState::Partial) if is_a_day_older && has_quorum(point) => continue,
                     (Completed, PointState::Partial) => is_a_day_older,
                     (Completed, PointState::Pending) => false,
                     _ => continue,

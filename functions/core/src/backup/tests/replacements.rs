@@ -144,3 +144,34 @@ fn first_new_data_point_expires_with_replacement_evidence() {
     );
     assert_eq!(run_prune(&remaining, next, &settings).plan.deletions, []);
 }
+
+#[test]
+fn verified_points_around_data_replacement_are_kept() {
+    let at = |hour| point(&slot(hour).to_string(), &[Completed; 3]);
+    let points = [
+        at(4).with_etcd_state("c2", 40),
+        at(3).with_etcd_state("c2", 30),
+        at(2).with_etcd_state("c2", 20),
+        at(1),
+        at(0).with_etcd_state("c1", 900),
+        at(-24).with_etcd_state("c1", 800),
+        at(-25).with_etcd_state("c1", 700),
+    ];
+    let settings = BackupSettings::from_retention("keep-last=1");
+    let plan = run_prune(&points, slot(5), &settings).plan;
+    let reasons: Vec<Vec<KeepReason>> = plan.points[1..]
+        .iter()
+        .map(|point| point.reasons.iter().copied().collect())
+        .collect();
+    assert_eq!(
+        reasons,
+        [
+            vec![],
+            vec![KeepReason::ReplacementData],
+            vec![KeepReason::MayBeLastGood],
+            vec![KeepReason::DataReplaced],
+            vec![KeepReason::MayBeLastGood],
+            vec![],
+        ]
+    );
+}

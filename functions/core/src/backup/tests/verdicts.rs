@@ -32,6 +32,14 @@ fn prune_incrementally(points: &[RecoveryPoint], settings: &BackupSettings) -> V
         })
 }
 
+const LINEAGE_REASONS: [KeepReason; 5] = [
+    KeepReason::MayBeLastGood,
+    KeepReason::DataReplaced,
+    KeepReason::ReplacementData,
+    KeepReason::VolumeReplaced,
+    KeepReason::ReplacementVolume,
+];
+
 proptest! {
     #[test]
     fn verdict_never_adds_deletions(RunInput { points, .. } in run_inputs(), policy in policies()) {
@@ -59,11 +67,27 @@ proptest! {
         let is_corrupt = |point: &RecoveryPoint| point.state() == PointState::Complete && point.is_corrupt();
         let (corrupt, others): (Vec<_>, Vec<_>) = points.iter().cloned().partition(is_corrupt);
         let (verified, unverified, without_corrupt) = (plan(&points), plan(&without_verdicts(&points)), plan(&others));
+        let has_intact_quorum = |point: &&RecoveryPoint| {
+            let intact = point.selected_snapshots().into_values().filter(|snapshot| !snapshot.is_corrupt());
+            intact.count() * 2 > point.expected_members().len()
+        };
         for point in &others {
-            prop_assert!(reasons(&without_corrupt, point).is_subset(reasons(&verified, point)), "{}", point.slot);
+            let mut expected = reasons(&without_corrupt, point).clone();
+            if point.state() != PointState::Complete {
+                // A point with one corrupt member is as good as one that lacks it.
+                if corrupt.iter().any(|point| has_intact_quorum(&point)) {
+                    continue;
+                }
+                // Unusable points may displace each other.
+                expected.remove(&KeepReason::WouldStayIfSound);
+            }
+            prop_assert!(expected.is_empty() || !reasons(&verified, point).is_empty(), "{}", point.slot);
+            // A corrupt point can change which of these reasons applies, as by showing a new etcd's age.
+            expected.retain(|reason| !LINEAGE_REASONS.contains(reason));
+            prop_assert!(expected.is_subset(reasons(&verified, point)), "{}", point.slot);
         }
         let allowed = [KeepReason::WouldStayIfSound, KeepReason::Pinned, KeepReason::ThisRun];
-        for point in &corrupt {
+        for point in corrupt.iter().filter(|point| !has_intact_quorum(point)) {
             let mut kept_for = reasons(&verified, point).clone();
             kept_for.remove(&KeepReason::ShowsDamage);
             prop_assert!(kept_for.iter().all(|reason| allowed.contains(reason)), "{kept_for:?}");

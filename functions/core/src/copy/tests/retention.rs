@@ -9,8 +9,9 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::listing::Ec2Listing;
+use crate::model::lineage::replacement::DataReplacement;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::find_replacements;
 
 const FIRST: &str = "2026-11-23T00:00:00Z";
 
@@ -29,6 +30,10 @@ fn copied_points(regions: &Regions) -> Vec<RecoveryPoint> {
 fn run_day(regions: &mut Regions) {
     regions.now += jiff::SignedDuration::from_hours(23);
     regions.run_hours(1);
+}
+
+fn copied_replacement(regions: &Regions) -> Option<DataReplacement> {
+    Lineage::without_volumes(&copied_points(regions), LineageSources::default()).replacement(None)
 }
 
 #[test]
@@ -59,13 +64,13 @@ fn next_copy_records_accepted_data() {
     regions.run_hours(1);
     regions.etcd_id = "c2";
     regions.run_hours(1);
-    assert!(!find_replacements(&copied_points(&regions))[0].is_accepted);
+    assert!(!copied_replacement(&regions).unwrap().is_accepted);
     let newest = regions.originals.last_mut().unwrap();
     newest
         .tags
         .insert(tags::DATA_ACCEPTED.to_owned(), FIRST.to_owned());
     regions.run_hours(1);
-    assert!(find_replacements(&copied_points(&regions))[0].is_accepted);
+    assert!(copied_replacement(&regions).unwrap().is_accepted);
 }
 
 #[test]
@@ -89,8 +94,7 @@ fn recreated_cluster_is_no_replacement_once_its_deletion_is_accepted() {
         regions.add_point(&recreated);
         regions.run_manually();
         regions.run_hours(1);
-        let replacements = find_replacements(&copied_points(&regions));
-        assert_eq!(replacements.is_empty(), is_accepted);
+        assert_eq!(copied_replacement(&regions).is_none(), is_accepted);
     }
 }
 

@@ -279,13 +279,10 @@ impl LocalHistory<'_> {
         let copies = copied_points.iter().flat_map(RecoveryPoint::all_snapshots);
         let slots: BTreeMap<&SnapshotId, Slot> = copies.map(|copy| (&copy.id, copy.slot)).collect();
         let copied_slot = |source: &Option<SnapshotId>| slots.get(source.as_ref()?).copied();
-        let discarded = self.slots_where(|entry| entry.is_discarded(None));
-        let kept = self
-            .points
-            .iter()
-            .filter(|point| !discarded.contains(&point.slot));
+        let kept = self.catalog.lineage.branch(None).undiscarded(self.points);
+        let kept: Vec<&RecoveryPoint> = kept.collect();
         let mut first_snapshots = BTreeMap::new();
-        for snapshot in kept.rev().flat_map(|point| &point.snapshots) {
+        for snapshot in kept.into_iter().rev().flat_map(|point| &point.snapshots) {
             if let Some(slot) = copied_slot(&snapshot.volume.source) {
                 first_snapshots.entry(slot).or_insert(snapshot.started);
             }
@@ -310,17 +307,16 @@ impl LocalHistory<'_> {
         let is_of_new_blank_volume = |snapshot: &ManagedSnapshot| {
             snapshot.volume.created_blank && created[&snapshot.volume.id] > created_after
         };
-        let unverified = self.slots_where(|entry| entry.need == DataNeed::Verification);
+        let unverified = self.catalog.entries.iter();
+        let unverified: BTreeSet<Slot> = unverified
+            .filter(|entry| entry.need == DataNeed::Verification)
+            .filter_map(|entry| entry.point)
+            .collect();
         self.points
             .iter()
             .filter(|point| point.snapshots.iter().all(is_of_new_blank_volume))
             .map(|point| point.slot)
             .filter(|slot| unverified.contains(slot))
             .collect()
-    }
-
-    fn slots_where(&self, is_wanted: impl Fn(&DataEntry) -> bool) -> BTreeSet<Slot> {
-        let entries = self.catalog.entries.iter().filter(|entry| is_wanted(entry));
-        entries.filter_map(|entry| entry.point).collect()
     }
 }

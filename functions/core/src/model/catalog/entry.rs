@@ -9,28 +9,9 @@ use jiff::Timestamp;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::ignored_backup::{IgnoreReason, IgnoredBackup};
-use crate::model::point::continuity::Continuity;
+use crate::model::lineage::usable::DataNeed;
+use crate::model::lineage::{Branch, Continuity};
 use crate::model::point::usable::is_at_or_before;
-
-/// What stands between an entry and its restore.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DataNeed {
-    Nothing,
-    Verification,
-    /// EBS is still copying a snapshot.
-    Waiting,
-    /// `verify` cannot read the data, so the operator must allow an unknown start order.
-    Override,
-    /// etcd has its data, but would not start without a repair on the nodes.
-    Repair,
-    /// The operator must trust snapshots that this tool cannot confirm as its own.
-    Consent(IgnoreReason),
-    /// The snapshots become a recovery point once their tags are corrected.
-    Retagging,
-    /// Too few members have usable snapshots.
-    Quorum,
-    Corrupt,
-}
 
 /// A member's snapshot in an entry.
 #[derive(Clone)]
@@ -42,6 +23,7 @@ pub(crate) struct MemberSource {
 
 /// A recovery point, or a set of copies or of another tool's snapshots.
 #[derive(Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub(crate) struct DataEntry {
     /// When the data was captured: a point's slot, or else the start of the first snapshot.
     pub time: Timestamp,
@@ -61,9 +43,10 @@ pub(crate) struct DataEntry {
     pub(super) is_shrunk: bool,
     /// Whether the point is unverified, and too many of its volumes were corrupt before.
     pub(super) follows_damage: bool,
-    pub continuity: Continuity,
-    /// When a restore, an undo or a recreated cluster left this data behind.
-    pub(super) discarded_at: Option<Timestamp>,
+    /// The recovery point that has the same data: this one, or the one that it was copied from.
+    pub(super) original: Option<Slot>,
+    /// Whether another tool took the snapshots of volumes that kops had just created blank.
+    pub(super) follows_blank_volumes: bool,
 }
 
 impl DataEntry {
@@ -88,7 +71,9 @@ impl DataEntry {
         let newest = &backup.0[0];
         let need = match newest.reason {
             IgnoreReason::Unmigrated | IgnoreReason::KopsTags => DataNeed::Retagging,
-            reason if backup.has_quorum() => DataNeed::Consent(reason),
+            reason if backup.has_quorum() => DataNeed::Consent {
+                is_foreign: reason == IgnoreReason::Foreign,
+            },
             _ if backup.0.iter().any(|entry| entry.source.is_corrupt) => DataNeed::Corrupt,
             _ => DataNeed::Quorum,
         };
@@ -108,8 +93,8 @@ impl DataEntry {
             is_degraded: false,
             is_shrunk: false,
             follows_damage: false,
-            continuity: Continuity::Continues,
-            discarded_at: None,
+            original: None,
+            follows_blank_volumes: false,
         }
     }
 
@@ -118,27 +103,26 @@ impl DataEntry {
         limit.is_none_or(|limit| is_at_or_before(limit, self.time, Some(self.last_start)))
     }
 
-    /// Returns whether the data had been left behind by the time `limit`, or else by now.
-    pub(super) fn is_discarded(&self, limit: Option<Timestamp>) -> bool {
-        let is_past =
-            |discarded| limit.is_none_or(|limit| limit >= discarded && limit != self.time);
-        self.discarded_at.is_some_and(is_past)
+    pub(crate) fn continuity(&self, branch: &Branch<'_>) -> Continuity {
+        match self.original {
+            Some(slot) => branch.continuity(slot),
+            None if self.follows_blank_volumes => Continuity::Replaced,
+            None => Continuity::Continues,
+        }
     }
 
     /// Explains in a few words why the entry is not simply restored as a whole.
-    pub(crate) fn drawback(&self, limit: Option<Timestamp>) -> Option<Text> {
-        if self.is_discarded(limit) {
-            return Some("its data was later discarded".into());
-        }
-        let reason = match (self.need, self.continuity) {
+    pub(crate) fn drawback(&self, branch: &Branch<'_>) -> Option<Text> {
+        let reason = match (self.need, self.continuity(branch)) {
+            (_, Continuity::Discarded) => "its data was later discarded",
             (DataNeed::Corrupt, _) => "it was found corrupt",
             (_, Continuity::Replaced) => "etcd's data was replaced before it",
             (_, Continuity::Unproven(_)) => "it may hold an empty etcd",
             (DataNeed::Verification, _) => "it has not been verified",
-            (DataNeed::Waiting, _) => "it is pending",
+            (DataNeed::Waiting, _) => "it is pending, so you must wait to use it",
             (DataNeed::Override, _) => "`verify` cannot read it",
             (DataNeed::Repair, _) => "etcd would not start from it",
-            (DataNeed::Consent(_) | DataNeed::Retagging, _) => "it is not trusted",
+            (DataNeed::Consent { .. } | DataNeed::Retagging, _) => "it is not trusted",
             (DataNeed::Quorum, _) if self.is_shrunk => "it has fewer members than earlier points",
             (DataNeed::Quorum, _) => "it has no usable quorum",
             (DataNeed::Nothing, _) if self.members.len() == self.member_count => return None,
@@ -153,7 +137,7 @@ impl DataEntry {
     }
 
     /// Names the entry as newer than the data that is restored, without a final period.
-    pub(crate) fn describe_as_newer(&self, limit: Option<Timestamp>) -> Text {
+    pub(crate) fn describe_as_newer(&self, branch: &Branch<'_>) -> Text {
         let time = Slot::at(self.time);
         let kind = if self.point.is_some() {
             "Recovery point"
@@ -161,7 +145,7 @@ impl DataEntry {
             "A backup from"
         };
         let subject = text!["{kind} {time} is newer"];
-        match self.drawback(limit.filter(|_| self.is_within(limit))) {
+        match self.drawback(branch) {
             Some(drawback) => text![subject, ", but ", drawback],
             None => subject,
         }

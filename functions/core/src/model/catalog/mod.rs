@@ -10,29 +10,28 @@ mod points;
 mod recommend;
 #[cfg(test)]
 mod tests;
-pub(crate) mod timeline;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Text;
 use jiff::Timestamp;
 
 use self::copies::LocalHistory;
 pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
-pub(crate) use self::entry::{DataEntry, DataNeed};
+pub(crate) use self::entry::DataEntry;
 pub(crate) use self::recommend::{DataRequest, Recommendation};
-use self::timeline::DataTimeline;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored_backup::IgnoredBackup;
+pub(crate) use crate::model::lineage::usable::DataNeed;
+use crate::model::lineage::{Continuity, Lineage, LineageSources};
 use crate::model::members::data::is_blank;
 use crate::model::members::{MemberList, TagCorrections};
-use crate::model::point::continuity::Continuity;
-use crate::model::point::deletion::split_by_cluster;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
+use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::raft::quorum;
 
 /// An etcd cluster's recovery points, copies and other tools' snapshots.
@@ -40,6 +39,7 @@ use crate::model::raft::quorum;
 pub(crate) struct DataCatalog {
     /// Newest first, by when the data was captured.
     entries: Vec<DataEntry>,
+    pub lineage: Lineage,
     /// The last point of a deleted cluster that had the same name.
     pub earlier_cluster: Option<Slot>,
     pub live_data: LiveData,
@@ -68,17 +68,11 @@ impl DataCatalog {
         now: Timestamp,
     ) -> Self {
         let members = MemberList::from_volumes(id, volumes, &TagCorrections::from_points(points));
-        let (own, deleted) = points.split_at(members.own_points(points).len());
-
-        let timeline = DataTimeline::new(id, own, volumes, &snapshots.recoveries);
-        let mut entries = points::entries(own, volumes, now, |point| timeline.discarded_at(point));
-        let live_volumes = members.volumes.iter().map(|(_, volume)| volume.created);
-        let recreated = live_volumes
-            .chain(own.last().map(RecoveryPoint::started))
-            .min();
-        for cluster_points in split_by_cluster(deleted) {
-            entries.extend(points::entries(cluster_points, volumes, now, |_| recreated));
-        }
+        let deleted = &points[members.own_points(points).len()..];
+        let has_copies = !snapshots.copies.is_empty();
+        let sources = LineageSources::new(volumes, &snapshots.recoveries, has_copies);
+        let lineage = members.lineage(points, sources);
+        let mut entries = points::entries(points, volumes, &lineage, now);
 
         let backups = points.iter().flat_map(RecoveryPoint::all_snapshots);
         let zones: BTreeMap<&VolumeId, &Zone> = backups
@@ -89,13 +83,11 @@ impl DataCatalog {
         let mut untrusted = Vec::new();
         for (index, backup) in ignored.iter().enumerate() {
             let mut entry = DataEntry::from_ignored(backup, &zones);
-            let is_original = |point: &&DataEntry| point.point == backup.0[0].slot;
-            if let Some(original) = entries.iter().find(is_original) {
-                (entry.continuity, entry.discarded_at) =
-                    (original.continuity, original.discarded_at);
-            } else if follows_blank_volumes(backup, &ignored[index + 1..], volumes, now) {
-                entry.continuity = Continuity::Replaced;
-            }
+            entry.original = backup.0[0]
+                .slot
+                .filter(|slot| points.iter().any(|it| it.slot == *slot));
+            entry.follows_blank_volumes =
+                follows_blank_volumes(backup, &ignored[index + 1..], volumes, now);
             untrusted.push(entry);
         }
         entries.extend(untrusted);
@@ -103,11 +95,12 @@ impl DataCatalog {
 
         let mut catalog = Self {
             entries,
+            lineage,
             earlier_cluster: deleted.first().map(|point| point.slot),
             live_data: LiveData::Continues,
             copies: Vec::new(),
         };
-        catalog.live_data = catalog.assess_live_data(&members, own);
+        catalog.live_data = catalog.assess_live_data(&members);
         let local = LocalHistory {
             id,
             points,
@@ -118,21 +111,13 @@ impl DataCatalog {
         catalog
     }
 
-    fn assess_live_data(&self, members: &MemberList<'_>, points: &[RecoveryPoint]) -> LiveData {
+    fn assess_live_data(&self, members: &MemberList<'_>) -> LiveData {
         let Some(Recommendation { entry, .. }) =
             self.recommend(&DataRequest::without_verification())
         else {
             return LiveData::Continues;
         };
-        let newest = points.iter().find(|point| {
-            point.selected_snapshots().len() >= quorum(point.expected_members().len())
-        });
-        if let Some(newest) = newest
-            && !members.is_restored_since(newest)
-            && self
-                .point(newest.slot)
-                .is_some_and(|entry| entry.continuity == Continuity::Replaced)
-        {
+        if self.lineage.branch(None).ends_in_new_etcd() {
             return LiveData::Replaced;
         }
         let mut volumes = members.volumes.iter();
@@ -142,12 +127,10 @@ impl DataCatalog {
         LiveData::Continues
     }
 
-    /// If a restore or an undo discarded this point's data, returns the time of the earlier point
-    /// that is recommended instead.
-    pub(crate) fn kept_instead_of(&self, slot: Slot) -> Option<Timestamp> {
-        self.point(slot)?.discarded_at?;
-        let best = self.recommend(&DataRequest::default())?.entry.point?;
-        (best < slot).then(|| best.time())
+    /// Returns whether the point's data had been discarded by then, other than with a whole cluster.
+    pub(crate) fn is_discarded(&self, slot: Slot, as_of: Option<Timestamp>) -> bool {
+        Some(slot) > self.earlier_cluster
+            && self.lineage.branch(as_of).continuity(slot) == Continuity::Discarded
     }
 
     /// Returns the time of the newest data, whatever its state.
@@ -172,8 +155,16 @@ impl DataCatalog {
             .take_while(move |entry| entry.time > time)
     }
 
-    /// Returns the newest data that a restore to `time` skips, and that is not known to be corrupt.
+    /// Names the newest data that a restore to `time` skips, and that is not known to be corrupt.
     /// Data within the limit comes first.
+    pub(crate) fn describe_skipped(&self, time: Timestamp, request: &DataRequest) -> Option<Text> {
+        let skipped = self.newest_skipped(time, request.limit)?;
+        let as_of = request
+            .as_of()
+            .filter(|as_of| skipped.is_within(Some(*as_of)));
+        Some(skipped.describe_as_newer(&self.lineage.branch(as_of)))
+    }
+
     pub(crate) fn newest_skipped(
         &self,
         time: Timestamp,

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::DataCatalog;
-use super::entry::{DataEntry, DataNeed};
+use super::{DataCatalog, DataEntry, DataNeed};
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
-use crate::model::point::continuity::Continuity;
+use crate::model::lineage::{Branch, Continuity};
 use crate::model::raft::quorum;
 
 /// What the operator has fixed and permitted, however they asked. The default asks for the newest
@@ -50,6 +49,11 @@ pub(crate) struct Recommendation<'a> {
     pub members: BTreeSet<Member>,
     /// The point to verify first. The recommendation may then change.
     pub verify: Option<Slot>,
+    /// The oldest point, if the recommended one is the first that `verify` has read. Only that
+    /// comparison can show that etcd was wiped in between.
+    pub earlier: Option<Slot>,
+    /// The time of a new etcd's best data, if only the operator knows which of the two they want.
+    pub rival: Option<Timestamp>,
 }
 
 /// The kinds of data that can be recommended, best first.
@@ -73,9 +77,52 @@ impl DataCatalog {
         is_eligible: impl Fn(&DataEntry) -> bool,
         request: &DataRequest,
     ) -> Option<Recommendation<'_>> {
+        let branch = self.lineage.branch(request.as_of());
+        let best = self.best_in(&branch, &is_eligible, request);
+        let rival = branch.rival().and_then(|rival| {
+            let is_own = |entry: &DataEntry| entry.point.is_some() && is_eligible(entry);
+            self.best_in(&rival, is_own, request)
+        });
+        match (best, rival) {
+            // The operator answers the question with a point's exact time.
+            (Some(best), Some(rival)) if request.limit != Some(rival.entry.time) => {
+                Some(Recommendation {
+                    rival: Some(rival.entry.time),
+                    ..best
+                })
+            }
+            (best, rival) => rival.or(best),
+        }
+    }
+
+    /// Returns the data that continues etcd's history as it is now, within the time limit, whatever
+    /// was live at that time. Unverified data is followed by the best that is verified.
+    pub(crate) fn best_of_today(&self, limit: Option<Timestamp>) -> Vec<&DataEntry> {
+        let request = DataRequest {
+            limit,
+            ..DataRequest::without_verification()
+        };
+        let branch = self.lineage.branch(None);
+        let best = self.best_in(&branch, |_| true, &request);
+        let verified = self.best_in(&branch, |entry| entry.need == DataNeed::Nothing, &request);
+        let mut entries: Vec<_> = best
+            .into_iter()
+            .chain(verified)
+            .map(|it| it.entry)
+            .collect();
+        entries.dedup_by_key(|entry| entry.time);
+        entries
+    }
+
+    fn best_in(
+        &self,
+        branch: &Branch<'_>,
+        is_eligible: impl Fn(&DataEntry) -> bool,
+        request: &DataRequest,
+    ) -> Option<Recommendation<'_>> {
         let eligible = self.entries.iter().filter(|entry| is_eligible(entry));
         let ranked = eligible.filter_map(|entry| {
-            let rank = rank(entry, request)?;
+            let rank = rank(entry, entry.continuity(branch), request)?;
             let mut members: BTreeSet<Member> = entry.members.keys().cloned().collect();
             if let Some(requested) = &request.members {
                 members.retain(|member| requested.contains(member));
@@ -84,20 +131,24 @@ impl DataCatalog {
         });
         // Of several equal ranks, this returns the first, which is the newest.
         let (_, entry, members) = ranked.min_by_key(|(rank, ..)| *rank)?;
-        let verify = match entry.continuity {
-            _ if request.declines_verification => None,
-            Continuity::Unproven(slot) => Some(slot),
-            _ => entry.point.filter(|_| entry.need == DataNeed::Verification),
+        let own = entry.point.filter(|_| entry.need == DataNeed::Verification);
+        let (verify, earlier) = match entry.continuity(branch) {
+            _ if request.declines_verification => (None, None),
+            Continuity::Unproven(slot) => (Some(slot), None),
+            Continuity::Assumed(slot) => (own, Some(slot)),
+            _ => (own, None),
         };
         Some(Recommendation {
             entry,
             members,
             verify,
+            earlier,
+            rival: None,
         })
     }
 }
 
-fn rank(entry: &DataEntry, request: &DataRequest) -> Option<Rank> {
+fn rank(entry: &DataEntry, continuity: Continuity, request: &DataRequest) -> Option<Rank> {
     let is_named = request
         .snapshot
         .as_ref()
@@ -106,15 +157,12 @@ fn rank(entry: &DataEntry, request: &DataRequest) -> Option<Rank> {
         return Some(Rank::Named);
     }
     let declines = request.declines_verification;
-    let continues = match entry.continuity {
-        Continuity::Continues => true,
+    let continues = match continuity {
+        Continuity::Continues | Continuity::Assumed(_) => true,
         Continuity::Unproven(_) => !declines,
-        Continuity::Replaced => false,
+        Continuity::Replaced | Continuity::Discarded => false,
     };
-    if !continues
-        || entry.is_discarded(request.as_of())
-        || (request.requires_ok && entry.is_degraded)
-    {
+    if !continues || (request.requires_ok && entry.is_degraded) {
         return None;
     }
     let rank = match entry.need {
@@ -122,7 +170,7 @@ fn rank(entry: &DataEntry, request: &DataRequest) -> Option<Rank> {
         DataNeed::Nothing | DataNeed::Verification => Rank::Trusted,
         DataNeed::Override if declines => Rank::Trusted,
         DataNeed::Override | DataNeed::Repair => Rank::MayNotStart,
-        DataNeed::Consent(_) => Rank::Untrusted,
+        DataNeed::Consent { .. } => Rank::Untrusted,
         DataNeed::Waiting | DataNeed::Retagging | DataNeed::Quorum | DataNeed::Corrupt => {
             return None;
         }

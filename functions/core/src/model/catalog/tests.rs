@@ -6,6 +6,7 @@ use super::*;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags;
 use crate::model::fixtures::{MEMBERS, etcd_cluster, main_etcd_cluster, ok_verdict_tag, point};
+use crate::model::lineage::Continuity;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
@@ -206,8 +207,9 @@ fn blank_volumes_continue_once_verdicts_link_them() {
 #[test]
 fn peer_on_its_old_volume_links_the_blank_ones() {
     let later = on_volumes(verified("11-23T11:00", "c1", 200), "blank", &["b", "c"]);
+    let slot = later.slot;
     let catalog = catalog(&[unverified("11-23T10:00"), later], &[], "11-23T12:00");
-    assert_eq!(best(&catalog, None), "11-23T11:00 abc");
+    assert!(catalog.lineage.branch(None).continuity(slot).is_wanted());
 }
 
 #[test]
@@ -263,7 +265,7 @@ fn members_that_were_replaced_one_at_a_time_need_no_link() {
     ];
     let catalog = catalog(&points, &[], "11-23T12:00");
     assert_eq!(
-        catalog.point(points[2].slot).expect("an entry").continuity,
+        catalog.lineage.branch(None).continuity(points[2].slot),
         Continuity::Continues
     );
 }

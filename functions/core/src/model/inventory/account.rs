@@ -45,6 +45,8 @@ pub(crate) struct AccountInventory<'a> {
     pub restores: Vec<InProgressRestore>,
     /// The records of all recoveries.
     records: Vec<RecoveryRecord>,
+    /// Whether the region holds scheduled copies, that is, whether it is a standby.
+    has_copies: bool,
     /// The trusted snapshots of the other etcd clusters of the kops clusters in scope.
     siblings: Vec<ManagedSnapshot>,
     signals: HealthSignals<'a>,
@@ -74,6 +76,7 @@ impl<'a> AccountInventory<'a> {
                 && (has_recent || !discovery.has_volumes(&etcd_cluster.cluster))
         });
 
+        let has_copies = !snapshots.copies.is_empty();
         let ClassifiedSnapshots {
             mut trusted,
             untrusted: all_untrusted,
@@ -109,6 +112,7 @@ impl<'a> AccountInventory<'a> {
             recoveries,
             restores,
             records,
+            has_copies,
             siblings,
             signals,
             scope,
@@ -147,6 +151,7 @@ impl<'a> AccountInventory<'a> {
         let context = InventoryContext {
             signals: self.signals,
             records: &self.records,
+            has_copies: self.has_copies,
             remains,
             names_clusters: matches!(self.scope.clusters, ClusterSet::Named(_)),
             slot,

@@ -7,7 +7,6 @@ use etcd_backup_contract::point::SetReport;
 use etcd_backup_contract::restore::{
     ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
 };
-use etcd_backup_contract::warning::Warning;
 use jiff::{SignedDuration, Timestamp};
 
 use super::copies::CopyInventory;
@@ -15,9 +14,10 @@ use super::ignored::NotFoundHints;
 use super::listing::Ec2Listing;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
+use crate::model::lineage::LineageSources;
+use crate::model::members::{MemberList, TagCorrections};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::{RecoveryPoint, to_millis};
-use crate::model::point::replaced_data;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
@@ -52,6 +52,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
     let scheduled_copies = std::mem::take(&mut snapshots.copies);
     let standby = CopyInventory::new(&scheduled_copies, scope);
     let recoveries = unfinished_recoveries(&snapshots.recoveries, &volumes);
+    let records = snapshots.recoveries.clone();
     let (trusted, untrusted_warnings) =
         snapshots.into_trusted(|etcd_cluster| scope.contains(etcd_cluster));
     for restore in restores_in_progress(&volumes) {
@@ -65,7 +66,11 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
     warnings.extend(hints.warnings(scope, &found));
     let mut recovery_points = Vec::new();
     for (etcd_cluster, points) in &points {
-        warnings.extend(replaced_data_warning(etcd_cluster, points));
+        let corrections = TagCorrections::from_points(points);
+        let members = MemberList::from_volumes(etcd_cluster, &volumes, &corrections);
+        let sources = LineageSources::new(&volumes, &records, !scheduled_copies.is_empty());
+        let replacement = members.lineage(points, sources).replacement(None);
+        warnings.extend(replacement.map(|replacement| replacement.warning(etcd_cluster)));
         for point in points.iter().take(limit) {
             recovery_points.push(listed_point(etcd_cluster, point, max_skew, now));
         }
@@ -88,14 +93,6 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         suggestion: None,
         warnings,
     }
-}
-
-/// Returns a warning if the latest point follows a recent replacement of the etcd cluster's data.
-fn replaced_data_warning(
-    etcd_cluster: &EtcdClusterId,
-    newest_first: &[RecoveryPoint],
-) -> Option<Warning> {
-    replaced_data::warning(etcd_cluster, newest_first, newest_first.first()?)
 }
 
 /// Builds the list entry for a recovery point.

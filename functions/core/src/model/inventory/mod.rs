@@ -19,6 +19,7 @@ pub(crate) mod discovery;
 pub(crate) mod member;
 pub mod missing;
 pub mod problem;
+mod restorable;
 mod shrinking;
 
 // The state of each etcd cluster.

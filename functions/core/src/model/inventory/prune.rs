@@ -6,17 +6,18 @@ use std::fmt;
 use etcd_backup_contract::backup::PrunedReport;
 use jiff::SignedDuration;
 
+use super::restorable::{RestorablePoints, complete_points};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::LineageSources;
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
+use crate::model::point::divergence::Divergences;
 use crate::model::point::fresh::history_slots;
 use crate::model::point::grouping::exclude_leftovers;
-use crate::model::point::last_good;
 use crate::model::point::recovery_point::{MEMBER_REMOVAL_GRACE_PERIOD, PointState, RecoveryPoint};
-use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
 use crate::model::point::retention::RetentionPolicy;
-use crate::model::point::retention::{KeepReason, apply_retention};
+use crate::model::point::retention::{KeepReason, REPLACEMENT_RETENTION, apply_retention};
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
 /// A partial point is deleted once it is this much older than the latest valid point.
@@ -120,7 +121,7 @@ pub struct PrunePlan {
 }
 
 /// Conditions that protect snapshots from pruning.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct PruneProtections<'a> {
     /// The reason why all pruning is paused, if it is.
     pub paused: Option<KeepReason>,
@@ -130,6 +131,9 @@ pub(crate) struct PruneProtections<'a> {
     pub recovered: BTreeSet<Slot>,
     /// The points that show whether a member has diverged.
     pub evidence: BTreeSet<Slot>,
+    pub divergences: Divergences<'a>,
+    /// What shows where the members' current data came from.
+    pub lineage: LineageSources<'a>,
     /// Further points that the caller needs, with the reason.
     pub needed: BTreeMap<Slot, KeepReason>,
     /// Locked snapshots. Their points are kept in full.
@@ -145,43 +149,15 @@ pub(crate) fn plan_prune(
     max_prune: usize,
     protections: &PruneProtections<'_>,
 ) -> PrunePlan {
-    let complete = complete_points(points);
-    let newest_complete = complete
-        .iter()
-        .find(|point| point.is_valid())
-        .map(|point| point.slot);
-    let decisions = apply_retention(&complete, policy);
-    let for_history = history_slots(points);
-    let mut for_restores = restore_keep_reasons(points, policy);
+    let newest_complete = points.iter().find(|point| point.is_valid());
+    let newest_complete = newest_complete.map(|point| point.slot);
+    let mut keep_reasons = keep_reasons(points, current_slot, newest_complete, policy, protections);
     let latest_failures = latest_failures(points);
 
     let mut plan = PrunePlan::default();
     let mut candidates = Vec::new();
     for point in points {
-        let decision = decisions
-            .iter()
-            .find(|decision| decision.slot == point.slot);
-        let mut reasons = match decision {
-            Some(decision) => decision.reasons.clone(),
-            None => incomplete_keep_reason(point, newest_complete)
-                .into_iter()
-                .collect(),
-        };
-        reasons.extend(for_restores.remove(&point.slot).unwrap_or_default());
-        if records_recent_deletion(point, newest_complete) {
-            reasons.insert(KeepReason::AcceptsDeletion);
-        }
-        if point.slot == current_slot {
-            reasons.insert(KeepReason::ThisRun);
-        }
-        if for_history.contains(&point.slot) {
-            reasons.insert(KeepReason::History);
-        }
-        if confirms_member_removal(point, points) {
-            reasons.insert(KeepReason::AcceptsMembers);
-        }
-        protections.add_reasons(point, &mut reasons);
-
+        let mut reasons = keep_reasons.remove(&point.slot).unwrap_or_default();
         let mut expired =
             expired_snapshots(point, points, &reasons, newest_complete, &latest_failures);
         if let Some(paused) = protections.paused
@@ -222,41 +198,52 @@ pub(crate) fn plan_prune(
     plan
 }
 
-/// Returns additional reasons to keep points, found by evaluating the points as a restore sees
-/// them: without the volumes left over from removed members. This pass can keep more points, but
-/// never causes a deletion.
-fn restore_keep_reasons(
-    raw_points: &[RecoveryPoint],
+/// Returns why each point is kept.
+fn keep_reasons(
+    points: &[RecoveryPoint],
+    current_slot: Slot,
+    newest_complete: Option<Slot>,
     policy: &RetentionPolicy,
+    protections: &PruneProtections<'_>,
 ) -> BTreeMap<Slot, BTreeSet<KeepReason>> {
-    let corrected = exclude_leftovers(raw_points);
-    let mut kept: BTreeMap<Slot, BTreeSet<KeepReason>> = BTreeMap::new();
-    if let Some(points) = &corrected {
-        for decision in apply_retention(&complete_points(points), policy) {
-            kept.insert(decision.slot, decision.reasons);
+    let decisions = apply_retention(&complete_points(points), policy).into_iter();
+    let mut kept: BTreeMap<_, _> = decisions.map(|it| (it.slot, it.reasons)).collect();
+    let for_history = history_slots(points);
+    for point in points {
+        let reasons = kept
+            .entry(point.slot)
+            .or_insert_with(|| BTreeSet::from_iter(incomplete_keep_reason(point, newest_complete)));
+        if records_recent_deletion(point, newest_complete) {
+            reasons.insert(KeepReason::AcceptsDeletion);
+        }
+        if point.slot == current_slot {
+            reasons.insert(KeepReason::ThisRun);
+        }
+        if for_history.contains(&point.slot) {
+            reasons.insert(KeepReason::History);
+        }
+        if confirms_member_removal(point, points) {
+            reasons.insert(KeepReason::AcceptsMembers);
+        }
+        protections.add_reasons(point, reasons);
+    }
+
+    let corrected = exclude_leftovers(points);
+    if let Some(corrected) = &corrected {
+        for decision in apply_retention(&complete_points(corrected), policy) {
+            kept.entry(decision.slot)
+                .or_default()
+                .extend(decision.reasons);
         }
     }
-    let points = corrected.as_deref().unwrap_or(raw_points);
-    let mut may_be_last_good = last_good::candidates(points);
-    may_be_last_good.extend(last_good::inspected_before_loss(points));
-    for slot in may_be_last_good {
-        kept.entry(slot)
-            .or_default()
-            .insert(KeepReason::MayBeLastGood);
-    }
-    for slot in last_good::damage_evidence(points) {
-        kept.entry(slot)
-            .or_default()
-            .insert(KeepReason::ShowsDamage);
-    }
+    let restorable = RestorablePoints {
+        points: corrected.as_deref().unwrap_or(points),
+        sources: protections.lineage,
+        divergences: &protections.divergences,
+        now: current_slot.time(),
+    };
+    restorable.add_keep_reasons(policy, &mut kept);
     kept
-}
-
-fn complete_points(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
-    points
-        .iter()
-        .filter(|point| point.state() == PointState::Complete)
-        .collect()
 }
 
 /// Returns whether the point records an operator's confirmation that the cluster was deleted

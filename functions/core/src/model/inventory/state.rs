@@ -1,5 +1,6 @@
 //! The state of one etcd cluster: its members, recovery points and unfinished restores.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Text};
@@ -16,6 +17,7 @@ use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::members::data::latest_point_with_data;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::members::lost::MemberLoss;
@@ -24,7 +26,6 @@ use crate::model::point::advice::{accept_deletion, accept_members};
 use crate::model::point::divergence::Divergences;
 use crate::model::point::grouping::exclude_leftovers;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data;
 use crate::model::point::retention::KeepReason;
 use crate::model::recovery::history;
 use crate::model::recovery::record::RecoveryRecord;
@@ -66,6 +67,10 @@ pub(crate) struct EtcdClusterState<'a> {
     pub(super) restores: Vec<InProgressRestore>,
     /// The points retained because of a recovery.
     recovered: BTreeSet<Slot>,
+    /// The records of the cluster's recoveries.
+    records: Vec<RecoveryRecord>,
+    has_copies: bool,
+    lineage: OnceCell<Lineage>,
     has_trust_issues: bool,
     /// A description of the etcd cluster's ignored snapshots, with the remedy.
     ignored: Option<Text>,
@@ -113,6 +118,8 @@ pub(super) struct InventoryContext<'a, 's> {
     pub signals: HealthSignals<'a>,
     /// The records of all recoveries.
     pub records: &'s [RecoveryRecord],
+    /// Whether the region has any scheduled copies.
+    pub has_copies: bool,
     pub remains: ClusterRemains,
     /// Whether the kops clusters are listed by name, and so are expected to exist.
     pub names_clusters: bool,
@@ -160,12 +167,17 @@ impl<'a> EtcdClusterState<'a> {
             && !is_expected
             && health.member_list.volumes.is_empty();
 
+        let records = context.records.iter();
+        let records = records.filter(|record| record.cluster == etcd_cluster.cluster);
         let mut state = Self {
             recovered: history::retained_slots(
                 context.records,
                 &etcd_cluster,
                 raw_points.as_ref().unwrap_or(&points),
             ),
+            records: records.cloned().collect(),
+            has_copies: context.has_copies,
+            lineage: OnceCell::new(),
             etcd_cluster,
             members: Vec::new(),
             health,
@@ -293,16 +305,21 @@ impl<'a> EtcdClusterState<'a> {
         Some(point.slot)
     }
 
+    pub(crate) fn lineage(&self) -> &Lineage {
+        let members = &self.health.member_list;
+        self.lineage
+            .get_or_init(|| members.lineage(&self.points, self.lineage_sources()))
+    }
+
+    fn lineage_sources(&self) -> LineageSources<'_> {
+        LineageSources::new(self.health.signals.volumes, &self.records, self.has_copies)
+    }
+
     /// Returns a warning if etcd's data was recently replaced and no operator has accepted the
     /// replacement. A restore clears the warning immediately, without waiting for the next recovery
     /// point.
     pub(crate) fn replaced_data_warning(&self) -> Option<Warning> {
-        let points = self.own_points();
-        let newest = points.first()?;
-        if self.health.member_list.is_restored_since(newest) {
-            return None;
-        }
-        let replacement = replaced_data::find_recent(points, newest)?;
+        let replacement = self.lineage().replacement(None)?;
         (!replacement.is_accepted).then(|| replacement.warning(&self.etcd_cluster))
     }
 
@@ -380,6 +397,7 @@ impl<'a> EtcdClusterState<'a> {
         locked: &BTreeSet<SnapshotId>,
         settings: &BackupSettings,
     ) -> PrunePlan {
+        let divergences = Divergences::find(&self.points, self.health.signals.volumes);
         let protections = PruneProtections {
             paused,
             restored_from: self
@@ -388,13 +406,19 @@ impl<'a> EtcdClusterState<'a> {
                 .flat_map(InProgressRestore::source_snapshots)
                 .collect(),
             recovered: self.recovered.clone(),
-            evidence: Divergences::find(&self.points, self.health.signals.volumes).evidence(
+            evidence: divergences.evidence(
                 self.health
                     .member_list
                     .volumes
                     .iter()
                     .map(|(_, volume)| *volume),
             ),
+            divergences,
+            // The tag that marks a cluster as deleted may be forged, so it must hide no cut.
+            lineage: LineageSources {
+                members: &self.health.member_list.volumes,
+                ..self.lineage_sources()
+            },
             locked: locked.iter().collect(),
             ..PruneProtections::default()
         };

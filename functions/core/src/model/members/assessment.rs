@@ -83,6 +83,8 @@ pub(crate) struct MembershipHealth<'a> {
     /// Empty while all members are healthy, because only repairs need it.
     pub(super) history: MembershipHistory,
     pub(super) states: BTreeMap<Member, MemberCondition>,
+    /// The volumes on which a member runs another etcd than the quorum.
+    pub(super) stray_volumes: BTreeSet<VolumeId>,
     pub(super) membership_change: Option<PartialMembershipChange>,
     pub(super) write_stall: Option<WriteStall>,
     pub confirmed_outage: Option<ConfirmedOutage>,
@@ -172,6 +174,7 @@ impl<'a> MembershipHealth<'a> {
             ),
             history: MembershipHistory::default(),
             states,
+            stray_volumes: strays,
             membership_change: None,
             write_stall: None,
             unverified,

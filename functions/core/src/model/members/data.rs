@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::member_list::MemberList;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
-use crate::model::point::continuity;
+use crate::model::lineage::{Continuity, Lineage, LineageSources};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::symptom::{JOIN_TIMEOUT, latest_inspected_snapshot};
 use crate::model::raft::quorum;
@@ -82,15 +82,13 @@ pub(super) fn stray_volumes(
     if ids.len() <= 1 {
         return BTreeSet::new();
     }
-    let lineages = continuity::trace(points);
-    let is_stray = |snapshot: &&ManagedSnapshot| {
-        points.iter().zip(&lineages).any(|(point, lineage)| {
-            point.slot == snapshot.slot && lineage.strays.contains(&snapshot.member_ref.member)
-        })
-    };
+    let lineage = Lineage::without_volumes(points, LineageSources::default());
+    let branch = lineage.branch(None);
     latest
         .into_iter()
-        .filter(is_stray)
+        // Beside a new etcd, the member that differs has the data.
+        .filter(|snapshot| branch.continuity(snapshot.slot) != Continuity::Replaced)
+        .filter(|snapshot| lineage.is_stray(snapshot.slot, &snapshot.member_ref.member))
         .map(|snapshot| snapshot.volume.id.clone())
         .collect()
 }

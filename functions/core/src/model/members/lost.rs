@@ -19,6 +19,8 @@ use crate::model::raft::etcdctl::{self, EtcdctlVersion};
 pub struct MemberLoss {
     /// The names of the lost members.
     pub members: BTreeSet<Member>,
+    /// Those of them that run another etcd than the quorum.
+    pub(crate) strays: BTreeSet<Member>,
     /// The etcd cluster's diagnosis, given the loss.
     pub(crate) diagnosis: Diagnosis,
     /// See [`Self::has_quorum`].
@@ -74,10 +76,13 @@ impl MemberLoss {
             ]);
             steps.append(replacement.steps_after_attach());
         } else {
-            steps.push(text![
+            let strays = humanize::members(&self.strays);
+            let cause = text!["`verify` found that {strays} runs an etcd of its own"];
+            let advice = text![
                 "Do not restore: the other members are enough for quorum, and have newer data \
                  than any snapshot. Replace {names} instead"
-            ]);
+            ];
+            steps.push(advice.and((!self.strays.is_empty()).then_some(cause)));
             steps.append(self.resources.store_check_step());
             steps.append(self.resources.unblock_join_step(&self.members));
             steps.push(text![

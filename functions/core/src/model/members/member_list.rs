@@ -12,6 +12,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::listed_members;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::deletion::{split_by_cluster, was_deleted};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal::removed_volumes;
@@ -166,6 +167,16 @@ impl<'a> MemberList<'a> {
             count += cluster_points.len();
         }
         &points[..count]
+    }
+
+    /// Traces the points, including those of deleted clusters with the same name.
+    pub(crate) fn lineage(&self, points: &[RecoveryPoint], sources: LineageSources<'_>) -> Lineage {
+        let sources = LineageSources {
+            members: &self.volumes,
+            deleted_points: points.len() - self.own_points(points).len(),
+            ..sources
+        };
+        Lineage::trace(points, sources)
     }
 }
 

@@ -174,6 +174,7 @@ impl MembershipHealth<'_> {
             ),
             etcdctl: self.etcdctl,
             has_quorum: !self.needs_recovery(),
+            strays: self.filter_by_volume(|volume| self.stray_volumes.contains(&volume.id)),
             diagnosis,
             members,
         })

@@ -1,38 +1,104 @@
 //! Detects volumes that only appear lost because their tags were removed.
 
 use etcd_backup_contract::advice::{Shell, Text, Tool};
+use etcd_backup_contract::recover::Way;
 use etcd_backup_contract::text;
 use serde_json::{Value, json};
 
 use super::assessment::MembershipHealth;
 use super::data::latest_point_with_data;
-use crate::model::ec2::ids::{Member, MemberRef};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::kops::discovery::{claiming_volumes, claims_member};
+use crate::model::lineage::Lineage;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::{Milestone, RecoveryRecord};
+use crate::model::restore_tags::retirement::decode_saved_tags;
 use crate::model::snapshot::backup_tags::decode_volume_tags;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
+/// The volume on which a member last had the wanted data.
+pub(crate) struct LastVolume<'a> {
+    /// The member's last snapshot with that data. Its volume is this one, unless a restore followed.
+    pub snapshot: &'a ManagedSnapshot,
+    pub id: VolumeId,
+}
+
+impl<'a> LastVolume<'a> {
+    fn new(snapshot: &'a ManagedSnapshot, volumes: &[Volume], records: &[RecoveryRecord]) -> Self {
+        let mut restored = Vec::new();
+        for record in records.iter().filter(|it| it.direction() == Way::Forward) {
+            let mut members = record.members().into_iter();
+            let new = members.find(|member| *member.snapshot == snapshot.id);
+            let started = record.reached_at(Way::Forward, Milestone::Started);
+            restored.extend(started.zip(new.and_then(|member| member.new.cloned())));
+        }
+        for old in volumes.iter().filter(|old| !old.is_retired_for_blank()) {
+            if let Some(replaced) = old.role().as_replaced().filter(|it| !it.joins_empty)
+                && let Some(retired) = replaced.retired_at
+                && let Ok(new) = VolumeId::parse(replaced.replacement)
+                && decode_saved_tags(&old.tags)
+                    .is_some_and(|saved| claims_member(&saved, &snapshot.member_ref))
+            {
+                restored.push((retired.time(), new));
+            }
+        }
+        restored.retain(|(time, _)| *time >= snapshot.started);
+        let last = restored.into_iter().max().map(|(_, id)| id);
+        Self {
+            snapshot,
+            id: last.unwrap_or_else(|| snapshot.volume.id.clone()),
+        }
+    }
+
+    /// Finds the volume. A tag can name any volume as a replacement, so EC2's own records must show
+    /// that it has the member's data.
+    pub(crate) fn find<'v>(
+        &self,
+        volumes: &'v [Volume],
+        points: &[RecoveryPoint],
+    ) -> Option<&'v Volume> {
+        let volume = volumes.iter().find(|volume| volume.id == self.id)?;
+        let mut backups = points.iter().flat_map(RecoveryPoint::all_snapshots);
+        let has_members_data = backups.any(|backup| {
+            backup.member_ref == self.snapshot.member_ref
+                && (backup.volume.id == volume.id || volume.snapshot.as_ref() == Some(&backup.id))
+        });
+        // An unfinished restore has yet to give its volumes the tags.
+        (has_members_data && volume.target_member().is_none()).then_some(volume)
+    }
+}
+
 impl MembershipHealth<'_> {
-    /// Returns the lost members' last snapshots with data, which name the volumes to look for.
-    pub(crate) fn snapshots_of_lost_members<'p>(
+    /// Returns the volumes to look for: one for each member that no longer has the wanted data.
+    pub(crate) fn last_volumes<'p>(
         &self,
         points: &'p [RecoveryPoint],
-    ) -> Vec<&'p ManagedSnapshot> {
+        lineage: &Lineage,
+        records: &[RecoveryRecord],
+    ) -> Vec<LastVolume<'p>> {
+        let branch = lineage.branch(None);
+        let members = if branch.ends_in_new_etcd() {
+            self.names()
+        } else {
+            self.lost_members()
+        };
         let points = self.member_list.own_points(points);
         let before = latest_point_with_data(points);
         let mut found = Vec::new();
-        for member in self.lost_members() {
-            // A later point may be of a blank volume, but a restored one has data.
+        for member in members {
             let mut newest_first = points
                 .iter()
+                .filter(|point| branch.continuity(point.slot).is_wanted())
                 .filter_map(|point| Some((point, *point.selected_snapshots().get(&member)?)));
+            // A later or corrupt snapshot may be of a blank volume, but a restored one has data.
             let last = newest_first.find(|(point, snapshot)| {
-                before.is_none_or(|before| point.slot <= before.slot)
-                    || !snapshot.volume.created_blank
+                let is_early = before.is_none_or(|before| point.slot <= before.slot);
+                (is_early && !snapshot.is_corrupt()) || !snapshot.volume.created_blank
             });
-            found.extend(last.map(|(_, snapshot)| snapshot));
+            found
+                .extend(last.map(|(_, last)| LastVolume::new(last, self.signals.volumes, records)));
         }
         found
     }

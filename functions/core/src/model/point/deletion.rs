@@ -40,7 +40,7 @@ pub(crate) fn has_only_new_blank_volumes(point: &RecoveryPoint, previous: &Recov
 
 /// Returns whether `point` is the first of a new cluster that shares only its name with the
 /// previous point's cluster.
-pub(super) fn starts_new_cluster(point: &RecoveryPoint, previous: &RecoveryPoint) -> bool {
+pub(crate) fn starts_new_cluster(point: &RecoveryPoint, previous: &RecoveryPoint) -> bool {
     was_deleted(previous, point.slot.time()) && has_only_new_blank_volumes(point, previous)
 }
 

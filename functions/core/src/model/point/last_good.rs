@@ -8,52 +8,43 @@ use jiff::SignedDuration;
 
 use super::recovery_point::{PointState, RecoveryPoint};
 use super::removal;
-use super::replaced_data::{
-    DataReplacement, REPLACEMENT_RETENTION, find_cluster_replacements, source_volumes,
-};
 use crate::model::ec2::slot::Slot;
 
 /// The longest interval between points that `verify` reads.
 const MAX_VERIFY_INTERVAL: SignedDuration = SignedDuration::from_hours(24);
 
-/// Returns the unverified points between a good point and one that shows data loss. `points` must
+/// Returns the unverified points between a good point and one that shows damage. `points` must
 /// be sorted newest first.
 pub(crate) fn candidates(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
     let mut candidates = find_damage_onsets(points).unverified_before;
     // Also keep the point that can show whether etcd removed members. Until that point is verified,
     // no point taken since the control plane shrank can be restored.
     candidates.extend(removal::point_to_verify(points).map(|point| point.slot));
-    for replacement in recent_replacements(points) {
-        candidates.extend(replacement.unverified);
-    }
     candidates
 }
 
-/// Returns the points that `verify` has read from the day before each last good point. One of these
-/// earlier points counted as the last good point until `verify` read later points. That earlier
-/// point is kept as a fallback, because whoever caused the loss may have written the data in the
-/// later points.
-pub(crate) fn inspected_before_loss(points: &[RecoveryPoint]) -> Vec<Slot> {
-    let mut last_good: BTreeSet<Slot> = recent_replacements(points)
-        .iter()
-        .map(|replacement| replacement.before)
-        .collect();
+/// Returns the points that `verify` has read from the day before the last undamaged one.
+pub(crate) fn inspected_before_damage(points: &[RecoveryPoint]) -> Vec<Slot> {
+    let mut inspected = Vec::new();
     for fault in PointFault::ALL {
         if let Some(verified) = points.iter().position(|point| fault.is_ruled_out_in(point))
             && points[..verified].iter().any(|point| fault.affects(point))
         {
-            last_good.insert(points[verified].slot);
+            inspected.extend(verified_in_day_before(points[verified].slot, points));
         }
     }
-    let is_just_before = |point: &&RecoveryPoint| {
-        last_good
-            .range(point.slot..)
-            .next()
-            .is_some_and(|good| *good > point.slot && good.since(point.slot) <= MAX_VERIFY_INTERVAL)
-    };
+    inspected
+}
+
+/// Returns the points that `verify` has read from the day before the last good point. One of them
+/// counted as the last good point until `verify` read later ones. It is kept as a fallback, because
+/// whoever caused the loss may have written the data in the later points.
+pub(crate) fn verified_in_day_before(last_good: Slot, points: &[RecoveryPoint]) -> Vec<Slot> {
     points
         .iter()
-        .filter(is_just_before)
+        .filter(|point| {
+            point.slot < last_good && last_good.since(point.slot) <= MAX_VERIFY_INTERVAL
+        })
         .filter(|point| point.is_valid() && !point.lacks_verdict())
         .map(|point| point.slot)
         .collect()
@@ -63,17 +54,6 @@ pub(crate) fn inspected_before_loss(points: &[RecoveryPoint]) -> Vec<Slot> {
 /// would see no reason to keep the points before them.
 pub(crate) fn damage_evidence(points: &[RecoveryPoint]) -> BTreeSet<Slot> {
     find_damage_onsets(points).evidence
-}
-
-fn recent_replacements(points: &[RecoveryPoint]) -> Vec<DataReplacement> {
-    let newest = points.iter().find(|point| point.is_valid());
-    // The tag that marks a cluster as intentionally deleted may be forged, so it must not hide that
-    // etcd's data was replaced.
-    let mut recent = find_cluster_replacements(points);
-    recent.retain(|replacement| {
-        newest.is_some_and(|newest| newest.slot.since(replacement.after) < REPLACEMENT_RETENTION)
-    });
-    recent
 }
 
 /// A fault that makes a complete point unrestorable. Each kind is traced separately, so that one
@@ -144,12 +124,12 @@ fn trace_fault(fault: PointFault, points: &[RecoveryPoint], damage: &mut DamageO
     });
     for point in chronological {
         if fault.affects(point) {
-            if last_damaged != Some(source_volumes(point)) {
+            if last_damaged != Some(point.source_volumes()) {
                 damage.unverified_before.extend(&unverified);
                 damage.evidence.insert(point.slot);
                 damage.evidence.extend(last_read);
             }
-            last_damaged = Some(source_volumes(point));
+            last_damaged = Some(point.source_volumes());
             last_read = Some(point.slot);
             unverified.clear();
         } else if point.is_valid() && point.lacks_verdict() {

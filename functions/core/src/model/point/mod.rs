@@ -3,7 +3,6 @@
 
 pub(crate) mod advice;
 pub mod by_time;
-pub(crate) mod continuity;
 pub mod deletion;
 pub(crate) mod divergence;
 pub mod failed_backup;
@@ -12,7 +11,6 @@ pub mod grouping;
 pub(crate) mod last_good;
 pub mod recovery_point;
 pub(crate) mod removal;
-pub mod replaced_data;
 pub mod retention;
 pub(crate) mod self_listed;
 pub(crate) mod startable;

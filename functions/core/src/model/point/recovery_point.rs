@@ -264,6 +264,12 @@ impl RecoveryPoint {
         self.select_closest(|state| state == SnapshotState::Completed)
     }
 
+    /// Returns the source volumes of the snapshots that a restore would use.
+    pub(crate) fn source_volumes(&self) -> BTreeSet<&VolumeId> {
+        let snapshots = self.selected_snapshots().into_values();
+        snapshots.map(|snapshot| &snapshot.volume.id).collect()
+    }
+
     /// Returns one completed or pending snapshot per member, selected to minimize skew.
     #[must_use]
     pub fn started_snapshots(&self) -> BTreeMap<&Member, &ManagedSnapshot> {

@@ -4,7 +4,6 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::text;
 
 use super::recovery_point::{PointState, RecoveryPoint};
-use super::replaced_data::source_volumes;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::startup::StartupAssessment;
 
@@ -64,7 +63,7 @@ pub(crate) fn last_verified_if_unusable(
     let last_read = newest_first
         .iter()
         .filter(|other| !other.lacks_verdict())
-        .find(|other| source_volumes(other) == source_volumes(point))?;
+        .find(|other| other.source_volumes() == point.source_volumes())?;
     let is_damaged = last_read.is_corrupt() || startup_blocker(last_read).is_some();
     (is_damaged && !last_read.has_outdated_verdict()).then_some(last_read.slot)
 }

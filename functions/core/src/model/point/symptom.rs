@@ -6,7 +6,6 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::divergence::Divergences;
 use super::recovery_point::RecoveryPoint;
-use super::replaced_data::is_data_replaced;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -264,7 +263,7 @@ fn has_outlived_peers<'a>(newest_first: impl Iterator<Item = MemberSample<'a>>) 
     let is_replaced = |old: &ManagedSnapshot, new: &ManagedSnapshot| {
         let positions = old.position().zip(new.position());
         old.member_ref == new.member_ref
-            && positions.is_some_and(|(old, new)| is_data_replaced(&old, &new))
+            && positions.is_some_and(|(old, new)| new.has_lost_data_since(&old))
     };
     let samples: Vec<_> = newest_first.collect();
     for (later, earlier) in samples.iter().zip(samples.iter().skip(1)) {

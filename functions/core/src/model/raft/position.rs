@@ -41,6 +41,28 @@ pub struct RaftPosition {
 }
 
 impl RaftPosition {
+    /// Returns whether both cluster IDs are known, and differ.
+    pub(crate) fn is_in_other_cluster(&self, other: &Self) -> bool {
+        let ids = self.cluster.zip(other.cluster);
+        ids.is_some_and(|(own, other)| own != other)
+    }
+
+    /// Returns whether the cluster ID has changed since `earlier`, or the position has regressed.
+    pub(crate) fn has_lost_data_since(&self, earlier: &Self) -> bool {
+        if self.is_in_other_cluster(earlier) {
+            return true;
+        }
+        // Equal IDs and revisions do not rule out a replacement: etcd 2 has no revision, and
+        // protokube gives an empty etcd the same IDs as before. So compare the commit index and
+        // term, which Raft never decreases. The log end is not compared, because Raft can overwrite
+        // it.
+        if self.revision == earlier.revision {
+            return self.commit < earlier.commit || self.term < earlier.term;
+        }
+        let revisions = self.revision.zip(earlier.revision);
+        revisions.is_some_and(|(own, earlier)| own < earlier)
+    }
+
     /// Returns the highest index known to be committed: the greater of Raft's commit index and the
     /// database's applied index. The database applies only committed entries, and in a crash image
     /// it can be ahead of the `HardState`.

@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::slot::SlotInterval;
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::lineage::Continuity;
 use crate::model::point::advice::{back_up_and_verify, unsupported_point_advice};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::startable::{
@@ -48,6 +49,11 @@ pub(super) fn latest_restorable<'s>(
 }
 
 fn restore_blocker(point: &RecoveryPoint, state: &EtcdClusterState<'_>) -> Option<Text> {
+    match state.lineage().branch(None).continuity(point.slot) {
+        Continuity::Replaced => return Some("etcd's data was replaced before it".into()),
+        Continuity::Discarded => return Some("its data was later discarded".into()),
+        _ => {}
+    }
     if needs_only_verification(point) {
         // If a restore has happened since this point, ignore damage that other points show on the
         // same volumes. This may be the very point that was restored to repair the damage: it would

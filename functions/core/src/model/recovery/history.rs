@@ -8,7 +8,7 @@ use super::record::{Milestone, RecoveryRecord};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::REPLACEMENT_RETENTION;
+use crate::model::point::retention::REPLACEMENT_RETENTION;
 
 /// Returns the unfinished record. If two recoveries started concurrently, prefers one that has
 /// begun stopping nodes, and otherwise the earlier one.

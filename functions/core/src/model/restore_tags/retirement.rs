@@ -10,7 +10,7 @@ use jiff::Timestamp;
 pub(crate) use super::encoding::decode_saved_tags;
 use super::encoding::encode_saved_tags;
 use super::role::{BLANK_REPLACEMENT, VolumeRole};
-use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
@@ -242,6 +242,15 @@ pub(crate) fn is_retired_for(
         }
         VolumeRole::Live | VolumeRole::New(_) => false,
     }
+}
+
+/// Returns whether a retired volume belonged to the etcd cluster.
+pub(crate) fn was_retired_from(retired: &Volume, etcd_cluster: &EtcdClusterId) -> bool {
+    let Some(saved) = decode_saved_tags(&retired.tags) else {
+        return false;
+    };
+    saved.contains_key(&etcd_cluster.etcd_key())
+        && tags::has_value(&saved, tags::CLUSTER, etcd_cluster.cluster.as_str())
 }
 
 /// Returns the tags that kops, protokube and etcd-manager use to find a volume.

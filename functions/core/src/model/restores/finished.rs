@@ -7,10 +7,9 @@ use etcd_backup_contract::restore::Event;
 use super::volumes::{find_restored_volumes, undo_event};
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claims_member;
-use crate::model::restore_tags::retirement::decode_saved_tags;
+use crate::model::restore_tags::retirement::{decode_saved_tags, was_retired_from};
 use crate::model::restore_tags::role::VolumeRole;
 use crate::model::snapshot::ManagedSnapshot;
 
@@ -77,22 +76,13 @@ fn retirement_times<'v>(
         if let Some(restore_tags) = old.role().as_replaced()
             && let Some(restore) = restore_tags.restore
             && let Some(retired_at) = restore_tags.retired_at
-            && belonged_to(old, etcd_cluster)
+            && was_retired_from(old, etcd_cluster)
             && !old.is_deleting_or_deleted()
         {
             times.insert(restore, retired_at);
         }
     }
     times
-}
-
-/// Returns whether a retired volume belonged to the etcd cluster.
-fn belonged_to(retired: &Volume, etcd_cluster: &EtcdClusterId) -> bool {
-    let Some(saved) = decode_saved_tags(&retired.tags) else {
-        return false;
-    };
-    saved.contains_key(&etcd_cluster.etcd_key())
-        && tags::has_value(&saved, tags::CLUSTER, etcd_cluster.cluster.as_str())
 }
 
 /// Returns whether the volume with this ID is the member's live volume.

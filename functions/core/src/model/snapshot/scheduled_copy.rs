@@ -117,6 +117,11 @@ impl fmt::Display for CopyDescription {
     }
 }
 
+/// Returns whether any of the snapshots is a scheduled copy.
+pub(crate) fn has_copies(snapshots: &[Snapshot]) -> bool {
+    snapshots.iter().any(|it| it.copy_description().is_some())
+}
+
 impl Snapshot {
     /// Returns the parsed description, if this is one of this account's scheduled copies.
     #[must_use]

@@ -154,8 +154,8 @@ impl ObservedCluster {
         }
     }
 
-    /// Returns the volumes referenced by snapshots and records, but not listed. They may only have
-    /// lost their tags.
+    /// Returns the volumes that snapshots, records and retired volumes refer to, but that are not
+    /// listed. They may only have lost their tags.
     #[must_use]
     pub fn unlisted_volumes(&self) -> BTreeSet<VolumeId> {
         let mut referenced: BTreeSet<VolumeId> = self
@@ -166,6 +166,9 @@ impl ObservedCluster {
         for record in self.records() {
             referenced.extend(record.volumes().cloned());
         }
+        let replacements = self.volumes.iter().filter(|it| !it.is_retired_for_blank());
+        let replacements = replacements.filter_map(Volume::replacement);
+        referenced.extend(replacements.filter_map(|id| VolumeId::parse(id).ok()));
         referenced.retain(|id| self.volumes.iter().all(|volume| volume.id != *id));
         referenced
     }

@@ -4,33 +4,29 @@
 use etcd_backup_contract::advice::{Precondition, Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
-use etcd_backup_contract::recover::{Recover, Way};
+use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
-use jiff::Timestamp;
 
 use super::outcome::ProposalError;
-use super::proposer::Proposer;
 use super::target::RecoveryTarget;
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::replacement::DataReplacement;
 use crate::model::point::advice::{accept_data, verify_event};
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::{self, DataReplacement, REPLACEMENT_RETENTION};
-use crate::model::recovery::record::{Milestone, RecoveryRecord};
+use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::recover::points::PointCatalog;
 
 /// Refuses if the data on the members' current volumes recently replaced different data.
 pub(super) fn ensure_live_data_not_replaced(
-    RecoveryTarget { points, members }: &RecoveryTarget<'_>,
+    RecoveryTarget { points, .. }: &RecoveryTarget<'_>,
 ) -> Result<(), ProposalError> {
     match points.newest_restorable(None)? {
-        Some(newest) if !members.member_list.is_restored_since(newest) => {
-            ensure_data_not_replaced(points, newest)
-        }
-        _ => Ok(()),
+        Some(newest) => ensure_data_not_replaced(points, newest),
+        None => Ok(()),
     }
 }
 
@@ -45,11 +41,7 @@ pub(super) fn ensure_data_not_replaced(
     if let Some(before) = last_before_blank_volumes(points, point) {
         points.read(before)?;
     }
-    let own_points = points
-        .observed
-        .member_list(points.name())
-        .own_points(&points.all);
-    let Some(replacement) = replaced_data::find_recent(own_points, point) else {
+    let Some(replacement) = points.lineage().replacement(None) else {
         return Ok(());
     };
     if replacement.is_accepted {
@@ -113,14 +105,21 @@ fn accept_data_advice(points: &PointCatalog<'_>, replacement: &DataReplacement) 
     text![advice, "To accept it, ", accept_data(etcd_cluster)]
 }
 
+/// Warns if the members run a new etcd that nobody has accepted.
+pub(super) fn replaced_data_warning(
+    RecoveryTarget { points, .. }: &RecoveryTarget<'_>,
+) -> Option<Warning> {
+    let replacement = points.lineage().replacement(None)?;
+    (!replacement.is_accepted).then(|| replacement.warning(&points.etcd_cluster))
+}
+
 /// Warns if the plan relies on an accepted data replacement, because a node could forge the
 /// acceptance.
 pub(super) fn accepted_data_warning(
-    RecoveryTarget { points, members }: &RecoveryTarget<'_>,
+    RecoveryTarget { points, .. }: &RecoveryTarget<'_>,
     point: &RecoveryPoint,
 ) -> Option<Warning> {
-    let replacement =
-        replaced_data::find_recent(members.member_list.own_points(&points.all), point)?;
+    let replacement = points.lineage().replacement(Some(point.slot))?;
     replacement
         .is_accepted
         .then(|| replacement.warning(&points.etcd_cluster))
@@ -152,76 +151,6 @@ fn last_before_blank_volumes<'p>(
                 .count();
             replaced * 2 > snapshots.len()
         })
-}
-
-/// Refuses a point with data that the last restore or undo discarded. The newest point can have
-/// such data until the next backup.
-pub(super) fn ensure_data_not_discarded(
-    proposer: &Proposer<'_>,
-    points: &PointCatalog<'_>,
-    point: &RecoveryPoint,
-) -> Result<(), Refusal> {
-    let EtcdClusterId { cluster, name } = &points.etcd_cluster;
-    let last = proposer
-        .records
-        .iter()
-        .filter(|record| record.has_reached(Milestone::Started) && record.rolls_back(name))
-        .max_by_key(|record| &record.id);
-    let kept = match last {
-        Some(record) => retained_data_time(point, record, name),
-        None => points.data(proposer.now).kept_instead_of(point.slot),
-    };
-    let Some(kept) = kept else {
-        return Ok(());
-    };
-    let request = proposer.request;
-    let recover_to = |at| Recover {
-        etcd_cluster: Some(name.to_string()),
-        at: Some(at),
-        replace: request.replace,
-        again: request.again,
-        ..commands::recover(cluster)
-    };
-    let message = text![
-        "the newest point of {name} has data that the last restore discarded, so ",
-        field!(recover.at),
-        " must specify which data you want. For the discarded data, ",
-        recover_to(point.slot.time()),
-        ". For the data that the restore kept, ",
-        recover_to(kept),
-    ];
-    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
-}
-
-/// If the recovery (or its undo) discarded this point's data, returns the time of the data that it
-/// kept instead.
-fn retained_data_time(
-    point: &RecoveryPoint,
-    record: &RecoveryRecord,
-    name: &EtcdCluster,
-) -> Option<Timestamp> {
-    let restored = record.intent.etcd.get(name)?.point;
-    let nodes_stopped = record.reached_at(Way::Forward, Milestone::Down)?;
-    let snapshots = point.selected_snapshots();
-    match record.direction() {
-        // An undo discards what was on the new volumes, and keeps what was there before.
-        Way::Back => {
-            let is_from_new_volumes = snapshots
-                .values()
-                .any(|snapshot| record.is_new_volume(&snapshot.volume.id));
-            is_from_new_volumes.then_some(nodes_stopped)
-        }
-        // A recovery discards the writes between its recovery point and its start. This counts as
-        // intentional only if the operator requested a rollback or a time.
-        Way::Forward => {
-            let was_intentional = record.intent.replace || record.intent.at.is_some();
-            let predates_recovery = snapshots
-                .values()
-                .all(|snapshot| snapshot.started.as_second() <= nodes_stopped.as_second());
-            let is_discarded = was_intentional && predates_recovery && restored < point.slot.time();
-            is_discarded.then_some(restored)
-        }
-    }
 }
 
 /// Refuses a point from a deleted cluster with the same name. Restoring one requires `--replace`.

@@ -6,7 +6,6 @@ use etcd_backup_contract::recover::Way;
 use jiff::SignedDuration;
 
 use super::target::RecoveryTarget;
-use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::quorum;
@@ -23,11 +22,7 @@ pub(super) struct SurvivorCandidates<'a> {
 }
 
 impl<'a> SurvivorCandidates<'a> {
-    pub(super) fn find(
-        target: &RecoveryTarget<'a>,
-        timeline: &DataTimeline<'_>,
-        records: &[RecoveryRecord],
-    ) -> Self {
+    pub(super) fn find(target: &RecoveryTarget<'a>, records: &[RecoveryRecord]) -> Self {
         let observed = target.points.observed;
         let mut by_member: BTreeMap<Member, Vec<&Volume>> = BTreeMap::new();
         let mut skipped = Vec::new();
@@ -44,7 +39,7 @@ impl<'a> SurvivorCandidates<'a> {
                 continue;
             }
             if is_discarded(volume, target, records)
-                || is_superseded(volume, &member, timeline, records)
+                || is_superseded(volume, &member, target, records)
             {
                 let id = &volume.id;
                 skipped.push(format!(
@@ -120,10 +115,13 @@ fn is_discarded(volume: &Volume, target: &RecoveryTarget<'_>, records: &[Recover
 fn is_superseded(
     volume: &Volume,
     member: &Member,
-    timeline: &DataTimeline<'_>,
+    target: &RecoveryTarget<'_>,
     records: &[RecoveryRecord],
 ) -> bool {
-    let mut snapshots = timeline.points().flat_map(|point| &point.snapshots);
+    let mut snapshots = target
+        .points
+        .undiscarded()
+        .flat_map(|point| &point.snapshots);
     let Some(newest) = snapshots.find(|snapshot| snapshot.member_ref.member == *member) else {
         return false;
     };

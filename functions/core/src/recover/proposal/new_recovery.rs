@@ -41,6 +41,7 @@ pub(super) fn propose_new_recovery(
     let SelectedTargets {
         restored,
         unrestored,
+        replaced,
     } = select_targets(proposer)?;
 
     let mut plans = BTreeMap::new();
@@ -55,6 +56,7 @@ pub(super) fn propose_new_recovery(
         .filter(|target| !has_read_new_volumes(proposer, target, &plans[target.points.name()]))
         .filter_map(|target| target.members.warning())
         .collect();
+    warnings.extend(replaced);
     warnings.extend(future_time_warning(proposer.request.at, proposer.now));
     for target in &restored {
         warnings.extend(target.points.copies_warning(request.at, *now));

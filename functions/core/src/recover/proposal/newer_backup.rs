@@ -7,7 +7,6 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::slot::Slot;
 use crate::model::members::data::is_blank;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -32,7 +31,6 @@ const BACKUP_NEEDS_QUORUM_SINCE: MinorVersion = MinorVersion { major: 3, minor: 
 pub(super) fn record_and_warn(
     restored: &mut RestoredEtcdCluster,
     points: &PointCatalog<'_>,
-    timeline: &DataTimeline<'_>,
 ) -> Option<Warning> {
     let PointCatalog {
         observed,
@@ -70,7 +68,7 @@ pub(super) fn record_and_warn(
     let has_lost_data = |at: &Timestamp| {
         *at > covered_until
             && first_blank.is_none_or(|created| *at < created)
-            && timeline.contains(*at)
+            && points.lineage().has_writes_from(*at)
     };
     let mut backups = store.newest_first();
     backups.retain(|backup| backup.creator == Maker::EtcdManager);

@@ -8,8 +8,8 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::ambiguous_data::{
-    accepted_data_warning, ensure_data_not_discarded, ensure_data_not_replaced,
-    ensure_live_data_not_replaced, ensure_not_from_deleted_cluster,
+    accepted_data_warning, ensure_data_not_replaced, ensure_live_data_not_replaced,
+    ensure_not_from_deleted_cluster,
 };
 use super::damaged;
 use super::manual::manual_restore_advice;
@@ -54,9 +54,8 @@ pub(super) fn plan(
     }
     let points = &target.points;
     proposer.allow_deferred_read(ensure_live_data_not_replaced(target))?;
-    let timeline = points.timeline(&proposer.records);
     let is_damaged = target.members.quorum() == QuorumState::Damaged;
-    let mut planned = match try_rebuild(proposer, target, &timeline)? {
+    let mut planned = match try_rebuild(proposer, target)? {
         RebuildAttempt::Planned(rebuild_plan) => plan_rebuild(proposer, target, rebuild_plan)?,
         RebuildAttempt::NoSurvivor if is_damaged => {
             return Err(damaged::cannot_rebuild_refusal(
@@ -81,7 +80,7 @@ pub(super) fn plan(
                 .map_err(|error| prepend_reason(error, &reason))?
         }
     };
-    let warning = newer_backup::record_and_warn(&mut planned.restored, points, &timeline);
+    let warning = newer_backup::record_and_warn(&mut planned.restored, points);
     planned.warnings.extend(warning);
     Ok(planned)
 }
@@ -207,7 +206,6 @@ fn plan_rollback(
     // A readiness check treats the point as if it had been requested explicitly.
     if request.at.is_none() && !request.is_check {
         ensure_data_not_replaced(points, point)?;
-        ensure_data_not_discarded(proposer, points, point)?;
     }
     let checked = check_volume_plan(proposer, etcd_cluster, point.slot, None)?;
 

@@ -12,7 +12,6 @@ use super::outcome::{ProposalError, RequiredRead, request_reads};
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
 use super::{damaged, unhealthy};
-use crate::model::catalog::timeline::DataTimeline;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::{MembershipHealth, QuorumState, confirm_fix_step};
@@ -61,7 +60,6 @@ pub(super) struct RebuildProposal<'a> {
 struct RebuildSearch<'a> {
     proposer: &'a Proposer<'a>,
     points: &'a PointCatalog<'a>,
-    timeline: &'a DataTimeline<'a>,
     candidates: SurvivorCandidates<'a>,
     members: Vec<Member>,
     health: &'a MembershipHealth<'a>,
@@ -70,10 +68,9 @@ struct RebuildSearch<'a> {
 pub(super) fn try_rebuild<'a>(
     proposer: &'a Proposer<'a>,
     target: &'a RecoveryTarget<'a>,
-    timeline: &'a DataTimeline<'a>,
 ) -> Result<RebuildAttempt<'a>, ProposalError> {
     let observed = proposer.observed;
-    let candidates = SurvivorCandidates::find(target, timeline, &proposer.records);
+    let candidates = SurvivorCandidates::find(target, &proposer.records);
     if candidates.volumes.is_empty() {
         if candidates.skipped.is_empty() {
             return Ok(RebuildAttempt::NoSurvivor);
@@ -91,7 +88,6 @@ pub(super) fn try_rebuild<'a>(
     let search = RebuildSearch {
         proposer,
         points: &target.points,
-        timeline,
         candidates,
         members: Vec::from_iter(target.members.names()),
         health: &target.members,
@@ -352,8 +348,8 @@ impl<'a> RebuildSearch<'a> {
     ) -> Result<BTreeMap<&'a Member, SnapshotWithFindings<'a>>, ProposalError> {
         let mut newest = BTreeMap::new();
         for point in self
-            .timeline
-            .points()
+            .points
+            .undiscarded()
             .filter(|point| point.defect().is_none())
         {
             for (member, snapshot) in self.usable_snapshots(point) {
@@ -364,13 +360,13 @@ impl<'a> RebuildSearch<'a> {
     }
 
     /// Returns the points to try, newest first. Members restored from the newest point have the
-    /// least catching up to do, so that point is tried even if it seems to belong to another
-    /// timeline. Its logs are then compared with the survivors' logs.
+    /// least catching up to do, so that point is tried even if it seems to have discarded
+    /// data. Its logs are then compared with the survivors' logs.
     fn usable_points(&self) -> impl Iterator<Item = &'a RecoveryPoint> {
         let is_candidate =
             |point: &&RecoveryPoint| point.is_valid() || self.may_complete_quorum(point);
         let newest = self.points.all.iter().find(is_candidate);
-        let older = self.timeline.points().filter(is_candidate);
+        let older = self.points.undiscarded().filter(is_candidate);
         let older =
             older.filter(move |point| newest.is_some_and(|newest| point.slot < newest.slot));
         newest.into_iter().chain(older).take(MAX_POINTS_TO_TRY)

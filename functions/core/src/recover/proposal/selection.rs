@@ -16,6 +16,7 @@ use crate::model::catalog::{DataNeed, DataRequest};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::Continuity;
 use crate::model::point::advice::{unsupported_point_advice, verify_event, voters_missing_warning};
 use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
@@ -39,12 +40,17 @@ impl PointCatalog<'_> {
         request: &RecoveryRequest,
         now: Timestamp,
     ) -> Result<&RecoveryPoint, ProposalError> {
+        let branch = self.lineage().branch(None);
         let is_eligible = |point: &&RecoveryPoint| {
+            // A recovery would ask which data is wanted. A check takes the recommended data.
+            if request.is_check && branch.continuity(point.slot) == Continuity::Replaced {
+                return false;
+            }
             let can_start = point.unstartable_members().is_empty()
                 && point.assess_startup().no_majority().is_none();
             can_start || request.at == Some(point.slot.time())
         };
-        match self.first_restorable(self.up_to(request.at).filter(is_eligible))? {
+        match self.first_restorable(self.live_at(request.at).filter(is_eligible))? {
             Some(point) => Ok(point),
             None => Err(self.no_usable_point_refusal(request, now)?.into()),
         }
@@ -119,7 +125,7 @@ impl PointCatalog<'_> {
     ) -> Result<Refusal, ProposalError> {
         let etcd_cluster = &self.etcd_cluster;
         let until = describe_time_limit(request.at);
-        let restorable = self.newest_restorable(request.at)?;
+        let restorable = self.first_restorable(self.live_at(request.at))?;
         let mut message = text![
             "{etcd_cluster} has no complete recovery point{until} in which all members can start. "
         ];
@@ -199,7 +205,7 @@ impl PointCatalog<'_> {
         let Some(point) = find(best.entry.point).filter(|point| Some(point.slot) > after) else {
             return Ok(None);
         };
-        if let Some(unverified) = find(best.verify) {
+        if let Some(unverified) = find(best.verify.or(best.earlier)) {
             let was_read = |point: &&RecoveryPoint| {
                 point
                     .snapshots
@@ -281,10 +287,12 @@ impl PointCatalog<'_> {
         at: Option<Timestamp>,
         now: Timestamp,
     ) -> Result<Option<Warning>, ProposalError> {
+        let branch = self.lineage().branch(at);
         let is_newer = |point: &&RecoveryPoint| {
             point.slot > selected.slot
                 && is_within_time_limit(point, at)
                 && !is_survivor_point(point)
+                && branch.continuity(point.slot) != Continuity::Discarded
         };
         let (pending, unusable): (Vec<_>, Vec<_>) = self
             .all
@@ -336,7 +344,10 @@ impl PointCatalog<'_> {
             })?
             .entry
             .point?;
-        let drawback = data.point(slot)?.drawback(limit).filter(|_| best < slot)?;
+        let drawback = data
+            .point(slot)?
+            .drawback(&data.lineage.branch(limit))
+            .filter(|_| best < slot)?;
         let message = text![
             "{slot} may not have the data that you want: ",
             drawback,

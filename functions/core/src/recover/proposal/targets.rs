@@ -7,9 +7,10 @@ use etcd_backup_contract::backup;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{links, text};
 
-use super::ambiguous_data::ensure_live_data_not_replaced;
+use super::ambiguous_data::{ensure_live_data_not_replaced, replaced_data_warning};
 use super::manual::quorum_plan_event;
 use super::outcome::{ProposalError, refuse_if_any};
 use super::proposer::Proposer;
@@ -42,6 +43,8 @@ pub(super) struct SelectedTargets<'a> {
     pub restored: Vec<RecoveryTarget<'a>>,
     /// The etcd clusters that are not restored and cannot start on the new nodes.
     pub unrestored: Vec<RecoveryTarget<'a>>,
+    /// A warning for each etcd cluster that is not restored, although its data was replaced.
+    pub replaced: Vec<Warning>,
 }
 
 /// Selects the etcd clusters to restore. Without `--replace`, these are only the ones that have
@@ -60,17 +63,19 @@ pub(super) fn select_targets<'a>(
     let mut restored = Vec::new();
     let mut intact = Vec::new();
     let mut unrestored = Vec::new();
+    let mut replaced = Vec::new();
     for points in all {
         let target = RecoveryTarget::assess(proposer, points)?;
-        let is_lost = target.is_lost(request);
-        if !request.applies_to(target.points.name()) {
-            if target.members.needs_recovery() || would_not_survive_restart(&target.members) {
-                unrestored.push(target);
-            }
-        } else if request.replace || is_lost {
+        let is_requested = request.applies_to(target.points.name());
+        if is_requested && (request.replace || target.is_lost(request)) {
             restored.push(target);
-        } else {
+            continue;
+        }
+        replaced.extend(replaced_data_warning(&target));
+        if is_requested {
             intact.push(target);
+        } else if target.members.needs_recovery() || would_not_survive_restart(&target.members) {
+            unrestored.push(target);
         }
     }
 
@@ -105,6 +110,7 @@ pub(super) fn select_targets<'a>(
     Ok(SelectedTargets {
         restored,
         unrestored,
+        replaced,
     })
 }
 

@@ -5,8 +5,8 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 
 use super::outcome::ProposalError;
 use super::target::{RecoveryTarget, read_replacement_snapshot};
+use crate::model::ec2::volume::Volume;
 use crate::model::members::untagged::retag_advice;
-use crate::model::point::replaced_data::source_volumes;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::recover::observed::ObservedCluster;
 
@@ -15,16 +15,18 @@ pub(super) fn refusals(
     RecoveryTarget { points, members }: &RecoveryTarget<'_>,
 ) -> Result<Vec<Refusal>, ProposalError> {
     let mut refusals = Vec::new();
-    for snapshot in members.snapshots_of_lost_members(&points.all) {
-        if let Some(volume) = points.observed.volume(&snapshot.volume.id)
-            && let Some(refusal) = untagged_volume_refusal(points.observed, snapshot)
+    let observed = points.observed;
+    for last in members.last_volumes(&points.all, points.lineage(), &observed.records()) {
+        let snapshot = last.snapshot;
+        if let Some(volume) = last.find(&observed.volumes, &points.all)
+            && let Some(refusal) = untagged_volume_refusal(observed, volume, snapshot)
         {
             // Read the volume's last snapshot again. An earlier run may have found it damaged, but
             // that run's findings are not available here.
             if let Some(last) = points
                 .all
                 .iter()
-                .find(|point| source_volumes(point).contains(&volume.id))
+                .find(|point| point.source_volumes().contains(&volume.id))
             {
                 points.read_unless_archived(last)?;
             }
@@ -37,12 +39,12 @@ pub(super) fn refusals(
     Ok(refusals)
 }
 
-/// Returns a refusal if the snapshot's volume has only lost its tags.
+/// Returns a refusal if the volume has only lost the tags that the snapshot records.
 pub(in crate::recover) fn untagged_volume_refusal(
     observed: &ObservedCluster,
+    volume: &Volume,
     snapshot: &ManagedSnapshot,
 ) -> Option<Refusal> {
-    let volume = observed.volume(&snapshot.volume.id)?;
     let advice = retag_advice(
         volume,
         &snapshot.member_ref,

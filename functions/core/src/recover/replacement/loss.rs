@@ -72,7 +72,8 @@ impl MemberBackups<'_> {
         // The manual steps untag a damaged volume on purpose.
         if let Some(last) = lost_volume.and_then(|id| self.snapshots_of(id).next())
             && last.verdict() != Some(Verdict::Corrupt)
-            && let Some(refusal) = untagged_volume_refusal(self.observed, last)
+            && let Some(untagged) = self.observed.volume(&last.volume.id)
+            && let Some(refusal) = untagged_volume_refusal(self.observed, untagged, last)
         {
             return Err(refusal);
         }

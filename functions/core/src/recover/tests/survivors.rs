@@ -490,15 +490,13 @@ fn volume_discarded_by_rollback_is_not_survivor() {
         .volume(SURVIVOR)
         .tags
         .clone();
-    let output = response_text(&sim.recover(&RecoveryRequest::default()));
+    let response = sim.expect_proposal(&RecoveryRequest::default()).response;
+    let output = response_text(&response);
     assert!(
         output.contains("has data that a restore has discarded"),
         "{output}"
     );
-    assert!(
-        output.contains("so `at` must specify which data you want"),
-        "{output}"
-    );
+    assert_eq!(response.etcd_clusters[0].recovery_point, Some(at("02:00")));
 }
 
 #[test]

@@ -1,17 +1,30 @@
 //! States the diagnosis in a plan, with the newer data that the restore would discard.
 
-use etcd_backup_contract::advice::{Text, join};
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::Highlights;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
+use jiff::SignedDuration;
 
 use super::{other_history, skipped};
 
+use crate::model::catalog::DataNeed;
 use crate::model::ec2::commands;
+use crate::model::ec2::ids::VolumeId;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
 use crate::model::members::untagged::retag_advice;
+use crate::model::raft::quorum;
+use crate::model::recovery::finished::last_finished_recovery;
+use crate::model::restores::finished::{finished_restores, trusted_volumes};
+use crate::model::restores::volumes::old_volumes;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
+
+/// How long every plan mentions that a restore can be undone.
+const RECENT_RESTORE: SignedDuration = SignedDuration::from_hours(24);
 
 /// A plan's diagnosis, in whole sentences.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -64,7 +77,10 @@ pub(super) fn describe(
 
 /// Returns the cluster-wide finding, and warnings about volumes with newer data. A summary quotes
 /// the first step of each `WritesLost` warning.
-pub(super) fn warnings(situation: &Situation<'_>) -> Vec<Warning> {
+pub(super) fn warnings(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Vec<Warning> {
     let Some(diagnosis) = &situation.diagnosis else {
         return Vec::new();
     };
@@ -72,6 +88,7 @@ pub(super) fn warnings(situation: &Situation<'_>) -> Vec<Warning> {
     for advice in untagged_volumes(situation)
         .into_iter()
         .chain(surviving_volumes(diagnosis))
+        .chain(retired_volumes(situation, selection))
     {
         warnings.push(
             diagnosis
@@ -89,9 +106,12 @@ pub(super) fn untagged_volumes(situation: &Situation<'_>) -> Vec<[Text; 2]> {
         return Vec::new();
     };
     let mut found = Vec::new();
-    for last in health.snapshots_of_lost_members(&situation.evidence.own.points) {
-        let mut untagged = situation.observed.untagged_volumes.iter();
-        if let Some(volume) = untagged.find(|volume| volume.id == last.volume.id)
+    let own = &situation.evidence.own;
+    let records = &situation.evidence.snapshots.recoveries;
+    for last in health.last_volumes(&own.points, &own.catalog.lineage, records) {
+        let volume = last.find(&situation.observed.untagged_volumes, &own.points);
+        let last = last.snapshot;
+        if let Some(volume) = volume
             && let Some(snapshot) = situation
                 .observed
                 .snapshots
@@ -135,5 +155,62 @@ fn surviving_volumes(diagnosis: &EtcdClusterDiagnosis<'_>) -> Option<[Text; 2]> 
             "To recover, ",
             commands::recover(&health.etcd_cluster.cluster)
         ],
+    ])
+}
+
+/// Offers to undo the last restore, whose old volumes have more of the earlier writes than any
+/// recovery point. That matters to an operator who has just gone back too far, or who now asks for
+/// data from before that restore.
+fn retired_volumes(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<[Text; 2]> {
+    let (own, snapshots) = (&situation.evidence.own, &situation.evidence.snapshots);
+    let id = &own.health.etcd_cluster;
+    let volumes = trusted_volumes(&situation.observed.volumes, &snapshots.trusted);
+    let restore = finished_restores(id, &volumes).into_iter().next()?;
+    let retired_at = restore.retired_at;
+    let is_recent = situation.now.duration_since(retired_at.time()) < RECENT_RESTORE;
+    if !is_recent && selection.data_time()? > retired_at.time() {
+        return None;
+    }
+
+    // The old volumes must have the data that the operator restored, or a later state of it.
+    let restored = restore.undo.volumes.as_ref()?;
+    let old = old_volumes(restored, &volumes);
+    let old: BTreeSet<&VolumeId> = old.iter().collect();
+    let mut newest_first = own.points.iter();
+    let last = newest_first.find(|point| !point.source_volumes().is_disjoint(&old))?;
+    let is_intact = own.catalog.point(last.slot)?.need != DataNeed::Corrupt;
+    let branch = own.catalog.lineage.branch(Some(last.slot.time()));
+    if old.len() < quorum(own.health.names().len())
+        || !is_intact
+        || !branch.continuity(last.slot).is_wanted()
+    {
+        return None;
+    }
+    let recovery = last_finished_recovery(&snapshots.recoveries, id, &volumes);
+    let undo = if recovery.is_some_and(|recovery| recovery.id == restore.id) {
+        let undo = Recover {
+            undo: true,
+            ..commands::recover(&id.cluster)
+        };
+        text!["To do that, ", undo]
+    } else {
+        // A member that was replaced since would have two volumes.
+        let current = own.health.member_list.volumes.iter();
+        let mut added: Vec<&VolumeId> = current.map(|(_, volume)| &volume.id).collect();
+        added.retain(|id| restored.values().all(|it| it != id.as_str()));
+        let mut undo = text!["To do that, stop the control-plane nodes"];
+        if !added.is_empty() {
+            undo.push(text![", remove the tags of ", join(added), ","]);
+        }
+        text![undo, " and ", Remedy::send(restore.undo.clone())]
+    };
+    Some([
+        text![
+            "undoing the last restore instead would bring back every write up to {retired_at}, and none since"
+        ],
+        undo,
     ])
 }

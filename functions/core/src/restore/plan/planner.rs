@@ -184,7 +184,7 @@ fn plan_selection(
 
 /// Returns the warnings about the members' current state and the selected snapshots.
 fn selection_warnings(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Vec<Warning> {
-    let mut warnings = diagnosis::warnings(situation);
+    let mut warnings = diagnosis::warnings(situation, selection);
     warnings.extend(other_history::warning(situation));
     warnings.extend_from_slice(&situation.observed.warnings);
     warnings.extend(skipped::warnings(situation, selection));

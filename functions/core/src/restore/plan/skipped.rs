@@ -3,17 +3,19 @@
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
 
 use crate::model::catalog::{DataEntry, DataNeed, LiveData, Recommendation};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::ignored::NotFoundHints;
+use crate::model::lineage::Continuity;
 use crate::model::point::advice::{unsupported_point_advice, verify_event};
-use crate::model::point::continuity::Continuity;
 use crate::model::point::divergence::Divergences;
-use crate::model::point::replaced_data;
 use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::point::time_limit::describe_time_limit;
+use crate::model::recovery::record::RecoveryRecord;
+use crate::model::restore_tags::retirement::was_retired_from;
 use crate::restore::selection::latest::MAX_SKIPPED_SHOWN;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
@@ -27,16 +29,43 @@ pub(super) fn describe(
         return Some("EC2 does not record how old a copy's data is.".to_owned());
     };
     let (catalog, wanted) = (situation.catalog(), &situation.wanted);
-    if let Some(newer) = catalog.newest_skipped(time, wanted.limit) {
-        return Some(format!(
-            "{}.",
-            newer.describe_as_newer(wanted.as_of()).as_str()
-        ));
+    let mut sentences = Vec::from_iter(catalog.describe_skipped(time, wanted));
+    sentences.extend(describe_wanted(situation, selection, time));
+    if !sentences.is_empty() {
+        return Some(format!("{}.", Text::join(sentences, ". ").as_str()));
     }
     let earlier = catalog.earlier_cluster.filter(|slot| slot.time() < time)?;
     Some(format!(
         "An earlier cluster of this name has recovery point {earlier}."
     ))
+}
+
+/// Names the data that continues etcd's history, if the selected data lacks some of its writes. The
+/// newest skipped data has its own sentence, and may be an empty etcd.
+fn describe_wanted(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+    time: Timestamp,
+) -> Vec<Text> {
+    let (catalog, limit) = (situation.catalog(), situation.wanted.limit);
+    let is_elsewhere = selection.entry(catalog).is_some_and(|selected| {
+        let continuity = selected.continuity(&catalog.lineage.branch(None));
+        matches!(continuity, Continuity::Replaced | Continuity::Discarded)
+    });
+    let newest = catalog.newest_skipped(time, limit).map(|entry| entry.time);
+    let mut sentences = Vec::new();
+    for best in catalog.best_of_today(limit) {
+        let slot = Slot::at(best.time);
+        if Some(best.time) == newest {
+            continue;
+        }
+        if best.need == DataNeed::Nothing && (is_elsewhere || best.time > time) {
+            sentences.push(text!["The last good point is {slot}"]);
+        } else if is_elsewhere {
+            sentences.push(text!["The recommended data is from {slot}"]);
+        }
+    }
+    sentences
 }
 
 /// Returns the warnings about the selected data, and in a plan about the data that it skips.
@@ -52,14 +81,19 @@ pub(super) fn warnings(
     let mut warnings = Divergences::find(points, volumes).warnings(&trusted);
     for point in points {
         if trusted.iter().any(|snapshot| snapshot.slot == point.slot) {
-            let replaced = replaced_data::warning(&selection.sources.etcd_cluster, points, point);
+            // Its remedy would be a second answer if the earlier data has been discarded.
+            let (catalog, as_of) = (situation.catalog(), situation.wanted.as_of());
+            let replaced = catalog.lineage.replacement(Some(point.slot));
+            let replaced =
+                replaced.filter(|it| it.is_accepted || !catalog.is_discarded(it.before, as_of));
+            let replaced = replaced.map(|it| it.warning(&selection.sources.etcd_cluster));
             warnings.extend(replaced.or_else(|| new_etcd_warning(situation, point.slot)));
         }
     }
     if situation.request.apply.is_none() {
         warnings.extend(skipped_warning(situation, selection));
         if let Some(slot) = selection.slot {
-            warnings.extend(lost_restore_warning(situation, slot));
+            warnings.extend(lost_restore_warning(situation));
             warnings.extend(lost_survivor_warning(
                 points,
                 slot,
@@ -76,35 +110,36 @@ fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
     let id = &situation.evidence.own.health.etcd_cluster;
     let message =
         format!("{slot} may hold an empty etcd: nothing links it to the earlier data of {id}");
-    let continuity = situation.catalog().point(slot)?.continuity;
-    (continuity != Continuity::Continues).then(|| id.warning(WarningType::DataReplaced, message))
+    let branch = situation.catalog().lineage.branch(Some(slot.time()));
+    (!branch.continuity(slot).is_wanted()).then(|| id.warning(WarningType::DataReplaced, message))
 }
 
-/// Warns if a restore replaced the last point's volumes, and its own were lost before any backup.
-/// Only they recorded which point it restored.
-fn lost_restore_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
-    let own = &situation.evidence.own;
-    let last = situation
-        .points()
-        .first()
-        .filter(|point| point.slot == slot)?;
+/// Warns if the last restore's volumes were lost before any backup. Only they recorded which point
+/// it restored.
+fn lost_restore_warning(situation: &Situation<'_>) -> Option<Warning> {
+    let (own, volumes) = (&situation.evidence.own, &situation.observed.volumes);
+    let id = &own.health.etcd_cluster;
     if situation.catalog().live_data == LiveData::Continues {
         return None;
     }
-    let sources = replaced_data::source_volumes(last);
-    let volumes = situation.observed.volumes.iter();
+    let best = *situation.catalog().best_of_today(None).first()?;
+    let is_unknown = |new: &str| {
+        let records = situation.evidence.snapshots.recoveries.iter();
+        let known = volumes.iter().map(|volume| &volume.id);
+        let mut known = known.chain(records.flat_map(RecoveryRecord::new_volumes));
+        known.all(|id| id.as_str() != new)
+    };
     let retired_at = volumes
-        .filter(|volume| sources.contains(&volume.id) && !volume.is_retired_for_blank())
-        .find_map(Volume::retired_at)?;
+        .iter()
+        .filter(|old| old.replacement().is_some_and(is_unknown) && !old.is_retired_for_blank())
+        .filter(|old| was_retired_from(old, id))
+        .filter_map(Volume::retired_at)
+        .find(|retired_at| retired_at.time() >= best.time)?;
     let message = format!(
-        "a restore or an undo retired the volumes of {slot} at {retired_at}. If it discarded that \
-         data on purpose, select an earlier point"
+        "the volumes of the restore at {retired_at} were lost before any backup, so nothing shows \
+         which point it used. If it discarded data on purpose, select that point"
     );
-    Some(
-        own.health
-            .etcd_cluster
-            .warning(WarningType::DataReplaced, message),
-    )
+    Some(id.warning(WarningType::DataReplaced, message))
 }
 
 /// Lists the newer data within the time limit, unless the operator chose to go back further.
@@ -117,12 +152,10 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
     if skipped.is_empty() || (wanted.limit.is_none() && situation.prefers_older_data()) {
         return None;
     }
+    let branch = situation.catalog().lineage.branch(wanted.as_of());
     let describe = |entry: &&DataEntry| {
         let time = Slot::at(entry.time);
-        let reason = entry
-            .flaw
-            .clone()
-            .or_else(|| entry.drawback(wanted.as_of()));
+        let reason = entry.flaw.clone().or_else(|| entry.drawback(&branch));
         reason.map_or(text!["{time}"], |reason| text!["{time} (", reason, ")"])
     };
     let reasons: Vec<Text> = skipped.iter().map(describe).collect();
@@ -138,10 +171,12 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
         let (slot, replace) = (Slot::at(unsupported.time), situation.request.replace);
         message = message.and(Some(unsupported_point_advice(id, slot, replace)));
     }
-    let to_verify = skipped.iter().find_map(|entry| match entry.continuity {
-        Continuity::Unproven(slot) if wanted.declines_verification => Some(slot),
-        _ => None,
-    });
+    let to_verify = skipped
+        .iter()
+        .find_map(|entry| match entry.continuity(&branch) {
+            Continuity::Unproven(slot) if wanted.declines_verification => Some(slot),
+            _ => None,
+        });
     if let Some(slot) = to_verify {
         let verify = Remedy::send(verify_event(id, slot));
         message = message.and(Some(text![
@@ -151,12 +186,14 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
     }
     if let Some(entry) = skipped
         .iter()
-        .find(|entry| matches!(entry.need, DataNeed::Consent(_)))
+        .find(|entry| matches!(entry.need, DataNeed::Consent { .. }))
     {
         let untrusted = Recommendation {
             entry,
             members: entry.members.keys().cloned().collect(),
             verify: None,
+            earlier: None,
+            rival: None,
         };
         let mut offer = situation.advisor().offer(&untrusted);
         let time = Slot::at(entry.time);

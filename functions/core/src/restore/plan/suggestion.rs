@@ -46,7 +46,15 @@ pub(super) fn suggest(
         return Some(advice);
     }
     let offer = match better_data(plan, situation, selection) {
+        Some(best) if best.rival.is_some() => return situation.advisor().question(&best),
         Some(best) => offer_better_data(&best, situation, selection),
+        None if is_discarded(situation, selection) => {
+            return Some(text![
+                "Decide whether you want this data. It was discarded, but no other is usable. To \
+                 restore it anyway, put its time in ",
+                field!(restore.recovery_point)
+            ]);
+        }
         None => resolve_refusals(plan, situation, selection)?,
     };
     Some(offer.into_advice(&plan.etcd_cluster))
@@ -81,6 +89,15 @@ fn use_copies(situation: &Situation<'_>) -> Option<Text> {
         && request.apply.is_none()
         && request.selector.snapshot_ids().is_empty();
     is_open.then(|| situation.advisor().with_copies(copies).advise())?
+}
+
+/// Returns whether `latest` has selected data that this cluster's operator has discarded.
+fn is_discarded(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> bool {
+    let (catalog, wanted) = (situation.catalog(), &situation.wanted);
+    let is_discarded = |slot| catalog.is_discarded(slot, wanted.as_of());
+    situation.diagnosis.is_some()
+        && wanted.named.is_none()
+        && selection.slot.is_some_and(is_discarded)
 }
 
 fn is_refused(plan: &RestorePlan, kind: RefusalKind) -> bool {
@@ -194,7 +211,15 @@ fn better_data<'a>(
         && best.members.iter().eq(sources.restored_members())
         && (sources.covers_all_members() || situation.wanted.members.is_some())
         && !(needs_override && is_refused(plan, RefusalKind::PositionUnknown));
-    (!is_planned || best.verify.is_some()).then_some(best)
+    if !is_planned || best.verify.is_some() || best.rival.is_some() {
+        return Some(best);
+    }
+    // This last check comes after the plan's own decisions.
+    let is_decided = resolve_refusals(plan, situation, selection).is_none();
+    Some(Recommendation {
+        verify: Some(best.earlier.filter(|_| is_decided)?),
+        ..best
+    })
 }
 
 fn offer_better_data(
@@ -205,9 +230,13 @@ fn offer_better_data(
     let mut offer = situation.advisor().offer(best);
     let selected = selection.entry(situation.catalog());
     let is_selected = selected.is_some_and(|selected| std::ptr::eq(selected, best.entry));
+    // The recommended data may be that of a new etcd, which the operator has chosen.
+    let as_of = situation.wanted.as_of();
+    let branch = situation.catalog().lineage.branch(as_of);
+    let chosen = branch.rival().filter(|_| is_selected);
     let drawback = selected
         .filter(|selected| selected.time >= best.entry.time)
-        .and_then(|selected| selected.drawback(situation.wanted.as_of()));
+        .and_then(|selected| selected.drawback(&chosen.unwrap_or(branch)));
     let reason = match drawback {
         Some(drawback) if !is_selected => {
             text!["Skip this data: ", drawback, ". ", offer::describe(best)]
@@ -219,6 +248,9 @@ fn offer_better_data(
             "Not every member's snapshot is usable. ",
             offer::describe(best)
         ],
+        None if is_selected && best.verify.is_some() => {
+            "Only an earlier point can show that etcd was not wiped before this one".into()
+        }
         None if is_selected => "Restore the members together".into(),
         _ => offer::describe(best),
     };

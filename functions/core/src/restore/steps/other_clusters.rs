@@ -228,18 +228,22 @@ fn offer(
         request: &ResolvedRequest::new(event, id.cluster.as_str(), id.name.as_str(), None),
         ..situation.advisor()
     };
+    // If there is a question, that etcd cluster's own plan asks it.
+    let own_plan = Offer::new(Event {
+        at: limit,
+        source_region: history.copies().map(|copies| copies.region.to_string()),
+        ..id.event(Mode::Plan)
+    });
     let advisor = match history {
         HistoryChoice::Local => local,
         HistoryChoice::Copies(copies) => local.with_copies(copies),
-        // That etcd cluster's own plan asks.
-        HistoryChoice::Both(_) => {
-            return Some(Offer::new(Event {
-                at: limit,
-                ..id.event(Mode::Plan)
-            }));
-        }
+        HistoryChoice::Both(_) => return Some(own_plan),
     };
-    let mut offer = advisor.offer(&advisor.catalog.recommend(wanted)?);
+    let best = advisor.catalog.recommend(wanted)?;
+    if best.rival.is_some() {
+        return Some(own_plan);
+    }
+    let mut offer = advisor.offer(&best);
     // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
     let is_lost = other.health.needs_recovery() || history.copies().is_some();

@@ -10,9 +10,11 @@ use super::undo_plan::{MemberUndoPlan, find_old_volumes};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Cluster;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::members::data::is_blank;
 use crate::model::raft::quorum;
 use crate::model::snapshot::Snapshot;
+use crate::model::volume_plan::point::RecoveryPoints;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::steps::common::{check_store_step, resume_kops_step};
 use crate::restore::steps::nodes::AffectedNodes;
@@ -37,15 +39,12 @@ pub(super) fn steps_after_undo(
         ));
         steps.push(terraform_step(members));
     } else {
-        if may_old_quorum_be_blank(observed, members) {
+        if let Some(reason) = describe_empty_etcd(observed, members) {
             let step = Step::new(
                 "Unless you want what etcd has written to the old volumes, keep kops paused and \
                  the control-plane nodes stopped, and plan another restore instead of the next steps",
             );
-            steps.push(step.with_details(
-                "A quorum of them may have been created blank after the backup, so etcd may start \
-                 empty",
-            ));
+            steps.push(step.with_details(reason));
         }
         steps.push(check_store_step());
         let mut start = AffectedNodes::all(observed, &[]).start_all_step();
@@ -68,10 +67,33 @@ pub(super) fn steps_after_undo(
     steps.into_iter().collect()
 }
 
+/// Says why the old volumes may not have the data that the operator wants, if there is a reason.
+fn describe_empty_etcd(
+    observed: &RestoreObservation,
+    members: &[MemberUndoPlan],
+) -> Option<&'static str> {
+    if may_old_quorum_be_blank(observed, members) {
+        return Some(
+            "A quorum of them may have been created blank after the backup, so etcd may start empty",
+        );
+    }
+    let id = &members.first()?.member_ref.etcd_cluster;
+    let points = RecoveryPoints::new(id, &observed.snapshots).newest_first;
+    let old = members.iter().flat_map(MemberUndoPlan::old_ids).collect();
+    Lineage::without_volumes(&points, LineageSources::default())
+        .has_new_etcd_on(&points, &old)
+        .then_some("Their data was replaced before the restore, so etcd may start empty")
+}
+
 /// Returns whether most old volumes may have been created blank after the restored snapshots were
 /// taken, as kops does in a failover or after a loss. They could then outvote the members with data.
 fn may_old_quorum_be_blank(observed: &RestoreObservation, members: &[MemberUndoPlan]) -> bool {
-    let sources = observed.snapshots.iter().map(Snapshot::in_original_place);
+    let is_source = |snapshot: &&Snapshot| {
+        let mut origins = members.iter().filter_map(|member| member.origin.as_ref());
+        origins.any(|origin| origin.snapshot == snapshot.id)
+    };
+    let sources = observed.snapshots.iter().filter(is_source);
+    let sources = sources.map(Snapshot::in_original_place);
     let oldest = sources.map(|snapshot| snapshot.started).min();
     // If the snapshots are gone, any volume that was created blank may be newer.
     let backed_up = oldest.unwrap_or(Timestamp::MIN);

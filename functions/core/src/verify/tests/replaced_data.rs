@@ -61,7 +61,7 @@ impl VerifyRunFixture {
             .collect();
         assert_eq!(inspections.len(), members.len());
         let mut hours = Vec::new();
-        for new in self
+        if let Some(new) = self
             .known_points
             .add_findings(&inspections, &outcomes, now())
         {
@@ -143,8 +143,8 @@ fn replacement_is_reported_by_point_that_reveals_it() {
     assert_eq!(run.read_members("02", &["c"], blank_findings), [""; 0]);
     assert_eq!(
         run.read_members("03", &ALL_MEMBERS, original_findings),
-        ["02 03"],
-        "a return to the original data should be reported"
+        [""; 0],
+        "a return to the original data should be quiet"
     );
 }
 

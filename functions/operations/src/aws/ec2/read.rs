@@ -53,13 +53,14 @@ impl Ec2Client {
         Ok((volumes, unreadable))
     }
 
-    /// Like [`Self::etcd_volumes`], but always includes the volumes that restores have replaced.
-    pub(super) async fn etcd_and_retired_volumes(
+    /// Like [`Self::etcd_volumes`], but always includes the volumes that a restore or an undo has
+    /// retired.
+    pub async fn etcd_and_retired_volumes(
         &self,
         _permit: &Permit,
     ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
         let (volumes, unreadable) = self
-            .volumes_with_key(|key| is_member_key(key) || key == tags::REPLACED_BY)
+            .volumes_with_key(|key| is_member_key(key) || key == tags::RETIRED_AT)
             .await?;
         Ok((dedup_volumes(volumes), unreadable))
     }

@@ -7,9 +7,15 @@ use jiff::SignedDuration;
 
 use super::policy::{COUNT_RULES, RetentionPolicy, is_rule};
 use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::replaced_data::{PointFindings, REPLACEMENT_RETENTION};
+use crate::model::snapshot::ManagedSnapshot;
+
+/// How long to keep the last recovery point from before a volume or etcd's data was replaced. That
+/// point matters because the replacement may be empty: kops creates a blank volume for a member
+/// that has no volume (`EBSVolume.Find`, kops-volumes).
+pub(crate) const REPLACEMENT_RETENTION: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 const MANUAL_POINT_RETENTION: SignedDuration = SignedDuration::from_hours(24);
 
@@ -55,6 +61,25 @@ pub fn apply_retention(
         .collect()
 }
 
+/// Returns what the policy's rules, and the replacements of volumes, would keep if these were the
+/// only points, whatever their state. They must be sorted newest first.
+pub(crate) fn apply_rules(
+    points: &[&RecoveryPoint],
+    policy: &RetentionPolicy,
+) -> Vec<(Slot, KeepReason)> {
+    let mut scheduled = points.to_vec();
+    scheduled.retain(|point| !point.is_manual());
+    let mut kept = Vec::new();
+    for points in [points, &scheduled] {
+        for candidate in run_pass(points, policy, VerdictMode::Ignored) {
+            let reasons = candidate.reasons.into_iter();
+            kept.extend(reasons.map(|reason| (candidate.point.slot, reason)));
+        }
+    }
+    kept.retain(|(_, reason)| *reason != KeepReason::NewestComplete);
+    kept
+}
+
 /// Also keeps the points that the policy would keep if there were no manual backups. Otherwise a
 /// manual backup taken after an incident would displace the last scheduled point from before the
 /// incident.
@@ -90,37 +115,8 @@ fn keep_manual(candidates: &mut [RetentionCandidate<'_>], policy: &RetentionPoli
 /// A recovery point with the keep reasons collected so far.
 struct RetentionCandidate<'a> {
     point: &'a RecoveryPoint,
-    volumes: BTreeMap<&'a Member, &'a VolumeId>,
-    /// The point's `verify` findings, if they are usable and this pass uses them.
-    data: Option<PointFindings<'a>>,
+    volumes: BTreeMap<&'a Member, &'a RecordedVolume>,
     reasons: BTreeSet<KeepReason>,
-}
-
-/// A resource that can be replaced by a blank one, whose snapshots would still look healthy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum ReplaceableResource<'a> {
-    /// A member's volume.
-    Volume(&'a Member),
-    /// The etcd cluster's data, see [`crate::model::point::replaced_data`].
-    Data,
-}
-
-impl ReplaceableResource<'_> {
-    /// Returns the keep reason for the last point before a replacement.
-    fn reason_before(self) -> KeepReason {
-        match self {
-            Self::Volume(_) => KeepReason::VolumeReplaced,
-            Self::Data => KeepReason::DataReplaced,
-        }
-    }
-
-    /// Returns the keep reason for the first point after a replacement.
-    fn reason_after(self) -> KeepReason {
-        match self {
-            Self::Volume(_) => KeepReason::ReplacementVolume,
-            Self::Data => KeepReason::ReplacementData,
-        }
-    }
 }
 
 /// Whether a retention pass uses the `verify` results.
@@ -132,47 +128,16 @@ enum VerdictMode {
 
 impl<'a> RetentionCandidate<'a> {
     /// Creates a candidate with no keep reasons yet.
-    fn new(point: &'a RecoveryPoint, verdict_mode: VerdictMode) -> Self {
+    fn new(point: &'a RecoveryPoint) -> Self {
         let volumes = point
             .selected_snapshots()
             .into_iter()
-            .map(|(member, snapshot)| (member, &snapshot.volume.id))
+            .map(|(member, snapshot)| (member, &*snapshot.volume))
             .collect();
-        let data = match verdict_mode {
-            VerdictMode::Used => PointFindings::from_point(point),
-            VerdictMode::Ignored => None,
-        };
         Self {
             point,
             volumes,
-            data,
             reasons: BTreeSet::new(),
-        }
-    }
-
-    /// Returns the replaceable resources whose state is known for this point.
-    fn resources(&self) -> Vec<ReplaceableResource<'a>> {
-        let mut tracked = Vec::with_capacity(self.volumes.len() + 1);
-        for member in self.volumes.keys() {
-            tracked.push(ReplaceableResource::Volume(member));
-        }
-        if self.data.is_some() {
-            tracked.push(ReplaceableResource::Data);
-        }
-        tracked
-    }
-
-    /// Returns whether `resource` was replaced since `before`. The resource's state must be known
-    /// for both points.
-    fn is_replaced_since(&self, resource: ReplaceableResource<'_>, before: &Self) -> bool {
-        match resource {
-            ReplaceableResource::Volume(member) => {
-                self.volumes.get(member) != before.volumes.get(member)
-            }
-            ReplaceableResource::Data => match (&self.data, &before.data) {
-                (Some(new), Some(old)) => new.is_replaced_since(old),
-                _ => false,
-            },
         }
     }
 }
@@ -249,7 +214,7 @@ fn run_pass<'a>(
 ) -> Vec<RetentionCandidate<'a>> {
     let mut candidates: Vec<RetentionCandidate<'a>> = complete
         .iter()
-        .map(|point| RetentionCandidate::new(point, verdict_mode))
+        .map(|point| RetentionCandidate::new(point))
         .collect();
     apply_counts(&mut candidates, policy);
     apply_within(&mut candidates, policy);
@@ -322,48 +287,60 @@ fn apply_within(candidates: &mut [RetentionCandidate<'_>], policy: &RetentionPol
     }
 }
 
-/// Keeps the last point before a replacement for thirty days.
+/// For thirty days after a member's volume was replaced, keeps the last point of the old volume, and
+/// the point whose data the new one continues.
 fn keep_last_before_replacement(candidates: &mut [RetentionCandidate<'_>]) {
     let Some(newest) = candidates.first().map(|candidate| candidate.point.slot) else {
         return;
     };
-    // The index of the previous point that has each resource. The loop runs oldest first.
+    // Each member's previous volume, with the index of its point. The loop runs oldest first.
     let mut previous = BTreeMap::new();
     for index in (0..candidates.len()).rev() {
-        for resource in candidates[index].resources() {
-            let Some(before) = previous.insert(resource, index) else {
+        let is_recent = newest.since(candidates[index].point.slot) < REPLACEMENT_RETENTION;
+        for (member, volume) in candidates[index].volumes.clone() {
+            let Some((old, before)) = previous.insert(member, (&volume.id, index)) else {
                 continue;
             };
-            let is_recent = newest.since(candidates[index].point.slot) < REPLACEMENT_RETENTION;
-            if is_recent && candidates[index].is_replaced_since(resource, &candidates[before]) {
-                candidates[before].reasons.insert(resource.reason_before());
+            if *old == volume.id || !is_recent {
+                continue;
+            }
+            candidates[before]
+                .reasons
+                .insert(KeepReason::VolumeReplaced);
+            // An old volume's last point is certain to exist only for thirty days.
+            let slot = candidates[index].point.slot;
+            let is_parent = |snapshot: &ManagedSnapshot| {
+                let has_returned = snapshot.volume.id == volume.id
+                    && slot.since(snapshot.slot) < REPLACEMENT_RETENTION;
+                has_returned || volume.source.as_ref() == Some(&snapshot.id)
+            };
+            let mut earlier = candidates[before..].iter_mut();
+            if let Some(parent) = earlier.find(|it| it.point.snapshots.iter().any(is_parent)) {
+                parent.reasons.insert(KeepReason::VolumeReplaced);
             }
         }
     }
 }
 
-/// Keeps the first point after a replacement for as long as any point from before the replacement
-/// is kept.
+/// Keeps the first point of a member's new volume for as long as any point of the old one is kept.
 ///
 /// That first point shows when the replacement happened. If it were pruned, the replacement would
 /// look more recent after each run, and would never become 30 days old. Points are visited oldest
 /// first and compared with the last kept point, because the next run will see only kept points.
 fn keep_first_after_replacement(candidates: &mut [RetentionCandidate<'_>]) {
-    let mut last_kept: BTreeMap<ReplaceableResource<'_>, usize> = BTreeMap::new();
-    for index in (0..candidates.len()).rev() {
-        let tracked = candidates[index].resources();
-        for &resource in &tracked {
-            if let Some(&before) = last_kept.get(&resource)
-                && candidates[index].is_replaced_since(resource, &candidates[before])
-            {
-                candidates[index].reasons.insert(resource.reason_after());
-            }
+    let mut last_kept: BTreeMap<&Member, &VolumeId> = BTreeMap::new();
+    for candidate in candidates.iter_mut().rev() {
+        let volumes = || {
+            candidate
+                .volumes
+                .iter()
+                .map(|(member, it)| (*member, &it.id))
+        };
+        if volumes().any(|(member, new)| last_kept.get(member).is_some_and(|old| *old != new)) {
+            candidate.reasons.insert(KeepReason::ReplacementVolume);
         }
-        let is_kept = !candidates[index].reasons.is_empty();
-        if is_kept {
-            for resource in tracked {
-                last_kept.insert(resource, index);
-            }
+        if !candidate.reasons.is_empty() {
+            last_kept.extend(volumes());
         }
     }
 }

@@ -12,5 +12,6 @@ mod policy;
 pub(crate) mod tests;
 
 pub use etcd_backup_contract::backup::KeepReason;
+pub(crate) use evaluate::{REPLACEMENT_RETENTION, apply_rules};
 pub use evaluate::{RetentionDecision, apply_retention};
 pub use policy::{InvalidPolicy, RetentionPolicy};

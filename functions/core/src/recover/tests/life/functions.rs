@@ -22,9 +22,14 @@ use crate::model::settings::BackupSettings;
 use crate::recover::tests::operator;
 use crate::recover::tests::simulation::RecoverySimulation;
 use crate::recover::{AwsCall, CreateSnapshotParams};
-use crate::restore::{self, ApplyProgress, Refusal, RestorePlan, RestoreRequest, UndoOutcome, UndoRequest};
+use crate::restore::{
+    self, ApplyProgress, Refusal, RestorePlan, RestoreRequest, UndoOutcome, UndoRequest,
+};
 use crate::status::{Assessment, assess};
-use crate::verify::{self, InspectionOutcome, KnownPoints, SnapshotInspection, VerifyPlan, VerifyPolicy, VerifySchedule};
+use crate::verify::{
+    self, InspectionOutcome, KnownPoints, SnapshotInspection, VerifyPlan, VerifyPolicy,
+    VerifySchedule,
+};
 
 pub(super) const ALL_CLUSTERS: Scope = Scope {
     clusters: ClusterSet::All,
@@ -328,13 +333,20 @@ impl ClusterLifecycle {
             sim.execute(&AwsCall::Retag(change));
         }
         let progress = ApplyProgress::default();
-        Ok(restore::report_undo(&plan, &progress, UndoOutcome::Finished))
+        Ok(restore::report_undo(
+            &plan,
+            &progress,
+            UndoOutcome::Finished,
+        ))
     }
 }
 
 /// Reads a snapshot, and tags it with the verdict.
 fn inspect(sim: &mut RecoverySimulation, inspection: &SnapshotInspection) -> InspectionOutcome {
-    let findings = read_disk(&sim.snapshot_contents[&inspection.snapshot], inspection.deep);
+    let findings = read_disk(
+        &sim.snapshot_contents[&inspection.snapshot],
+        inspection.deep,
+    );
     if let Some(verdict) = inspection.tag_after_reading(&findings, sim.now) {
         sim.execute(&AwsCall::WriteRecord(RecordTags {
             snapshot: inspection.snapshot.clone(),

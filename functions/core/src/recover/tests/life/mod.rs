@@ -31,9 +31,7 @@ use proptest::prelude::RngExt;
 use proptest::test_runner::{RngAlgorithm, TestRng};
 
 use self::etcds::WriteId;
-pub(super) use self::etcds::{
-    EtcdSimulator, blank_disk, damage_leaf_page, last_write, read_disk,
-};
+pub(super) use self::etcds::{EtcdSimulator, blank_disk, damage_leaf_page, last_write, read_disk};
 use self::invariants::{LifecycleResult, StartablePoint};
 use super::simulation::RecoverySimulation;
 use crate::model::ec2::slot::{Slot, SlotInterval};

@@ -174,7 +174,7 @@ fn choose(incident: &Incident, way: Way) -> Option<Choice> {
 fn emptied_hours(incident: &Incident, way: Way) -> Vec<u8> {
     let declines = way == Way::Unordered;
     let mut emptied = Vec::new();
-    // A wipe in place shows only against a verified point, and blank volumes against any data.
+    // A wipe in place shows only against a point that is or gets verified, and blank volumes against any data.
     let (mut has_verified, mut has_data) = (false, false);
     let mut unverified = Vec::new();
     let mut was_empty = false;
@@ -189,7 +189,7 @@ fn emptied_hours(incident: &Incident, way: Way) -> Vec<u8> {
                 let mut between = incident.history().filter(|(other, _)| other > last);
                 between.all(|(other, backup)| other >= hour || !backup.is_trusted())
             }),
-            Backup::Wiped => has_verified,
+            Backup::Wiped => has_verified || !(declines || unverified.is_empty()),
             Backup::Recreated => has_data,
             _ => false,
         };

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::super::KeepReason::{
-    DataReplaced, KeepHourly, KeepLast, KeepWithin, NewestComplete, NewestVerified, Pinned,
-    ReplacementData, ReplacementVolume, VolumeReplaced, WouldStayIfSound,
+    KeepHourly, KeepLast, KeepWithin, NewestComplete, NewestVerified, Pinned, ReplacementVolume,
+    VolumeReplaced, WouldStayIfSound,
 };
 use super::{TestPolicy, complete_point};
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
@@ -159,33 +159,6 @@ fn kept_verified_point_preserves_replacement_date() {
         (
             complete_point("2026-09-01 01:00").verified(),
             &[NewestVerified],
-        ),
-    ]);
-}
-
-#[test]
-fn verified_points_around_data_replacement_are_kept() {
-    TestPolicy("keep-last=1").assert_keeps(&[
-        (
-            complete_point("2026-11-23 04:00").with_etcd_state("c2", 40),
-            &[KeepLast, NewestComplete, NewestVerified],
-        ),
-        (
-            complete_point("2026-11-23 03:00").with_etcd_state("c2", 30),
-            &[],
-        ),
-        (
-            complete_point("2026-11-23 02:00").with_etcd_state("c2", 20),
-            &[ReplacementData],
-        ),
-        (complete_point("2026-11-23 01:00"), &[]),
-        (
-            complete_point("2026-11-23 00:00").with_etcd_state("c1", 900),
-            &[DataReplaced],
-        ),
-        (
-            complete_point("2026-11-22 23:00").with_etcd_state("c1", 800),
-            &[],
         ),
     ]);
 }

@@ -68,6 +68,20 @@ fn slow_survivor_is_kept_after_restoring_emptied_etcd() {
     lifecycle.assert_recovers();
 }
 
+#[test]
+fn slow_rollback_of_main_warns_that_events_was_emptied() {
+    let mut lifecycle = ClusterLifecycle::with_members(1, MAIN_AND_EVENTS);
+    lifecycle.start_empty_etcd("events");
+    lifecycle.settle();
+    lifecycle.advance_hours(4);
+    let warnings = lifecycle.expect_plan(&rollback_request()).warnings;
+    let replaced = warnings
+        .iter()
+        .filter(|it| it.kind == WarningType::DataReplaced);
+    let names: Vec<_> = replaced.map(|it| it.etcd_cluster.as_deref()).collect();
+    assert_eq!(names, [Some("events")]);
+}
+
 /// A backup taken after the damage must not evict the ones before it (rancher#18807).
 #[test]
 fn slow_manual_backups_do_not_evict_earlier_points() {

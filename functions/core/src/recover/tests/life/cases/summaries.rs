@@ -231,10 +231,8 @@ fn slow_data_that_a_manual_restore_discarded_is_not_restored_silently() {
         replace: true,
         ..RecoveryRequest::default()
     };
-    assert_eq!(
-        life.expect_refusal(&recovery),
-        RefusalKind::NoSuchRecoveryPoint
-    );
+    let restored = life.expect_plan(&recovery).etcd_clusters[0].recovery_point;
+    assert_eq!(restored, "2026-11-23T04:00:00Z".parse().ok());
 
     // Only the restored volumes record their point, but the retired ones still show a restore.
     life.lose_all_volumes("main");

@@ -1,1 +1,219 @@
-//! Histories that were once handled wrongly.
+//! Histories that matter, but that a sample of the generated ones may miss.
+
+use etcd_backup_contract::advice::Request;
+use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::status::Need;
+
+use super::History;
+use super::operator::{Way, plan_events};
+use super::steps::Backup::{Pending, Unverified, Verified};
+use super::steps::Step::{
+    Accept, BackUp, CreateBlankVolumes, Lose, LoseTags, MoveDataBack, PutTagsBack, ReplaceMember,
+    Restore, RestoreFromStore, Secede, StartOnBlankVolumes, Undo, Wait, Wipe,
+};
+use super::steps::{Ids, Members, Step};
+use super::tally::Tally;
+use crate::model::fixtures::main_etcd_cluster;
+
+const BACK_UP: Step = BackUp(Verified);
+
+impl History {
+    /// Takes the steps, and panics unless the guarantees hold after each, without any excuse.
+    fn then(mut self, steps: &[Step]) -> Self {
+        for &step in steps {
+            assert!(self.take(step), "{step:?} should be possible");
+            let violations = self.check_guarantees();
+            let mut tally = Tally::default();
+            self.undecidable.clear();
+            if !tally.add(&self, violations) {
+                tally.assert_no_violations();
+            }
+        }
+        self
+    }
+
+    fn need(&self) -> Need {
+        self.life.status().etcd_clusters[0].need
+    }
+}
+
+fn history(size: usize, steps: &[Step]) -> History {
+    History::new(size, Verified).then(steps)
+}
+
+#[test]
+fn days_without_a_member_keep_their_quorum_points() {
+    history(
+        3,
+        &[Lose(Members::B), Wait(2), ReplaceMember, BACK_UP, BACK_UP],
+    );
+}
+
+#[test]
+fn last_quorum_outlives_the_backups_of_blank_volumes() {
+    let losses = [Lose(Members::B), BACK_UP, Lose(Members::AAndC)];
+    history(3, &losses).then(&[StartOnBlankVolumes(Ids::New), Wait(2), Wait(2)]);
+}
+
+#[test]
+fn status_leads_to_the_last_quorum_before_a_wipe() {
+    history(
+        3,
+        &[
+            Lose(Members::B),
+            BACK_UP,
+            Wipe(Ids::New),
+            CreateBlankVolumes,
+            BACK_UP,
+        ],
+    );
+}
+
+#[test]
+fn wipe_after_a_restore_raises_the_alarm() {
+    for ids in [Ids::New, Ids::Same] {
+        let wiped = history(1, &[Restore(Way::OldestSnapshot), Wipe(ids), BACK_UP]);
+        assert_eq!(wiped.life.data_alarms.len(), 1);
+        wiped.then(&[Undo]);
+    }
+}
+
+#[test]
+fn undo_after_the_restored_etcd_has_passed_the_old_revision_is_quiet() {
+    let undone = history(
+        1,
+        &[Restore(Way::Rollback), BACK_UP, BACK_UP, Undo, BACK_UP],
+    );
+    assert_eq!(undone.need(), Need::Nothing);
+}
+
+#[test]
+fn tags_that_are_put_back_end_the_alarm() {
+    let blank = [LoseTags, StartOnBlankVolumes(Ids::New), BACK_UP];
+    let repaired = history(1, &blank).then(&[PutTagsBack, BACK_UP]);
+    assert_eq!(repaired.need(), Need::Nothing);
+}
+
+#[test]
+fn tags_that_are_put_back_replace_an_accepted_etcd() {
+    let accepted = [LoseTags, StartOnBlankVolumes(Ids::New), BACK_UP, Accept];
+    let replaced = history(1, &accepted).then(&[PutTagsBack, BACK_UP]);
+    assert_eq!(replaced.need(), Need::Compare);
+}
+
+#[test]
+fn data_that_is_moved_back_stays_wanted_when_its_first_points_expire() {
+    let returned = history(1, &[Wipe(Ids::New), Wait(16), MoveDataBack, Wait(16)]);
+    assert_eq!(returned.need(), Need::Nothing);
+}
+
+#[test]
+fn undo_to_wiped_volumes_keeps_the_nodes_stopped() {
+    let first_step = |steps: &[Step]| {
+        let mut restored = history(1, steps).then(&[Restore(Way::Empty), BACK_UP]);
+        let undo = restored.leftovers.undo_events[0].clone().unwrap();
+        let need = restored.clone().then(&[Undo]).need();
+        restored.life.detach_volumes();
+        let undone = restored.life.invoke_restore(&undo).unwrap().result.unwrap();
+        (need, undone.next_steps[0].what.contains("nodes stopped"))
+    };
+    assert_eq!(
+        first_step(&[Wipe(Ids::New), BACK_UP]),
+        (Need::Compare, true)
+    );
+    assert_eq!(first_step(&[]), (Need::Nothing, false));
+}
+
+#[test]
+fn long_unaccepted_etcd_that_is_lost_leaves_the_choice_to_the_operator() {
+    let lost = history(
+        1,
+        &[BACK_UP, RestoreFromStore, Wait(10), Lose(Members::All)],
+    );
+    for way in [Way::Empty, Way::Cluster, Way::NewestSnapshot] {
+        let (event, _) = lost.first_event(way).unwrap();
+        assert_eq!(lost.converse(event.into()).options.len(), 2, "{way:?}");
+    }
+}
+
+#[test]
+fn plan_of_an_old_snapshot_names_the_last_good_point() {
+    history(
+        1,
+        &[Lose(Members::All), StartOnBlankVolumes(Ids::New), BACK_UP],
+    );
+}
+
+#[test]
+fn plan_after_a_rollback_offers_its_undo() {
+    let mut restored = history(1, &[Restore(Way::OldestSnapshot)]);
+    let (event, _) = restored.first_event(Way::Rollback).unwrap();
+    let reply = restored.life.invoke_restore(&event).unwrap();
+    assert!(reply.summary.sentences.contains("undoing"));
+    let warnings = reply.result.unwrap().warnings;
+    let mut requests = warnings.iter().flat_map(|it| it.message.requests());
+    let undo = requests.find_map(|request| match request {
+        Request::Restore(event) if event.mode == Some(Mode::Undo) => Some(event.clone()),
+        _ => None,
+    });
+    assert_eq!(undo, restored.leftovers.undo_events[0]);
+}
+
+#[test]
+fn restored_volume_that_loses_its_tags_before_any_backup_is_named() {
+    history(1, &[Restore(Way::Rollback), LoseTags]);
+}
+
+#[test]
+fn pending_point_of_a_lost_volume_is_awaited() {
+    history(1, &[BackUp(Pending), Lose(Members::All)]);
+}
+
+#[test]
+fn wipe_is_found_although_nothing_was_verified() {
+    let unverified = BackUp(Unverified);
+    let mut wiped = History::new(1, Unverified).then(&[unverified, Wipe(Ids::New)]);
+    wiped = wiped.then(&[unverified; 2]);
+    let (event, _) = wiped.first_event(Way::Empty).unwrap();
+    let last_good = wiped.usable_points()[2].slot;
+    assert_eq!(wiped.converse(event.into()).point(), Some(last_good));
+}
+
+#[test]
+fn status_says_why_a_member_with_its_own_etcd_is_replaced() {
+    let status = history(3, &[Secede, BACK_UP]).life.status();
+    let step = &status.etcd_clusters[0].next_steps[0].what;
+    assert!(
+        step.contains("member b runs an etcd of its own"),
+        "{step:?}"
+    );
+}
+
+#[test]
+fn lost_member_does_not_hide_a_wipe() {
+    let wiped = history(3, &[Wipe(Ids::New), BACK_UP, Lose(Members::B)]);
+    let last_good = wiped.usable_points()[1].slot;
+    let first_step = wiped.life.status().etcd_clusters[0].next_steps[0].clone();
+    let from_status = plan_events(&first_step.details).remove(0);
+    let plan = main_etcd_cluster().event(Mode::Plan);
+    for event in [from_status, plan] {
+        assert_eq!(
+            wiped.clone().converse(event.into()).point(),
+            Some(last_good)
+        );
+    }
+}
+
+#[test]
+fn undo_offer_names_the_volume_of_a_member_that_was_replaced_since() {
+    let without_b = history(3, &[Lose(Members::B), BACK_UP, Restore(Way::Rollback)]);
+    let restored = without_b.then(&[CreateBlankVolumes]);
+    let added = restored.life.sim.aws.volumes.last().unwrap().id.clone();
+    let (event, _) = restored.first_event(Way::Rollback).unwrap();
+    let warnings = restored.life.plan(event).unwrap().warnings;
+    let mut messages = warnings.iter().map(|warning| warning.message.as_str());
+    let offer = messages
+        .find(|message| message.contains("undoing"))
+        .unwrap();
+    assert!(offer.contains(&format!("tags of {added}")), "{offer}");
+}

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::advice::{self, Request, Text};
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::restore::RestoreResult;
 use etcd_backup_contract::status::Need;
+use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use super::History;
@@ -13,62 +14,34 @@ use super::ledger::Writes;
 use super::operator::{Conversation, Way, plan_events};
 use super::steps::{Backup, Step};
 use super::storage::{UsablePoint, slot};
-use super::tally::{Undecidable, Violation};
+use super::violation::{Fault, Violation};
+use crate::model::ec2::tags;
 use crate::model::fixtures::main_etcd_cluster;
-use crate::recover::tests::life::etcds::last_write;
+use crate::recover::tests::life::etcds::{WriteId, last_write};
 use crate::recover::{ProposalOutcome, RecoveryRequest};
 use crate::restore::RefusalKind;
-
-const SILENT_LOSS: &str = "1: a point with more wanted writes is not named";
-const SILENT_VOLUME: &str = "1: a volume with more wanted writes is not named";
-const WRONG_POINT: &str = "1: the verified point with all wanted writes is not restored";
-const NO_WAIT: &str = "1: nothing says to wait for a pending point";
-const NO_ANSWER: &str = "1: the summaries lead to no data";
-const NEEDLESS_QUESTION: &str = "1: the operator is asked, although no new etcd ran for a day";
-const NO_QUESTION: &str = "1: a new etcd that ran for a day is skipped without a question";
-const DISCARDED: &str = "2: discarded writes return";
-const FALSE_ALARM: &str = "3: an alarm is false";
-const NO_ALARM: &str = "3: lost writes raise no alarm";
-const FALSE_STATUS: &str = "3: the status reports replaced data, although none is lost";
-const QUIET_STATUS: &str = "3: the status is `backed up`, although writes are lost";
-const TWO_ANSWERS: &str = "4: two ways to ask lead to different data";
-const PRUNED_BEST: &str = "5: pruning deletes the recommended data";
-const PRUNED_DAY: &str = "5: pruning leaves a day without a usable point";
 
 /// The `keep-daily` count of the simulation's retention policy.
 const DAYS_KEPT: usize = 2;
 
 const SECONDS_PER_DAY: i64 = 24 * 3600;
 
-impl Undecidable {
-    pub(super) fn excuses(self, violation: &Violation) -> bool {
-        let excused: &[&str] = match self {
-            Self::SameIds => &[
-                SILENT_LOSS,
-                SILENT_VOLUME,
-                WRONG_POINT,
-                DISCARDED,
-                NO_ALARM,
-                FALSE_STATUS,
-                QUIET_STATUS,
-            ],
-            Self::CompleteStoreBackup => &[FALSE_ALARM, FALSE_STATUS],
-            Self::UnrecordedSwitch => &[WRONG_POINT, DISCARDED],
-        };
-        excused.contains(&violation.kind)
-    }
-}
-
-fn violation(kind: &'static str, conversation: &Conversation) -> Violation {
+fn violation(kind: Fault, conversation: &Conversation) -> Violation {
     Violation {
         kind,
         details: conversation.transcript.join("\n"),
+        has_limit: false,
+        is_warned: conversation
+            .plan
+            .iter()
+            .flat_map(|plan| &plan.warnings)
+            .any(|warning| warning.kind == WarningType::DataReplaced),
     }
 }
 
 impl History {
     pub(super) fn check_guarantees(&mut self) -> Vec<Violation> {
-        self.note_overtaken_revision();
+        self.note_undecidable();
         let mut violations = self.check_alarms();
         let mut unlimited = Vec::new();
         for way in [
@@ -84,7 +57,10 @@ impl History {
             };
             let conversation = self.converse(event.into());
             let kinds = self.check_conversation(&conversation, way, limit);
-            violations.extend(kinds.into_iter().map(|kind| violation(kind, &conversation)));
+            violations.extend(kinds.into_iter().map(|kind| Violation {
+                has_limit: limit.is_some(),
+                ..violation(kind, &conversation)
+            }));
             if limit.is_none() {
                 unlimited.push(conversation);
             }
@@ -96,7 +72,7 @@ impl History {
         violations
     }
 
-    fn converse(&self, first: Request) -> Conversation {
+    pub(super) fn converse(&self, first: Request) -> Conversation {
         self.life.clone().converse(first)
     }
 
@@ -122,10 +98,10 @@ impl History {
             .max_by_key(|point| (point.last_write, !point.is_pending))
     }
 
-    /// Returns whether an unaccepted etcd has verified points that are more than a day apart.
+    /// Returns whether an etcd without the wanted data has points that are more than a day apart.
     fn has_long_unaccepted_etcd(&self) -> bool {
         let mut points = self.usable_points();
-        points.retain(|point| self.ledger.kept.unaccepted.contains(&point.last_write));
+        points.retain(|point| !self.ledger.kept.wanted.contains(&point.last_write));
         points.iter().any(|last| {
             let log = self.log(Some(last.last_write));
             points.iter().any(|first| {
@@ -141,9 +117,9 @@ impl History {
         conversation: &Conversation,
         way: Way,
         limit: Option<Timestamp>,
-    ) -> Vec<&'static str> {
+    ) -> Vec<Fault> {
         if conversation.is_endless {
-            return vec![NO_ANSWER];
+            return vec![Fault::NoAnswer];
         }
         let best = self.best_point(limit);
         let Some(plan) = &conversation.plan else {
@@ -151,27 +127,35 @@ impl History {
             if conversation.options.len() > 1 {
                 return Vec::from_iter(self.check_question(conversation));
             }
-            return Vec::from_iter(must_answer.then_some(NO_ANSWER));
+            return Vec::from_iter(must_answer.then_some(Fault::NoAnswer));
         };
         let restored = self.restored_writes(plan);
         let mut kinds = Vec::new();
         if let Some(best) = best.filter(|best| !restored.contains(&best.last_write)) {
             if !self.names_data(conversation, &best) {
-                kinds.push(SILENT_LOSS);
+                kinds.push(Fault::SilentLoss);
             } else if best.is_pending && !conversation.summaries.contains("wait") {
-                kinds.push(NO_WAIT);
+                kinds.push(Fault::NoWait);
             } else if best.is_verified && limit.is_none() {
-                kinds.push(WRONG_POINT);
+                kinds.push(Fault::WrongPoint);
             }
         }
         if limit.is_none() && self.skips_volume_silently(conversation, &restored) {
-            kinds.push(SILENT_VOLUME);
+            kinds.push(Fault::SilentVolume);
+        }
+        if matches!(way, Way::OldestSnapshot | Way::NewestSnapshot)
+            && let Some(best) = self.best_point(None).filter(|best| best.is_verified)
+            && !restored.contains(&best.last_write)
+            && !self.names_data(conversation, &best)
+            && !self.names_volume(conversation, Some(best.last_write))
+        {
+            kinds.push(Fault::SilentLoss);
         }
         if way == Way::NewestSnapshot && self.skips_long_unaccepted_etcd(&restored) {
-            kinds.push(NO_QUESTION);
+            kinds.push(Fault::NoQuestion);
         }
         if !restored.is_subset(&self.permitted_writes(limit)) {
-            kinds.push(DISCARDED);
+            kinds.push(Fault::DiscardedWrites);
         }
         kinds
     }
@@ -201,15 +185,19 @@ impl History {
     }
 
     /// Checks that a question is needed, and that its events lead to two different restores.
-    fn check_question(&self, conversation: &Conversation) -> Option<&'static str> {
+    fn check_question(&self, conversation: &Conversation) -> Option<Fault> {
         if !self.has_long_unaccepted_etcd() {
-            return Some(NEEDLESS_QUESTION);
+            return Some(Fault::NeedlessQuestion);
+        }
+        // Untagged volumes have more than either answer, and the plans say so.
+        if !self.leftovers.lost_tags.is_empty() {
+            return None;
         }
         let options = conversation.options.iter();
         let points: BTreeSet<Timestamp> = options
             .filter_map(|event| self.converse(event.clone().into()).point())
             .collect();
-        (points.len() != conversation.options.len()).then_some(NO_ANSWER)
+        (points.len() != conversation.options.len()).then_some(Fault::NoAnswer)
     }
 
     /// Returns the writes that nobody has discarded, or that were live at the requested time.
@@ -231,16 +219,29 @@ impl History {
             let disk = &sim.disks[&volume.id];
             let write = last_write(disk).filter(|_| disk.verdict == Verdict::Ok)?;
             let is_wanted = self.ledger.kept.wanted.contains(&write);
-            (is_wanted && !restored.contains(&write)).then_some((write, &volume.id))
+            (is_wanted && !restored.contains(&write)).then_some(write)
         });
-        let holders: Vec<_> = intact.collect();
-        let newest = holders.iter().map(|(write, _)| *write).max();
-        // Every plan says that a rollback loses the running etcd's later writes.
-        let is_rollback = self.is_running() && self.live_data().last().copied() == newest;
-        let is_named = holders.iter().any(|(write, id)| {
-            Some(*write) == newest && conversation.summaries.contains(id.as_str())
+        let newest = intact.max();
+        // Every plan says that a rollback loses later writes. Until `verify` finds damage, nothing
+        // shows that it is more than a rollback.
+        let members = self.member_volumes();
+        let seem_intact = members.iter().filter(|id| {
+            let has_wanted_data = last_write(&sim.disks[*id])
+                .is_some_and(|write| self.ledger.kept.wanted.contains(&write));
+            has_wanted_data && !self.is_known_corrupt(id)
         });
-        newest.is_some() && !is_rollback && !is_named
+        let is_rollback =
+            self.is_quorum(seem_intact.count()) && self.live_data().last().copied() == newest;
+        newest.is_some() && !is_rollback && !self.names_volume(conversation, newest)
+    }
+
+    /// Returns whether a summary names a volume that this write has reached. It has room for only
+    /// one member's, and the warnings have the others.
+    fn names_volume(&self, conversation: &Conversation, write: Option<WriteId>) -> bool {
+        self.life.sim.disks.iter().any(|(id, disk)| {
+            conversation.summaries.contains(id.as_str())
+                && last_write(disk).and_then(|last| self.last_wanted(last)) >= write
+        })
     }
 
     /// Returns the newest point if this step has verified it.
@@ -250,22 +251,6 @@ impl History {
         let is_fresh = self.life.period.slot(self.life.sim.now).time() == newest.slot;
         let has_verified = matches!(step, Step::BackUp(Backup::Verified) | Step::Wait(_));
         (has_verified && is_fresh && newest.is_verified).then_some(newest)
-    }
-
-    fn note_overtaken_revision(&mut self) {
-        let Some(old) = self.last_verified_wanted() else {
-            return;
-        };
-        let mut points = self.usable_points().into_iter();
-        let first_new = points.find(|point| {
-            point.slot > old.slot && self.ledger.kept.unaccepted.contains(&point.last_write)
-        });
-        if let Some(new) = first_new
-            && new.disk.cluster_id == old.disk.cluster_id
-            && new.disk.revision >= old.disk.revision
-        {
-            self.undecidable = Some(Undecidable::SameIds);
-        }
     }
 
     /// Checks guarantee 3.
@@ -278,14 +263,14 @@ impl History {
         if let Some(point) = self.just_verified() {
             let is_lost = self.lacks_verified_writes(&self.log(Some(point.last_write)));
             if is_lost && !self.ledger.kept.is_loss_reported {
-                kinds.push(NO_ALARM);
+                kinds.push(Fault::NoAlarm);
             }
             // During a long wait, a new etcd raises the alarm and then counts as accepted.
             if !is_lost && has_alarm && !matches!(self.steps.last(), Some(Step::Wait(30..))) {
-                kinds.push(FALSE_ALARM);
+                kinds.push(Fault::FalseAlarm);
             }
             if !is_lost && status.need == Need::Compare {
-                kinds.push(FALSE_STATUS);
+                kinds.push(Fault::FalseStatus);
             }
             self.ledger.kept.is_loss_reported &= is_lost;
         }
@@ -295,17 +280,26 @@ impl History {
                 && self.live_data().contains(&point.last_write)
         });
         if is_live_data_lost && is_visible && status.need == Need::Nothing {
-            kinds.push(QUIET_STATUS);
+            kinds.push(Fault::QuietStatus);
         }
         // Only a verified backup can show that data was moved back within its volumes.
-        let has_switched = !self.leftovers.switched_to.is_empty();
+        let has_switched = self
+            .leftovers
+            .switches
+            .last()
+            .is_some_and(|it| !self.is_backed_up(it));
         if has_switched && self.is_running() && !is_live_data_lost && status.need == Need::Compare {
-            kinds.push(FALSE_STATUS);
+            kinds.push(Fault::FalseStatus);
         }
-        let details = format!("  {:?} {}", status.need, status.next_steps.to_strings().join(" "));
+        let details = format!(
+            "  {:?} {}",
+            status.need,
+            status.next_steps.to_strings().join(" ")
+        );
         let to_violation = |kind| Violation {
             kind,
             details: details.clone(),
+            ..Violation::default()
         };
         kinds.into_iter().map(to_violation).collect()
     }
@@ -319,7 +313,7 @@ impl History {
         let status = self.life.status().etcd_clusters.remove(0);
         let mut messages: Vec<Text> = Vec::new();
         if matches!(status.need, Need::Compare | Need::Restore) {
-            messages.extend(status.next_steps.iter().map(|step| step.full_text()));
+            messages.extend(status.next_steps.iter().map(advice::Step::full_text));
         }
         if !matches!(self.steps.last(), Some(Step::Wait(_))) {
             let alarms = self.life.data_alarms.iter();
@@ -334,8 +328,9 @@ impl History {
         let mut disagree = |details: String| {
             let details = format!("{}\n  but:\n{details}", rollback.transcript.join("\n"));
             violations.push(Violation {
-                kind: TWO_ANSWERS,
+                kind: Fault::TwoAnswers,
                 details,
+                ..Violation::default()
             });
         };
         for other in others {
@@ -392,7 +387,7 @@ impl History {
         if !rollback.has_verified
             && deletions.any(|deletion| Some(deletion.slot.time()) == rollback.point())
         {
-            violations.push(violation(PRUNED_BEST, rollback));
+            violations.push(violation(Fault::PrunedBest, rollback));
         }
 
         let day = |time: &Timestamp| time.as_second() / SECONDS_PER_DAY;
@@ -401,14 +396,18 @@ impl History {
         let mut kept: BTreeSet<i64> = self.usable_points().iter().map(|p| day(&p.slot)).collect();
         // Pruning cannot know that an unverified point is unusable.
         let snapshots = self.life.sim.aws.snapshots.iter();
-        let unverified = snapshots.filter(|snapshot| {
-            !snapshot.tags.contains_key(crate::model::ec2::tags::VERIFIED)
-        });
+        let unverified = snapshots.filter(|snapshot| !snapshot.tags.contains_key(tags::VERIFIED));
         kept.extend(unverified.map(|snapshot| day(&snapshot.started)));
-        if let Some(missing) = days.iter().rev().take(DAYS_KEPT).find(|day| !kept.contains(day)) {
+        if let Some(missing) = days
+            .iter()
+            .rev()
+            .take(DAYS_KEPT)
+            .find(|day| !kept.contains(day))
+        {
             violations.push(Violation {
-                kind: PRUNED_DAY,
+                kind: Fault::PrunedDay,
                 details: format!("  day {missing}"),
+                ..Violation::default()
             });
         }
         violations

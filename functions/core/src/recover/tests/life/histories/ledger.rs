@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::undecidable::Undecidable;
 use crate::recover::tests::life::etcds::{EtcdSimulator, WriteId};
 
 pub(super) type Writes = BTreeSet<WriteId>;
@@ -17,6 +18,8 @@ pub(super) struct KeptWrites {
     pub unaccepted: Writes,
     /// Whether an alarm has reported that etcd lacks wanted writes.
     pub is_loss_reported: bool,
+    /// Why the evidence cannot show that these are the kept writes. A restore starts afresh.
+    pub undecidable: BTreeSet<Undecidable>,
 }
 
 #[derive(Clone)]
@@ -109,6 +112,7 @@ impl Ledger {
             unaccepted: later,
             // An alarm for a later etcd was raised before this one was accepted.
             is_loss_reported: self.kept.is_loss_reported,
+            undecidable: std::mem::take(&mut self.kept.undecidable),
         };
     }
 }

@@ -13,7 +13,10 @@ mod operator;
 mod steps;
 mod storage;
 mod tally;
+mod undecidable;
+mod violation;
 
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
@@ -24,7 +27,9 @@ use proptest::prelude::RngExt;
 use self::ledger::{Ledger, Writes};
 use self::steps::{Backup, Step};
 use self::storage::Leftovers;
-use self::tally::{Tally, Undecidable};
+use self::tally::Tally;
+use self::undecidable::Undecidable;
+use self::violation::Violation;
 use super::{ClusterLifecycle, ONLY_MAIN, seeded_rng};
 use crate::model::fixtures::env_number;
 
@@ -44,13 +49,13 @@ struct History {
     steps: Vec<Step>,
     /// The time before each step, with the writes that nobody had discarded by then.
     moments: Vec<(Timestamp, Writes)>,
-    /// Why another past would have left the same evidence, if one would.
-    undecidable: Option<Undecidable>,
+    /// The reasons why another past would have left the same evidence, at any time so far.
+    undecidable: BTreeSet<Undecidable>,
 }
 
 impl History {
-    /// Creates a cluster with two verified recovery points.
-    fn new(size: usize) -> Self {
+    /// Creates a cluster with two recovery points.
+    fn new(size: usize, backups: Backup) -> Self {
         let mut life = ClusterLifecycle::new(ONLY_MAIN);
         life.create_cluster_with_size(size);
         for disk in life.sim.disks.values_mut() {
@@ -62,36 +67,68 @@ impl History {
             leftovers: Leftovers::default(),
             steps: Vec::new(),
             moments: Vec::new(),
-            undecidable: None,
+            undecidable: BTreeSet::new(),
         };
         for _ in 0..2 {
-            history.take(Step::BackUp(Backup::Verified));
+            history.take(Step::BackUp(backups));
         }
         history.steps.clear();
         history
     }
 
-    /// Returns the history after this step, unless the step is impossible or violates a guarantee.
-    fn then(&self, step: Step, tally: &mut Tally) -> Option<Self> {
-        let mut next = self.clone();
-        let outcome = catch_unwind(AssertUnwindSafe(|| {
-            next.take(step).then(|| next.check_guarantees())
-        }));
-        let violations = outcome.unwrap_or_else(|_| Some(vec![tally::panic()]))?;
-        tally.add(&next, violations).then_some(next)
+    fn note(&mut self, reason: Undecidable) {
+        self.undecidable.insert(reason);
+        self.ledger.kept.undecidable.insert(reason);
     }
 
-    /// Tries each sequence of up to `depth` incidents or repairs that begins with `first`.
-    fn explore(&self, first: Step, depth: usize, tally: &mut Tally) {
-        let Some(next) = self.then(first, tally) else {
-            return;
-        };
+    /// Returns the history after this step, unless the step is impossible.
+    fn after(&self, step: Step, tally: &mut Tally) -> Option<Self> {
+        let mut next = self.clone();
+        let outcome = catch_unwind(AssertUnwindSafe(|| next.take(step)));
+        if outcome.is_err() {
+            tally.add(&next, vec![Violation::default()]);
+        }
+        outcome.unwrap_or(false).then_some(next)
+    }
+
+    /// Returns the history, unless its last step has violated a guarantee.
+    fn checked(mut self, tally: &mut Tally) -> Option<Self> {
+        let violations = catch_unwind(AssertUnwindSafe(|| self.check_guarantees()));
+        let violations = violations.unwrap_or_else(|_| vec![Violation::default()]);
+        tally.add(&self, violations).then_some(self)
+    }
+
+    /// Returns the history after each possible incident or repair. Of those that end in the same
+    /// state, as several ways to ask for one restore do, it returns the first.
+    fn continuations(&self, tally: &mut Tally) -> Vec<Self> {
+        let mut distinct: Vec<Self> = Vec::new();
+        for step in Step::INCIDENTS_AND_REPAIRS {
+            let Some(next) = self.after(step, tally) else {
+                continue;
+            };
+            let is_same = |other: &Self| {
+                let (own, other) = (&next.life.sim, &other.life.sim);
+                own.aws.volumes == other.aws.volumes
+                    && own.aws.snapshots == other.aws.snapshots
+                    && own.disks == other.disks
+            };
+            if !distinct.iter().any(is_same) {
+                distinct.push(next);
+            }
+        }
+        distinct
+    }
+
+    /// Checks this history and its next backup, and then each that is up to `depth` steps longer.
+    fn explore(self, depth: usize, tally: &mut Tally) {
         tally.histories += 1;
-        if let Some(backed_up) = next.then(Step::BackUp(Backup::Verified), tally)
-            && depth > 1
-        {
-            for step in Step::INCIDENTS_AND_REPAIRS {
-                backed_up.explore(step, depth - 1, tally);
+        let backed_up = self
+            .checked(tally)
+            .and_then(|history| history.after(Step::BackUp(Backup::Verified), tally))
+            .and_then(|history| history.checked(tally));
+        if let Some(history) = backed_up.filter(|_| depth > 0) {
+            for next in history.continuations(tally) {
+                next.explore(depth - 1, tally);
             }
         }
     }
@@ -119,8 +156,11 @@ fn run_all<Job>(jobs: impl Iterator<Item = Job> + Send, run: impl Fn(Job, &mut T
 #[test]
 fn slow_guarantees_hold_in_every_short_history() {
     let depth = env_number("HISTORY_DEPTH").unwrap_or(DEFAULT_DEPTH);
-    run_all(Step::INCIDENTS_AND_REPAIRS.into_iter(), |first, tally| {
-        History::new(1).explore(first, depth, tally);
+    let mut tally = Tally::default();
+    let first_steps = History::new(1, Backup::Verified).continuations(&mut tally);
+    assert_eq!(tally.violation_count(), 0);
+    run_all(first_steps.into_iter(), |history, tally| {
+        history.explore(depth - 1, tally);
     });
 }
 
@@ -130,7 +170,13 @@ fn slow_guarantees_hold_in_random_histories() {
     let count = env_number("HISTORIES").unwrap_or(DEFAULT_SEED_COUNT);
     run_all(first..first + count, |seed, tally| {
         let mut rng = seeded_rng(seed);
-        let mut history = History::new(if seed.is_multiple_of(2) { 1 } else { 3 });
+        let size = if seed.is_multiple_of(2) { 1 } else { 3 };
+        let first_backups = if seed.is_multiple_of(5) {
+            Backup::Unverified
+        } else {
+            Backup::Verified
+        };
+        let mut history = History::new(size, first_backups);
         tally.histories += 1;
         let earlier_violations = tally.violation_count();
         while history.steps.len() < RANDOM_HISTORY_LENGTH
@@ -142,7 +188,8 @@ fn slow_guarantees_hold_in_random_histories() {
                 &Step::INCIDENTS_AND_REPAIRS
             };
             let step = choices[rng.random_range(0..choices.len())];
-            history = history.then(step, tally).unwrap_or(history);
+            let next = history.after(step, tally);
+            history = next.and_then(|next| next.checked(tally)).unwrap_or(history);
         }
     });
 }

@@ -162,8 +162,9 @@ fn only_request(message: &Text, conversation: &mut Conversation) -> Option<Reque
         conversation.options = plans;
         return None;
     }
-    let is_list = |request: &&Request| {
-        matches!(request, Request::Restore(event) if event.mode == Some(Mode::List))
-    };
-    message.requests().find(|request| !is_list(request)).cloned()
+    let is_list = |request: &&Request| matches!(request, Request::Restore(event) if event.mode == Some(Mode::List));
+    message
+        .requests()
+        .find(|request| !is_list(request))
+        .cloned()
 }

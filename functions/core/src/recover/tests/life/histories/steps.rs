@@ -7,9 +7,10 @@ use jiff::SignedDuration;
 
 use super::History;
 use super::operator::Way;
-use super::storage::{is_tagged, slot};
-use super::tally::Undecidable;
+use super::storage::{Switch, is_tagged, slot};
+use super::undecidable::Undecidable;
 use crate::backup::{self, BackupPlan, BackupRunRequest, BackupTrigger};
+use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::snapshot::SnapshotState;
@@ -151,6 +152,11 @@ impl History {
         let moment = (self.life.sim.now, self.ledger.undiscarded());
         self.life.data_alarms.clear();
         self.pass_seconds(60);
+        let volumes_before = self.member_volumes();
+        let is_recovery = matches!(
+            (step, self.leftovers.undo_events.last()),
+            (Step::Recover(_), _) | (Step::Undo, Some(None))
+        );
         let outcome = match step {
             Step::Write => Some(()),
             Step::BackUp(kind) => self.back_up(kind),
@@ -174,8 +180,8 @@ impl History {
             Step::DeleteRetiredVolumes => self.delete_volumes(Volume::is_retired),
         };
         self.moments.push(moment);
+        self.note_switch(step, &volumes_before, is_recovery);
         self.settle();
-        self.note_unrecorded_switch();
         outcome.is_some()
     }
 
@@ -219,7 +225,6 @@ impl History {
         }
         let newest = self.usable_points().pop()?;
         if self.life.sim.now.duration_since(newest.slot).as_secs() < HOUR {
-            self.leftovers.switched_to.clear();
             self.leftovers.store_backup.get_or_insert(newest.last_write);
             self.leftovers.taken.insert(newest.slot, newest);
         }
@@ -335,7 +340,10 @@ impl History {
             return None;
         }
         duplicate.created = sim.now;
-        self.life.sim.disks.insert(duplicate.id.clone(), blank_disk());
+        self.life
+            .sim
+            .disks
+            .insert(duplicate.id.clone(), blank_disk());
         self.life.sim.aws.volumes.push(duplicate);
         Some(())
     }
@@ -404,7 +412,7 @@ impl History {
                 return None;
             }
             if wiped.cluster_id == disk.cluster_id {
-                self.undecidable = Some(Undecidable::SameIds);
+                self.note(Undecidable::SameIds);
             }
             self.life.sim.disks.insert(id, disk);
         }
@@ -419,9 +427,11 @@ impl History {
         }
         let backup = self.leftovers.store_backup?;
         let mut contents = self.life.sim.snapshot_contents.values();
-        let writes = contents.find(|disk| last_write(disk) == Some(backup))?.db_bytes;
+        let writes = contents
+            .find(|disk| last_write(disk) == Some(backup))?
+            .db_bytes;
         if !self.lacks_verified_writes(&self.log(Some(backup))) {
-            self.undecidable = Some(Undecidable::CompleteStoreBackup);
+            self.note(Undecidable::CompleteStoreBackup);
         }
         self.leftovers.trashcan.clear();
         self.start_new_etcd(Ids::New)?;
@@ -521,20 +531,34 @@ impl History {
     fn record_restore(&mut self) {
         let data = self.live_data();
         self.ledger.record_restore(self.life.etcds(), data);
-        self.leftovers.switched_to = self.member_volumes();
     }
 
     fn record_undo(&mut self, remaining: usize) {
         let data = self.live_data();
         self.ledger.record_undo(self.life.etcds(), remaining, &data);
         self.leftovers.undo_events.truncate(remaining);
-        self.leftovers.switched_to = self.member_volumes();
     }
 
-    fn note_unrecorded_switch(&mut self) {
-        let (switched_to, current) = (&self.leftovers.switched_to, self.member_volumes());
-        if !switched_to.is_empty() && !switched_to.iter().any(|id| current.contains(id)) {
-            self.undecidable = Some(Undecidable::UnrecordedSwitch);
+    fn note_switch(&mut self, step: Step, before: &[VolumeId], is_recovery: bool) {
+        let sim = &self.life.sim;
+        let is_retired = |id: &&VolumeId| sim.aws.volume(id).is_some_and(Volume::is_retired);
+        let is_forgotten = |id: &VolumeId| {
+            sim.aws.volume(id).is_some_and(|it| it.snapshot.is_none())
+                && sim.aws.snapshots.iter().all(|it| it.volume != *id)
+                && self.leftovers.taken.values().any(|it| it.volume == *id)
+        };
+        if matches!(
+            step,
+            Step::Restore(_) | Step::Recover(_) | Step::Undo | Step::PutTagsBack
+        ) {
+            self.leftovers.switches.push(Switch {
+                at: sim.now,
+                volumes: self.member_volumes(),
+                retired: before.iter().filter(is_retired).cloned().collect(),
+                is_recorded: is_recovery,
+                has_forgotten_volumes: self.member_volumes().iter().any(is_forgotten),
+                is_restore: matches!(step, Step::Restore(_)),
+            });
         }
     }
 }

@@ -25,12 +25,25 @@ pub(super) struct Leftovers {
     pub restores_before_lost_tags: usize,
     /// The undo event of each restore that the ledger counts, or `None` for a recovery.
     pub undo_events: Vec<Option<Event>>,
-    /// The volumes that a restore, an undo or a retagging has put in use since the last backup.
-    pub switched_to: Vec<VolumeId>,
+    /// Each time at which a restore, an undo or a retagging put other volumes in use.
+    pub switches: Vec<Switch>,
     /// The last write in the oldest backup in etcd-manager's store.
     pub store_backup: Option<WriteId>,
     /// Every usable recovery point that was ever taken.
     pub taken: BTreeMap<Timestamp, UsablePoint>,
+}
+
+#[derive(Clone)]
+pub(super) struct Switch {
+    pub at: Timestamp,
+    pub volumes: Vec<VolumeId>,
+    /// The volumes that it retired, whose tags show it.
+    pub retired: Vec<VolumeId>,
+    /// Whether a recovery record shows it.
+    pub is_recorded: bool,
+    pub is_restore: bool,
+    /// Whether it went back to volumes that were created blank, and have no snapshot left.
+    pub has_forgotten_volumes: bool,
 }
 
 /// A recovery point in which a quorum of the members has the same etcd, intact.
@@ -38,7 +51,8 @@ pub(super) struct Leftovers {
 pub(super) struct UsablePoint {
     pub slot: Timestamp,
     pub started: Timestamp,
-    /// The disk of the member with the last write.
+    /// The volume of the member with the last write.
+    pub volume: VolumeId,
     pub disk: Findings,
     pub last_write: WriteId,
     pub is_verified: bool,
@@ -70,6 +84,24 @@ impl History {
         let disks = &self.life.sim.disks;
         let volumes = self.member_volumes();
         self.log(volumes.iter().filter_map(|id| last_write(&disks[id])).max())
+    }
+
+    /// Returns whether a backup followed the switch before the next one.
+    pub(super) fn is_backed_up(&self, switch: &Switch) -> bool {
+        let taken = self.leftovers.taken.values();
+        taken
+            .filter(|point| point.started > switch.at)
+            .any(|point| switch.volumes.contains(&point.volume))
+    }
+
+    pub(super) fn is_known_corrupt(&self, volume: &VolumeId) -> bool {
+        let snapshots = self.life.sim.aws.snapshots.iter();
+        let mut verdicts = snapshots
+            .filter(|snapshot| snapshot.volume == *volume)
+            .filter_map(|snapshot| snapshot.tags.get(tags::VERIFIED));
+        verdicts
+            .next_back()
+            .is_some_and(|it| it.starts_with("corrupt"))
     }
 
     pub(super) fn is_quorum(&self, members: usize) -> bool {
@@ -118,6 +150,7 @@ impl History {
         self.is_quorum(snapshots.len()).then_some(UsablePoint {
             slot,
             started: newest.started,
+            volume: newest.volume.clone(),
             disk: disk(newest).clone(),
             last_write: last_write(disk(newest))?,
             is_verified: snapshots

@@ -3,35 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::History;
+use super::undecidable::Undecidable;
+use super::violation::{Fault, Violation};
 
 /// How many histories are printed for each kind of violation.
-const EXAMPLES: usize = 3;
-
-/// A reason why two different pasts leave the same evidence.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Undecidable {
-    /// An empty etcd with the old IDs passed the old revision before `verify` read it, or the old
-    /// data came back with the same IDs. Either looks like progress.
-    SameIds,
-    /// etcd-manager restored a backup that has every verified write. A verdict shows the new cluster
-    /// ID, but not which writes are left.
-    CompleteStoreBackup,
-    /// The volumes of a restore, an undo or a retagging were lost before their first backup, along
-    /// with the only record of that step.
-    UnrecordedSwitch,
-}
-
-pub(super) struct Violation {
-    pub kind: &'static str,
-    pub details: String,
-}
-
-pub(super) fn panic() -> Violation {
-    Violation {
-        kind: "a panic",
-        details: String::new(),
-    }
-}
+const EXAMPLES: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Tally {
@@ -39,22 +15,25 @@ pub(super) struct Tally {
     states: usize,
     /// How many states had a violation that the evidence could not have prevented.
     excused: BTreeMap<Undecidable, usize>,
-    violations: BTreeMap<&'static str, Vec<(usize, String)>>,
+    violations: BTreeMap<Fault, Vec<(usize, String)>>,
 }
 
 impl Tally {
     /// Counts a state, and returns whether the guarantees hold in it.
     pub(super) fn add(&mut self, history: &History, mut violations: Vec<Violation>) -> bool {
         self.states += 1;
-        let found = violations.len();
-        if let Some(reason) = history.undecidable {
-            violations.retain(|violation| !reason.excuses(violation));
-            *self.excused.entry(reason).or_default() += usize::from(violations.len() < found);
+        for reason in &history.undecidable {
+            let found = violations.len();
+            let is_current = history.ledger.kept.undecidable.contains(reason);
+            violations.retain(|it| !((is_current || it.has_limit) && reason.excuses(it)));
+            if violations.len() < found {
+                *self.excused.entry(*reason).or_default() += 1;
+            }
         }
         let (size, steps) = (history.life.sim.members.len(), &history.steps);
-        for Violation { kind, details } in &violations {
+        for Violation { kind, details, .. } in &violations {
             let example = format!("{size} members, {steps:?}\n{details}");
-            let examples = self.violations.entry(kind).or_default();
+            let examples = self.violations.entry(*kind).or_default();
             examples.push((steps.len(), example));
         }
         violations.is_empty()
@@ -76,6 +55,10 @@ impl Tally {
     }
 
     /// Prints the counts, and panics with the shortest examples of each kind of violation.
+    #[expect(
+        clippy::print_stdout,
+        reason = "the counts say how much a run has covered"
+    )]
     pub(super) fn assert_no_violations(self) {
         println!(
             "{} histories, {} states, excused: {:?}",
@@ -83,8 +66,9 @@ impl Tally {
         );
         let mut report = Vec::new();
         for (kind, mut examples) in self.violations {
-            report.push(format!("\n== {kind}, in {} cases:", examples.len()));
+            report.push(format!("\n== {kind:?}, in {} cases:", examples.len()));
             examples.sort();
+            examples.dedup_by(|a, b| a.1.lines().next() == b.1.lines().next());
             report.extend(examples.into_iter().take(EXAMPLES).map(|(_, text)| text));
         }
         assert!(report.is_empty(), "{}", report.join("\n"));

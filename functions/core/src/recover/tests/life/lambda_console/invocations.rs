@@ -7,8 +7,8 @@ use etcd_backup_contract::summary::Summary;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::inventory::list::{ListOptions, list_points};
 use crate::model::restore_tags::id::RestoreId;
-use crate::recover::tests::life::functions::settings;
 use crate::recover::tests::life::ClusterLifecycle;
+use crate::recover::tests::life::functions::settings;
 use crate::recover::tests::operator;
 use crate::restore::{self, Refusal, RestoreOperation};
 use crate::verify::{self, VerifyPolicy, VerifyRequest};
@@ -22,7 +22,10 @@ pub(in crate::recover::tests::life) struct Reply {
 }
 
 impl ClusterLifecycle {
-    pub(in crate::recover::tests::life) fn invoke_restore(&mut self, event: &Event) -> Result<Reply, Refusal> {
+    pub(in crate::recover::tests::life) fn invoke_restore(
+        &mut self,
+        event: &Event,
+    ) -> Result<Reply, Refusal> {
         let now = self.sim.now;
         let operation =
             RestoreOperation::from_event(event.clone(), &ClusterSet::All, RestoreId::new(now, 0));
@@ -81,7 +84,10 @@ impl ClusterLifecycle {
         }
     }
 
-    pub(in crate::recover::tests::life) fn invoke_verify(&mut self, event: &verify::Event) -> Result<Reply, Refusal> {
+    pub(in crate::recover::tests::life) fn invoke_verify(
+        &mut self,
+        event: &verify::Event,
+    ) -> Result<Reply, Refusal> {
         let request = VerifyRequest::from_event(event, &ClusterSet::All, self.sim.now)
             .expect("a suggested event should be valid");
         let response = self

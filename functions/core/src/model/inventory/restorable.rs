@@ -1,0 +1,147 @@
+//! The retention pass that sees the points as a restore does: a quorum is usable, and the lineage
+//! says which data is wanted. It can keep more points, but never causes a deletion.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::model::ec2::slot::Slot;
+use crate::model::lineage::usable::{DataNeed, is_awaited};
+use crate::model::lineage::{Continuity, Lineage, LineageSources};
+use crate::model::point::divergence::Divergences;
+use crate::model::point::last_good;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::retention::{KeepReason, RetentionPolicy, apply_rules};
+use crate::model::raft::quorum;
+
+pub(super) struct RestorablePoints<'a> {
+    /// Newest first, without the volumes left over from removed members.
+    pub points: &'a [RecoveryPoint],
+    pub sources: LineageSources<'a>,
+    pub divergences: &'a Divergences<'a>,
+    pub now: Timestamp,
+}
+
+impl RestorablePoints<'_> {
+    pub(super) fn add_keep_reasons(
+        &self,
+        policy: &RetentionPolicy,
+        kept: &mut BTreeMap<Slot, BTreeSet<KeepReason>>,
+    ) {
+        let points = self.points;
+        let lineage = Lineage::trace(points, self.sources);
+        let needs: Vec<DataNeed> = points
+            .iter()
+            .map(|point| {
+                lineage
+                    .usable_snapshots(point, self.divergences, self.now)
+                    .0
+            })
+            .collect();
+
+        let mut may_be_last_good = last_good::candidates(points);
+        may_be_last_good.extend(last_good::inspected_before_damage(points));
+        may_be_last_good.extend(lineage.points_around_setbacks(points));
+        for slot in may_be_last_good {
+            kept.entry(slot)
+                .or_default()
+                .insert(KeepReason::MayBeLastGood);
+        }
+        for slot in last_good::damage_evidence(points) {
+            kept.entry(slot)
+                .or_default()
+                .insert(KeepReason::ShowsDamage);
+        }
+
+        let mut more = lineage.points_before_moves(points);
+        more.extend(self.kept_quorums(&needs, policy));
+        for (slot, reason) in more {
+            let index = points.partition_point(|point| point.slot > slot);
+            let is_unusable = matches!(
+                needs[index],
+                DataNeed::Corrupt | DataNeed::Quorum | DataNeed::Waiting
+            );
+            let reason = if is_unusable && !points[index].is_valid() {
+                KeepReason::WouldStayIfSound
+            } else {
+                reason
+            };
+            kept.entry(slot).or_default().insert(reason);
+        }
+        for slot in self.recommendable(&lineage, &needs) {
+            let reasons = kept.entry(slot).or_default();
+            if reasons.is_empty() {
+                reasons.insert(KeepReason::MayBeLastGood);
+            }
+        }
+        // This must run last, because it depends on which points are kept.
+        let is_kept = |slot| kept.get(&slot).is_some_and(|reasons| !reasons.is_empty());
+        for (slot, reason) in lineage.points_after_setbacks(points, is_kept) {
+            kept.entry(slot).or_default().insert(reason);
+        }
+    }
+
+    /// Applies the policy to the points with a usable quorum. It also applies it as if no defect had
+    /// been found and nothing were verified, so that no finding causes an earlier deletion.
+    fn kept_quorums(
+        &self,
+        needs: &[DataNeed],
+        policy: &RetentionPolicy,
+    ) -> Vec<(Slot, KeepReason)> {
+        let (mut with_quorum, mut usable) = (Vec::new(), Vec::new());
+        let mut has_flawed_quorum = false;
+        for (point, need) in self.points.iter().zip(needs) {
+            let members = point.expected_members().len();
+            if is_awaited(point, self.now) || point.selected_snapshots().len() < quorum(members) {
+                continue;
+            }
+            let is_usable = matches!(
+                need,
+                DataNeed::Nothing | DataNeed::Verification | DataNeed::Override
+            );
+            has_flawed_quorum |= !is_usable || !point.is_valid();
+            with_quorum.push(point);
+            usable.extend(is_usable.then_some(point));
+        }
+        // Otherwise, the pass over the complete points has done the same.
+        if !has_flawed_quorum {
+            return Vec::new();
+        }
+        let mut without_defects = with_quorum.clone();
+        without_defects.retain(|point| point.defect().is_none());
+        let passes = [with_quorum, without_defects, usable];
+        passes
+            .iter()
+            .flat_map(|points| apply_rules(points, policy))
+            .collect()
+    }
+
+    /// Returns the newest usable points with the wanted data: the verified one, and any unverified
+    /// one that a restore would try first.
+    fn recommendable(&self, lineage: &Lineage, needs: &[DataNeed]) -> Vec<Slot> {
+        let branch = lineage.branch(None);
+        let mut slots = Vec::new();
+        for branch in branch.rival().into_iter().chain([branch]) {
+            let newest_with = |wanted: DataNeed| {
+                let mut points = self.points.iter().zip(needs);
+                let found = points.find(|(point, need)| {
+                    let continuity = branch.continuity(point.slot);
+                    **need == wanted
+                        && !matches!(continuity, Continuity::Discarded | Continuity::Replaced)
+                });
+                found.map(|(point, _)| point.slot)
+            };
+            let verified = newest_with(DataNeed::Nothing);
+            slots.extend(verified);
+            slots.extend(newest_with(DataNeed::Verification).filter(|it| Some(*it) > verified));
+        }
+        slots
+    }
+}
+
+pub(super) fn complete_points(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
+    points
+        .iter()
+        .filter(|point| point.state() == PointState::Complete)
+        .collect()
+}

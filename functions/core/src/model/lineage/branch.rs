@@ -1,0 +1,151 @@
+//! The lines that lead to etcd's data at some time.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{Continuity, LineId, Lineage, Origin, TracedPoint};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::RecoveryPoint;
+
+/// A new etcd that has run for longer than this may have writes that the operator wants.
+const MAX_IGNORED_RUN: SignedDuration = SignedDuration::from_hours(24);
+
+/// A line with its ancestors, as far back as their data has not been discarded.
+#[derive(Clone)]
+pub(crate) struct Branch<'a> {
+    lineage: &'a Lineage,
+    /// Newest first, and never empty.
+    stretches: Vec<Stretch>,
+    as_of: Option<Timestamp>,
+}
+
+/// The part of a line that belongs to a branch.
+#[derive(Clone, Copy)]
+struct Stretch {
+    line: LineId,
+    /// The time of the point at which a restore forked the line.
+    until: Option<Timestamp>,
+    /// Whether the line holds a new etcd that nobody has accepted.
+    is_unaccepted: bool,
+}
+
+impl Stretch {
+    fn whole(line: LineId) -> Self {
+        Self {
+            line,
+            until: None,
+            is_unaccepted: false,
+        }
+    }
+}
+
+impl<'a> Branch<'a> {
+    pub(super) fn new(lineage: &'a Lineage, line: LineId, as_of: Option<Timestamp>) -> Self {
+        let mut stretches = Vec::new();
+        let mut next = Some(Stretch::whole(line));
+        // Whoever restores a new etcd's point has chosen that etcd.
+        let mut is_restored = false;
+        while let Some(mut stretch) = next.take() {
+            match lineage.lines[stretch.line].origin {
+                Origin::Fork { parent, until, .. } => {
+                    is_restored = true;
+                    next = Some(Stretch {
+                        until: Some(until),
+                        ..Stretch::whole(parent)
+                    });
+                }
+                Origin::Cut { parent, .. } if !is_restored && !lineage.is_settled(stretch.line) => {
+                    stretch.is_unaccepted = true;
+                    next = Some(Stretch::whole(parent));
+                }
+                Origin::Cut { .. } | Origin::Start => {}
+            }
+            stretches.push(stretch);
+        }
+        Self {
+            lineage,
+            stretches,
+            as_of,
+        }
+    }
+
+    pub(crate) fn continuity(&self, slot: Slot) -> Continuity {
+        let Some(point) = self.lineage.points.get(&slot) else {
+            return Continuity::Continues;
+        };
+        match self.stretch(point.line, slot.time()) {
+            None => Continuity::Discarded,
+            Some(stretch) if stretch.is_unaccepted => Continuity::Replaced,
+            Some(_) => point.link,
+        }
+    }
+
+    /// Returns those of the points that were not discarded, including unusable ones.
+    pub(crate) fn undiscarded<'p>(
+        self,
+        points: &'p [RecoveryPoint],
+    ) -> impl Iterator<Item = &'p RecoveryPoint> + use<'a, 'p> {
+        let points = points.iter();
+        points.filter(move |point| self.continuity(point.slot) != Continuity::Discarded)
+    }
+
+    /// Returns whether the branch ends in an etcd that lacks the wanted data.
+    pub(crate) fn ends_in_new_etcd(&self) -> bool {
+        let last = self.stretches[0];
+        let mut newest_first = self.lineage.points_on(last.line).rev();
+        let newest = newest_first.find(|(_, point)| point.has_quorum);
+        last.is_unaccepted || newest.is_some_and(|(_, point)| point.link == Continuity::Replaced)
+    }
+
+    /// Returns the branch of an unaccepted etcd that the operator may want instead: it ran for more
+    /// than a day, and it was lost too, or they ask for a time at which it ran.
+    pub(crate) fn rival(&self) -> Option<Self> {
+        let lineage = self.lineage;
+        let mut unaccepted = self.stretches.iter().filter(|it| it.is_unaccepted);
+        let rival = unaccepted.find(|Stretch { line, .. }| {
+            let is_running = *line == lineage.current_line() && lineage.is_intact;
+            let mut points = lineage.points_on(*line).filter(|(_, it)| it.has_quorum);
+            let ends = points.next().zip(points.next_back());
+            let has_run_long =
+                ends.is_some_and(|((first, _), (last, _))| last.since(first) > MAX_IGNORED_RUN);
+            has_run_long && (!is_running || self.as_of.is_some())
+        })?;
+        Some(Self {
+            stretches: vec![Stretch::whole(rival.line)],
+            ..*self
+        })
+    }
+
+    pub(super) fn includes(&self, line: LineId, time: Timestamp) -> bool {
+        self.stretch(line, time).is_some()
+    }
+
+    fn stretch(&self, line: LineId, time: Timestamp) -> Option<&Stretch> {
+        let mut stretches = self.stretches.iter();
+        stretches.find(|it| it.line == line && it.until.is_none_or(|until| time <= until))
+    }
+
+    /// Returns the last line that is not an unaccepted etcd.
+    pub(super) fn wanted_line(&self) -> LineId {
+        let mut stretches = self.stretches.iter();
+        stretches
+            .find(|it| !it.is_unaccepted)
+            .map_or(0, |it| it.line)
+    }
+
+    /// Returns the oldest line, if a restore has forked it.
+    pub(super) fn restored_root(&self) -> Option<LineId> {
+        let root = self.stretches.last()?;
+        root.until.map(|_| root.line)
+    }
+
+    /// Returns the branch's points before `end`, newest first.
+    pub(super) fn points_before(
+        &self,
+        end: Slot,
+    ) -> impl DoubleEndedIterator<Item = (Slot, &'a TracedPoint)> {
+        let points = self.lineage.points.range(..end).rev();
+        points
+            .filter(|(slot, point)| self.includes(point.line, slot.time()))
+            .map(|(slot, point)| (*slot, point))
+    }
+}

@@ -1,0 +1,176 @@
+//! Describes how etcd lost its data without a restore, for the alarm, the status and the plans.
+
+use etcd_backup_contract::advice::{Precondition, Remedy, Text};
+use etcd_backup_contract::notification::DataReplaced;
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
+
+use super::{Branch, Continuity, Lineage, Origin};
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::advice::{accept_data, accept_deletion, verify_event};
+use crate::model::point::retention::REPLACEMENT_RETENTION;
+use crate::model::raft::RaftPosition;
+
+/// A replacement of an etcd cluster's data between two recovery points.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DataReplacement {
+    /// The last verified point with the wanted data.
+    pub before: Slot,
+    /// The first verified point with the new data.
+    pub after: Slot,
+    /// The unverified points between `before` and `after` that may have either, newest first.
+    pub(crate) unverified: Vec<Slot>,
+    /// Whether `accept_data` has confirmed the replacement. A node could forge this, so retention
+    /// and the alarm must not depend on it.
+    pub(crate) is_accepted: bool,
+    /// Whether the new data is on different volumes, as in a recreated cluster.
+    is_on_new_volumes: bool,
+    /// Whether the operator must choose between `before` and an earlier new etcd.
+    has_rival: bool,
+    /// A description of how the new data differs from the old.
+    difference: String,
+}
+
+impl Lineage {
+    /// Returns the replacement that brought in this point's etcd, or else the current one, if that
+    /// was less than 30 days earlier. A restore or a repair ends it.
+    pub(crate) fn replacement(&self, point: Option<Slot>) -> Option<DataReplacement> {
+        let line = point.map_or(self.current_line(), |slot| self.line_at(slot.time()));
+        let Origin::Cut {
+            parent,
+            is_on_new_volumes,
+        } = self.lines[line].origin
+        else {
+            return None;
+        };
+        let newest = point.or(self.points.keys().next_back().copied())?;
+        if newest.since(self.lines[line].first_point?) >= REPLACEMENT_RETENTION {
+            return None;
+        }
+        let mut new_points = self.points_on(line);
+        let (after, new) = new_points.find_map(|(slot, it)| Some((slot, it.position.as_ref()?)))?;
+
+        let earlier = Branch::new(self, parent, None);
+        let mut unverified = Vec::new();
+        for (slot, point) in earlier.points_before(after) {
+            let is_wanted = earlier.continuity(slot) != Continuity::Replaced;
+            if let Some(old) = point.position.as_ref().filter(|_| is_wanted) {
+                return Some(DataReplacement {
+                    before: slot,
+                    after,
+                    unverified,
+                    is_accepted: self.lines[line].is_accepted,
+                    is_on_new_volumes,
+                    has_rival: earlier.rival().is_some(),
+                    difference: describe_differences(old, new),
+                });
+            }
+            let is_in_doubt = matches!(point.link, Continuity::Unproven(_));
+            if point.awaits_verdict() && (is_wanted || is_in_doubt) {
+                unverified.push(slot);
+            }
+        }
+        None
+    }
+}
+
+/// Describes how two positions differ, such as `revision 4 instead of 9000`.
+fn describe_differences(old: &RaftPosition, new: &RaftPosition) -> String {
+    let mut differences = Vec::new();
+    if let (Some(old), Some(new)) = (old.cluster, new.cluster)
+        && old != new
+    {
+        differences.push(format!("cluster id {new:x} instead of {old:x}"));
+    }
+    if let (Some(old), Some(new)) = (old.revision, new.revision)
+        && old != new
+    {
+        differences.push(format!("revision {new} instead of {old}"));
+    }
+    if differences.is_empty() {
+        differences.push(format!("log position {} instead of {}", new.last, old.last));
+    }
+    differences.join(", ")
+}
+
+impl DataReplacement {
+    /// Describes the replacement and the remedy in one paragraph.
+    fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
+        let Self {
+            before,
+            after,
+            difference,
+            ..
+        } = self;
+        let mut message = text![
+            "the data of {etcd_cluster} was replaced between {before} and {after}, although no \
+             restore created new volumes: {difference}. "
+        ];
+        if self.is_on_new_volumes {
+            message.push(text![
+                Precondition::DeletedOnPurpose,
+                " and created it again, ",
+                accept_deletion(&etcd_cluster.cluster, None),
+                ". "
+            ]);
+        }
+        message.push(text![
+            Precondition::DataReplacedOnPurpose,
+            ", such as by an etcd-manager restore, ",
+            accept_data(etcd_cluster),
+            ". ",
+            Precondition::DataReplacedByMistake,
+            ", follow ",
+            links::EMPTY_OR_STALE_ETCD
+        ]);
+        if let Some(&unverified) = self.unverified.first() {
+            return text![
+                message,
+                ". Points after {before} may still have the old data. Once the hourly sweep has \
+                 verified them, the list shows which point to restore. To verify the last of them \
+                 now, ",
+                Remedy::send(verify_event(etcd_cluster, unverified))
+            ];
+        }
+        let plan = Event {
+            recovery_point: (!self.has_rival).then(|| before.to_string()),
+            replace: Some(true),
+            ..etcd_cluster.event(Mode::Plan)
+        };
+        text![
+            message,
+            ". To plan the restore of the last point before the change, which is kept for 30 \
+             days, ",
+            Remedy::send(plan)
+        ]
+    }
+
+    /// Returns the `DataReplaced` warning for this replacement.
+    #[must_use]
+    pub fn warning(&self, etcd_cluster: &EtcdClusterId) -> Warning {
+        let Self { before, after, .. } = self;
+        let message = if self.is_accepted {
+            text![
+                "the data of {etcd_cluster} was replaced between {before} and {after}, and that was \
+                 accepted as intended. The last recovery point with the earlier data is {before}"
+            ]
+        } else {
+            self.message(etcd_cluster)
+        };
+        etcd_cluster.warning(WarningType::DataReplaced, message)
+    }
+
+    /// Builds the detail of the `Etcd Data Replaced` event.
+    #[must_use]
+    pub fn notification(&self, etcd_cluster: &EtcdClusterId) -> DataReplaced {
+        DataReplaced {
+            cluster: etcd_cluster.cluster.to_string(),
+            etcd_cluster: etcd_cluster.name.to_string(),
+            recovery_point: self.after.time(),
+            last_before: self.before.time(),
+            message: self.message(etcd_cluster),
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! Builds the lineage by replaying the recovery points and the switches between volumes.
+//!
+//! A point's volumes say which line it is on. Its verdicts then confirm that, or cut the line.
+
+mod placement;
+mod verdicts;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::baseline::Baseline;
+use super::switches::{Switch, VolumeOrigin, find_switches};
+use super::{Line, LineId, Lineage, Origin};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::volume::Volume;
+use crate::model::point::deletion::{split_by_cluster, starts_new_cluster};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::quorum;
+use crate::model::recovery::record::RecoveryRecord;
+
+/// What a caller knows besides the recovery points. `volumes` and `records` may cover other etcd clusters.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct LineageSources<'a> {
+    pub volumes: &'a [Volume],
+    /// The members' current volumes.
+    pub members: &'a [(Member, &'a Volume)],
+    pub records: &'a [RecoveryRecord],
+    /// Whether the region has scheduled copies, so that a restore may bring any cluster ID.
+    pub has_copies: bool,
+    /// How many of the oldest points belong to deleted clusters with the same name.
+    pub deleted_points: usize,
+}
+
+impl<'a> LineageSources<'a> {
+    pub(crate) fn new(
+        volumes: &'a [Volume],
+        records: &'a [RecoveryRecord],
+        has_copies: bool,
+    ) -> Self {
+        Self {
+            volumes,
+            records,
+            has_copies,
+            ..Self::default()
+        }
+    }
+}
+
+struct Tracer<'a> {
+    lineage: Lineage,
+    /// Newest first.
+    points: &'a [RecoveryPoint],
+    sources: LineageSources<'a>,
+    /// The line that each volume's data is on. A blank volume is on none until it has joined one.
+    volumes: BTreeMap<&'a VolumeId, LineId>,
+    /// The line that each restore's volumes began.
+    forks: BTreeMap<&'a VolumeId, LineId>,
+    /// The volumes whose last verdict was `corrupt`.
+    damaged: BTreeSet<&'a VolumeId>,
+    /// One for each line.
+    baselines: Vec<Baseline<'a>>,
+}
+
+impl Lineage {
+    /// Traces the points of a caller that sees no volumes.
+    pub(crate) fn without_volumes(points: &[RecoveryPoint], sources: LineageSources<'_>) -> Self {
+        let own = split_by_cluster(points).next().unwrap_or_default();
+        let sources = LineageSources {
+            deleted_points: points.len() - own.len(),
+            ..sources
+        };
+        Self::trace(points, sources)
+    }
+
+    /// Traces one etcd cluster's points, which must be sorted newest first.
+    pub(crate) fn trace(points: &[RecoveryPoint], sources: LineageSources<'_>) -> Self {
+        let mut tracer = Tracer::new(points, sources);
+        let Some(newest) = points.first() else {
+            return tracer.lineage;
+        };
+        let id = &newest.snapshots[0].member_ref.etcd_cluster;
+        let needed = quorum(newest.expected_members().len());
+        let switches = find_switches(id, sources.volumes, sources.records, needed);
+        let mut switches = switches.into_iter().peekable();
+        let own_count = points.len() - sources.deleted_points;
+        // A delayed scheduled backup can have started after a manual one with a later slot.
+        let mut oldest_first: Vec<_> = points.iter().enumerate().rev().collect();
+        oldest_first.sort_by_cached_key(|(_, point)| point.started());
+        for (index, point) in oldest_first {
+            while let Some((time, switch)) = switches.next_if(|(at, _)| *at < point.started()) {
+                tracer.switch(time, &switch);
+            }
+            let is_first_of_cluster = points.get(index + 1).is_some_and(|previous| {
+                index + 1 == own_count
+                    || (index >= own_count && starts_new_cluster(point, previous))
+            });
+            tracer.add_point(point, is_first_of_cluster);
+        }
+        for (time, switch) in switches {
+            tracer.switch(time, &switch);
+        }
+        let live = volumes_in_use(sources.members);
+        if own_count == 0 {
+            tracer.start_cluster(&live, Timestamp::MAX);
+        }
+        tracer.finish(&live, needed)
+    }
+}
+
+/// Returns the members' volumes. A member that has several uses the attached one.
+fn volumes_in_use<'a>(members: &[(Member, &'a Volume)]) -> Vec<VolumeOrigin<'a>> {
+    let has_attached = |member: &Member| {
+        let mut volumes = members.iter();
+        volumes.any(|(owner, volume)| owner == member && volume.is_attached())
+    };
+    members
+        .iter()
+        .filter(|(member, volume)| volume.is_attached() || !has_attached(member))
+        .map(|(_, volume)| VolumeOrigin::from(*volume))
+        .collect()
+}
+
+impl<'a> Tracer<'a> {
+    fn new(points: &'a [RecoveryPoint], sources: LineageSources<'a>) -> Self {
+        let mut tracer = Self {
+            lineage: Lineage {
+                lines: Vec::new(),
+                points: BTreeMap::new(),
+                moves: Vec::new(),
+                is_intact: false,
+            },
+            points,
+            sources,
+            volumes: BTreeMap::new(),
+            forks: BTreeMap::new(),
+            damaged: BTreeSet::new(),
+            baselines: Vec::new(),
+        };
+        tracer.begin_line(Origin::Start, Timestamp::MIN);
+        tracer
+    }
+
+    fn switch(&mut self, time: Timestamp, switch: &Switch<'a>) {
+        match switch {
+            Switch::Restore(volumes) => self.follow_volumes(volumes, time),
+            Switch::Rebuild {
+                restored,
+                survivors,
+            } => {
+                self.follow_volumes(survivors, time);
+                let line = self.lineage.current_line();
+                self.volumes.extend(restored.iter().map(|it| (it.id, line)));
+            }
+            Switch::Undo(volume) => {
+                if let Some(&fork) = self.forks.get(volume)
+                    && let Origin::Fork { replaced, .. } = self.lineage.lines[fork].origin
+                {
+                    self.move_to(replaced, time);
+                }
+            }
+        }
+    }
+
+    fn add_point(&mut self, point: &'a RecoveryPoint, is_first_of_cluster: bool) {
+        // Of several volumes for one member, nothing shows which it used.
+        let ambiguous = point.ambiguous_members();
+        let mut snapshots = point.started_snapshots();
+        snapshots.retain(|member, _| !ambiguous.contains(member));
+        let snapshots: Vec<_> = snapshots.into_values().collect();
+        let volumes: Vec<VolumeOrigin<'_>> = snapshots.iter().map(|it| (*it).into()).collect();
+        if is_first_of_cluster {
+            self.start_cluster(&volumes, point.started());
+        }
+        if volumes.len() >= quorum(point.expected_members().len()) {
+            self.follow_volumes(&volumes, point.started());
+        }
+        let judged = self.judge(point, &snapshots);
+
+        let line = &mut self.lineage.lines[judged.line];
+        line.first_point.get_or_insert(point.slot);
+        line.is_accepted |= point.snapshots.iter().any(|it| it.data_accepted);
+        self.lineage.points.insert(point.slot, judged);
+    }
+
+    fn finish(mut self, members: &[VolumeOrigin<'a>], quorum: usize) -> Lineage {
+        // Terraform puts the tags back on retired volumes, and a minority of them starts no etcd.
+        let last = self.lineage.current_line();
+        let (old, mut in_use): (Vec<_>, Vec<_>) = members.iter().copied().partition(|volume| {
+            let line = self.volumes.get(volume.id);
+            line.is_some_and(|line| *line != last)
+        });
+        if old.len() >= quorum {
+            in_use.extend(old);
+        }
+        self.follow_volumes(&in_use, Timestamp::MAX);
+        let current = self.lineage.current_line();
+        let intact = members.iter().filter(|volume| {
+            self.volumes.get(volume.id) == Some(&current) && !self.damaged.contains(volume.id)
+        });
+        self.lineage.is_intact = intact.count() >= quorum;
+        if let Some(root) = self.lineage.branch(None).restored_root() {
+            self.lineage.lines[root].is_chosen = true;
+        }
+        self.lineage
+    }
+
+    fn begin_line(&mut self, origin: Origin, time: Timestamp) -> LineId {
+        let line = self.lineage.lines.len();
+        self.lineage.lines.push(Line {
+            origin,
+            first_point: None,
+            is_accepted: false,
+            is_chosen: false,
+        });
+        self.baselines.push(Baseline::default());
+        self.move_to(line, time);
+        line
+    }
+
+    fn move_to(&mut self, line: LineId, time: Timestamp) {
+        let moves = &mut self.lineage.moves;
+        match moves.last() {
+            Some((_, current)) if *current == line => {}
+            Some(&(previous, _)) => moves.push((time.max(previous), line)),
+            None => moves.push((time, line)),
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! The only exceptions to the guarantees: pasts that the evidence cannot tell apart.
+
+use super::History;
+use super::storage::Switch;
+use super::violation::{Fault, Violation};
+use crate::model::ec2::ids::VolumeId;
+
+/// A reason why two different pasts leave the same evidence.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Undecidable {
+    /// An empty etcd with the old IDs passed the old revision before `verify` read it, or the old
+    /// data came back with the same IDs. Either looks like progress.
+    SameIds,
+    /// etcd-manager restored a backup that has every verified write. A verdict shows the new cluster
+    /// ID, but not which writes are left.
+    CompleteStoreBackup,
+    /// A manual restore's volumes were lost before their first backup, and only they recorded its
+    /// point. The retired volumes show that there was a restore, so the plan must warn.
+    LostRestore,
+    /// The volumes of a restore, an undo or a retagging were lost before their first backup, and no
+    /// retired volume shows that step.
+    UnrecordedSwitch,
+    /// Such volumes have lost their tags instead, and no snapshot or other volume's tag refers to
+    /// them as current.
+    UntraceableVolumes,
+    /// No volume is left to show at what time between two backups such a step was taken.
+    UndatedSwitch,
+    /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify`, they
+    /// look like blank volumes on which protokube has started an empty etcd.
+    ForgottenVolumes,
+}
+
+impl Undecidable {
+    pub(super) fn excuses(self, violation: &Violation) -> bool {
+        use Fault::{
+            DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, QuietStatus,
+            SilentLoss, SilentVolume, TwoAnswers, WrongPoint,
+        };
+
+        let is_other_data = matches!(violation.kind, SilentLoss | WrongPoint | DiscardedWrites);
+        let is_false_report = matches!(violation.kind, FalseAlarm | FalseStatus);
+        match self {
+            Self::SameIds => {
+                let is_missed = matches!(violation.kind, SilentVolume | NoAlarm | QuietStatus);
+                is_other_data
+                    || is_missed
+                    || matches!(violation.kind, FalseStatus | NeedlessQuestion)
+            }
+            Self::CompleteStoreBackup => is_false_report,
+            Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
+            Self::UnrecordedSwitch => is_other_data,
+            Self::UntraceableVolumes => violation.kind == SilentVolume,
+            Self::UndatedSwitch => violation.kind == DiscardedWrites && violation.has_limit,
+            // The other data is still named, as the newest that is skipped.
+            Self::ForgottenVolumes => {
+                is_false_report
+                    || matches!(violation.kind, TwoAnswers | WrongPoint | DiscardedWrites)
+            }
+        }
+    }
+}
+
+impl History {
+    /// Notes the reasons that the last step has brought about.
+    pub(super) fn note_undecidable(&mut self) {
+        if self.has_overtaken_old_revision() {
+            self.note(Undecidable::SameIds);
+        }
+        let mut switches = self.leftovers.switches.clone();
+        if let Some(last) = switches.pop() {
+            for reason in self.reasons_for(&last) {
+                self.note(reason);
+            }
+        }
+        for earlier in switches {
+            self.undecidable.extend(self.reasons_for(&earlier));
+        }
+    }
+
+    fn reasons_for(&self, switch: &Switch) -> Vec<Undecidable> {
+        let aws = &self.life.sim.aws;
+        let has_tags = |id: &VolumeId| aws.volume(id).is_some_and(|it| !it.tags.is_empty());
+        let visible = switch.volumes.iter().filter(|id| has_tags(id));
+        let is_visible = self.is_quorum(visible.count());
+        let has_retired = switch.retired.iter().any(has_tags);
+
+        let mut reasons = Vec::new();
+        if switch.has_forgotten_volumes {
+            reasons.push(Undecidable::ForgottenVolumes);
+        }
+        if switch.is_recorded {
+            return reasons;
+        }
+        if !(has_retired || (switch.is_restore && is_visible)) {
+            reasons.push(Undecidable::UndatedSwitch);
+        }
+        if is_visible || self.is_backed_up(switch) {
+            return reasons;
+        }
+        if !has_retired {
+            reasons.extend([
+                Undecidable::UnrecordedSwitch,
+                Undecidable::UntraceableVolumes,
+            ]);
+        } else if switch.is_restore {
+            reasons.push(Undecidable::LostRestore);
+        }
+        reasons
+    }
+
+    fn has_overtaken_old_revision(&self) -> bool {
+        let Some(old) = self.last_verified_wanted() else {
+            return false;
+        };
+        let mut points = self.usable_points().into_iter();
+        let first_new = points.find(|point| {
+            point.slot > old.slot && self.ledger.kept.unaccepted.contains(&point.last_write)
+        });
+        first_new.is_some_and(|new| {
+            new.disk.cluster_id == old.disk.cluster_id && new.disk.revision >= old.disk.revision
+        })
+    }
+}
