@@ -433,6 +433,11 @@ impl ControlPlane<'_> {
             .await;
     }
 
+    /// Replaces a real etcd cluster with an empty one on the same volumes.
+    pub async fn wipe_etcd(&self, etcd: &str) {
+        self.account.control.post("etcd/wiped", &json!(etcd)).await;
+    }
+
     /// Lets real members start a new etcd cluster on blank volumes, until the next write.
     pub async fn allow_new_etcd(&self) {
         self.account.control.post("etcd/new", &json!({})).await;

@@ -268,6 +268,7 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("POST", "etcd/removed"): lambda owner, request: owner.groups.members.remove(**request),
     ("POST", "etcd/voter"): lambda owner, name: owner.groups.members.add_voter(name),
     ("POST", "etcd/restored"): lambda owner, name: owner.groups.members.restore(name),
+    ("POST", "etcd/wiped"): lambda owner, name: owner.groups.members.wipe(name),
     ("POST", "etcd/new"): lambda owner, _: owner.groups.members.allow_new_cluster(),
     ("POST", "etcd/damaged"): lambda owner, request: owner.groups.members.damage(**request),
     ("POST", "etcd/skipped"): lambda owner, request: owner.groups.members.skip_entries(**request),

@@ -259,19 +259,29 @@ class Etcds(Members):
         """Creates a new etcd cluster from a backup on the same volumes, like etcd-manager's `restore-backup`."""
         members, backup = self.cluster_members(name), str(self.folder / "backup.db")
         run(self.etcdctl, "--endpoints", self.url(members[0], members[0].member, 0), "snapshot", "save", backup)
-        for server in members:
-            _, process = self.processes[server.volume.id]
-            process.kill()
-            process.wait()
+        self.erase(members)
         for server in members:
             data = self.data_dir(server.volume)
-            shutil.rmtree(data)
             run(
                 self.etcdctl, "snapshot", "restore", backup, "--name", server.member, "--data-dir", str(data),
                 "--initial-advertise-peer-urls", self.url(server, server.member, 1),
                 "--initial-cluster", self.peers(server), "--initial-cluster-token", "restored",
             )  # fmt: skip
             self.processes[server.volume.id] = server, self.start(server)
+
+    def wipe(self, name: str) -> None:
+        """Starts an empty etcd with new IDs on the same volumes, like etcd-manager without the store's marker."""
+        members = self.cluster_members(name)
+        self.erase(members)
+        for server in members:
+            self.processes[server.volume.id] = server, self.start(server, "--initial-cluster-token", "wiped")
+
+    def erase(self, members: list[RunningMember]) -> None:
+        for server in members:
+            _, process = self.processes[server.volume.id]
+            process.kill()
+            process.wait()
+            shutil.rmtree(self.data_dir(server.volume))
 
     def damage(self, name: str, member: str) -> None:
         """Zeroes both database meta pages. etcd keeps running on the intact open file, but cannot restart."""

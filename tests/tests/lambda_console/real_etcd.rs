@@ -34,17 +34,19 @@ async fn start_nodes(account: &LocalAccount, plane: &ControlPlane<'_>) {
     }
 }
 
-/// Sends the event and each one that a summary names, up to the apply. Then starts the nodes.
+/// Sends the event and each one that a summary names, up to the apply. Then starts the nodes, and
+/// returns the apply's response.
 async fn restore(
     console: &LambdaConsole,
     account: &LocalAccount,
     plane: &ControlPlane<'_>,
     typed: Value,
-) {
+) -> Value {
     let mut response = console.plan.invoke(typed).await.unwrap();
     for _ in 0..MAX_INVOCATIONS {
         if response["outcome"] == "applied" {
-            return start_nodes(account, plane).await;
+            start_nodes(account, plane).await;
+            return response;
         }
         if summary(&response).contains("to stop the control-plane nodes") {
             stop_nodes(account, plane).await;
@@ -58,6 +60,16 @@ async fn restore(
         response = function.invoke(next.event).await.unwrap();
     }
     panic!("the chain of suggested events should end: {response}");
+}
+
+/// Takes a recovery point and verifies it, and returns the most urgent need in the status.
+async fn back_up_and_verify(console: &LambdaConsole, account: &LocalAccount) -> Value {
+    wait_for_new_slot(account).await;
+    console.backup.invoke(json!({})).await.unwrap();
+    let newest = json!({"cluster": CLUSTER});
+    console.verify.invoke(newest).await.unwrap();
+    let listed = console.plan.invoke(json!({})).await.unwrap();
+    listed["etcd_clusters"][0]["need"].clone()
 }
 
 #[tokio::test]
@@ -118,5 +130,61 @@ async fn unverified_backup_of_a_blank_volume_does_not_hide_the_data() {
     restore(&console, &account, &plane, json!({})).await;
     let state = plane.etcd_state("main", &["before", "since"]).await;
     assert_eq!(state["keys"], json!({"a": [30, 0]}));
+    account.close().await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn wipe_after_a_restore_raises_the_alarm_and_the_data_comes_back() {
+    let account = LocalAws::real_time_account();
+    let plane = launch_real_cluster("ETCD", &account, 3, &["main"], &[]).await;
+    let console = LambdaConsole::start(&account).await;
+    back_up_and_verify(&console, &account).await;
+    plane.destroy_volumes("main", &ALL_MEMBERS).await;
+    stop_nodes(&account, &plane).await;
+    restore(&console, &account, &plane, json!({})).await;
+
+    plane.wipe_etcd("main").await;
+    let empty = plane.etcd_state("main", &["before"]).await;
+    assert_eq!(empty["keys"], json!({"a": [0], "b": [0], "c": [0]}));
+    assert_eq!(back_up_and_verify(&console, &account).await, "compare");
+    assert_eq!(console.verify.metric("DataReplaced", &[]), [0.0, 1.0]);
+
+    restore(&console, &account, &plane, json!({})).await;
+    let state = plane.etcd_state("main", &["before"]).await;
+    assert_eq!(state["keys"], json!({"a": [30], "b": [30], "c": [30]}));
+    assert_eq!(back_up_and_verify(&console, &account).await, "nothing");
+    assert_eq!(console.verify.metric("DataReplaced", &[]), [0.0, 1.0, 0.0]);
+    account.close().await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn undo_after_the_restored_etcd_has_passed_the_old_revision_is_quiet() {
+    let account = LocalAws::real_time_account();
+    let plane = launch_real_cluster("ETCD", &account, 1, &["main"], &[]).await;
+    let console = LambdaConsole::start(&account).await;
+    back_up_and_verify(&console, &account).await;
+    plane.write("main", "after", 5).await;
+    let rollback = json!({"cluster": CLUSTER, "replace": true});
+    let applied = restore(&console, &account, &plane, rollback).await;
+    plane.write("main", "since", 100).await;
+    plane.etcd_state("main", &[]).await;
+    back_up_and_verify(&console, &account).await;
+
+    stop_nodes(&account, &plane).await;
+    let undo = applied["undo"].clone();
+    console.restore.invoke(undo).await.unwrap();
+    start_nodes(&account, &plane).await;
+    let prefixes = ["before", "after", "since"];
+    plane.etcd_state("main", &prefixes).await;
+    assert_eq!(back_up_and_verify(&console, &account).await, "nothing");
+    assert_eq!(console.verify.metric("DataReplaced", &[]), [0.0; 3]);
+
+    plane.destroy_volumes("main", &ALL_MEMBERS[..1]).await;
+    stop_nodes(&account, &plane).await;
+    restore(&console, &account, &plane, json!({})).await;
+    let state = plane.etcd_state("main", &prefixes).await;
+    assert_eq!(state["keys"], json!({"a": [30, 5, 0]}));
     account.close().await;
 }

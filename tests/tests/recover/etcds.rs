@@ -116,9 +116,10 @@ pub(super) async fn assert_key_counts(
 /// Waits for the next second, because another backup in the same second would not create a new
 /// recovery point.
 pub(crate) async fn wait_for_new_slot(account: &LocalAccount) {
-    let first = account.snapshots().await[0].start_time.as_second();
+    let snapshots = account.snapshots().await;
+    let last = snapshots.iter().map(|it| it.start_time.as_second()).max();
     wait::until("the next second has started", async || {
-        clock::now().as_second() > first
+        Some(clock::now().as_second()) > last
     })
     .await;
 }
