@@ -208,9 +208,7 @@ fn retired_volumes(
         text![undo, " and ", Remedy::send(restore.undo.clone())]
     };
     Some([
-        text![
-            "undoing the last restore instead would bring back every write up to {retired_at}, and none since"
-        ],
-        undo,
+        text!["undoing the last restore would bring back writes up to {retired_at}"],
+        text!["It would discard the writes since. ", undo],
     ])
 }
