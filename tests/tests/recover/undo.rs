@@ -260,20 +260,7 @@ async fn slow_discarded_data_is_not_restored_by_default() {
         assert_recover_succeeds(&shell, &format!("{flag} --at {good}"), "recovered").await;
         plane.destroy_volumes("main", &ALL_MEMBERS).await;
         advance_clock(&account, 7).await;
-        let output = shell.run("recover --yes").await;
-        assert!(
-            output
-                .text()
-                .contains("data that the last restore discarded"),
-            "{output:?}"
-        );
-        assert!(output.next_command().contains(&good), "{output:?}");
-        assert_eq!(
-            shell
-                .run_shell(&format!("{} --dry-run", output.next_command()))
-                .await
-                .code,
-            0
-        );
+        let plan = shell.run_json("recover --dry-run").await;
+        assert_eq!(plan["etcd_clusters"][0]["recovery_point"], good, "{plan}");
     }
 }

@@ -48,20 +48,21 @@ fn describe_wanted(
     time: Timestamp,
 ) -> Vec<Text> {
     let (catalog, limit) = (situation.catalog(), situation.wanted.limit);
-    let is_elsewhere = selection.entry(catalog).is_some_and(|selected| {
-        let continuity = selected.continuity(&catalog.lineage.branch(None));
+    let is_unwanted = |entry: &DataEntry| {
+        let continuity = entry.continuity(&catalog.lineage.branch(None));
         matches!(continuity, Continuity::Replaced | Continuity::Discarded)
-    });
-    let newest = catalog.newest_skipped(time, limit).map(|entry| entry.time);
+    };
+    let is_elsewhere = selection.entry(catalog).is_some_and(is_unwanted);
+    let newest = catalog.newest_skipped(time, limit);
     let mut sentences = Vec::new();
     for best in catalog.best_of_today(limit) {
         let slot = Slot::at(best.time);
-        if Some(best.time) == newest {
+        if newest.is_some_and(|newest| newest.time == best.time) {
             continue;
         }
         if best.need == DataNeed::Nothing && (is_elsewhere || best.time > time) {
             sentences.push(text!["The last good point is {slot}"]);
-        } else if is_elsewhere {
+        } else if is_elsewhere || (best.time > time && newest.is_some_and(is_unwanted)) {
             sentences.push(text!["The recommended data is from {slot}"]);
         }
     }

@@ -8,8 +8,8 @@ use super::History;
 use super::operator::{Way, plan_events};
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Step::{
-    Accept, BackUp, CreateBlankVolumes, Lose, LoseTags, MoveDataBack, PutTagsBack, ReplaceMember,
-    Restore, RestoreFromStore, Secede, StartOnBlankVolumes, Undo, Wait, Wipe,
+    Accept, BackUp, Corrupt, CreateBlankVolumes, Lose, LoseTags, MoveDataBack, PutTagsBack,
+    ReplaceMember, Restore, RestoreFromStore, Secede, StartOnBlankVolumes, Undo, Wait, Wipe,
 };
 use super::steps::{Ids, Members, Step};
 use super::tally::Tally;
@@ -216,4 +216,12 @@ fn undo_offer_names_the_volume_of_a_member_that_was_replaced_since() {
         .find(|message| message.contains("undoing"))
         .unwrap();
     assert!(offer.contains(&format!("tags of {added}")), "{offer}");
+}
+
+#[test]
+fn unverified_point_that_an_undo_revives_is_named() {
+    let damaged = [Restore(Way::OldestSnapshot), Corrupt(Members::All)];
+    let backups = [BackUp(Unverified), BACK_UP, BackUp(Pending)];
+    let restored = History::new(1, Unverified).then(&damaged);
+    restored.then(&backups).then(&[Undo]);
 }
