@@ -88,7 +88,10 @@ impl Lineage {
         let mut oldest_first: Vec<_> = points.iter().enumerate().rev().collect();
         oldest_first.sort_by_cached_key(|(_, point)| point.started());
         for (index, point) in oldest_first {
-            while let Some((time, switch)) = switches.next_if(|(at, _)| *at < point.started()) {
+            // Tags record whole seconds. A point from the same second counts as the earlier event,
+            // because if it was later, its own volumes show the switch.
+            let second = point.started().as_second();
+            while let Some((time, switch)) = switches.next_if(|(at, _)| at.as_second() < second) {
                 tracer.switch(time, &switch);
             }
             let is_first_of_cluster = points.get(index + 1).is_some_and(|previous| {
