@@ -92,7 +92,7 @@ async fn replaced_data_is_reported_once_with_rollback_plan() {
 }
 
 #[tokio::test]
-async fn manual_verification_also_reports_replaced_data() {
+async fn each_manual_verification_warns_of_replaced_data_but_only_the_first_notifies() {
     let account = LocalAws::account();
     let cluster = KopsCluster::builder(CLUSTER)
         .single_node()
@@ -101,19 +101,19 @@ async fn manual_verification_also_reports_replaced_data() {
     cluster.verified_point("main", "2026-11-23T01:00:00Z").await;
     let snapshot = cluster.past_point("main", POINT).await.remove("a").unwrap();
     account.put_disk(&snapshot, &healthy_disk()).await;
+    let verify = start_verify(&account).await;
 
-    let result = start_verify(&account)
-        .await
-        .invoke(json!({"snapshot": snapshot}))
-        .await
-        .unwrap();
+    for _ in 0..2 {
+        let result = verify.invoke(json!({"snapshot": snapshot})).await.unwrap();
+        assert!(
+            has_warning(&result, "DataReplaced", &["44788c1a5d31b4a3 instead of c1"]),
+            "{result:#}"
+        );
+    }
 
-    assert!(
-        has_warning(&result, "DataReplaced", &["44788c1a5d31b4a3 instead of c1"]),
-        "{result:#}"
-    );
+    let (verified, replaced) = ("Etcd Snapshot Verified", "Etcd Data Replaced");
     assert_eq!(
         published_event_types(&account).await,
-        ["Etcd Snapshot Verified", "Etcd Data Replaced"]
+        [verified, replaced, verified]
     );
 }

@@ -101,6 +101,8 @@ pub struct Highlights {
     pub state: Option<String>,
     /// The newest data that the restore skips.
     pub skipped: Option<String>,
+    /// The new volumes that the restore takes for blank, although they may hold newer data.
+    pub unverified: Option<String>,
     /// How this region's data compares with the scheduled copies, if both are candidates.
     pub other_history: Option<String>,
 }

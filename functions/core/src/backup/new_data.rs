@@ -111,8 +111,8 @@ fn later_data_warning(
 fn no_replacement_refusal(state: &EtcdClusterState<'_>) -> Refusal {
     let etcd_cluster = &state.etcd_cluster;
     let mut message = text![
-        "no verified recovery point shows that the data of {etcd_cluster} was replaced, so there is \
-         nothing to accept yet. "
+        "no verified recovery point shows that the current data of {etcd_cluster} has replaced \
+         other data, so there is nothing to accept. "
     ];
     // First suggest verifying the latest existing point, because a new backup would not be complete
     // if etcd has lost quorum.

@@ -1,9 +1,8 @@
 //! The summary of a plan, an apply and an undo.
 
-use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::advice::{Remedy, Request};
+use etcd_backup_contract::advice::{Part, Remedy, Request, Text};
 use etcd_backup_contract::restore::{
-    Event, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
+    Event, Mode, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
 };
 use etcd_backup_contract::summary::READ_WARNINGS;
 use etcd_backup_contract::summary::{Summary, single_suggested_recovery};
@@ -15,11 +14,12 @@ use super::events::{is_question, with_suggestion};
 use super::status;
 use crate::model::point::time_limit::{with_absolute_times, yesterday_caution};
 
-/// The most words in a plan's summary. An operator in an outage reads no more.
+/// The most words in a plan's summary, unless it takes more to name the data that would be lost. An
+/// operator in an outage reads no more.
 const MAX_PLAN_WORDS: usize = 80;
 
 /// The gist of each warning that is a reason not to stop any node.
-const URGENT_CAUTIONS: [(WarningType, &str); 4] = [
+const URGENT_CAUTIONS: [(WarningType, &str); 3] = [
     (
         WarningType::OtherHistory,
         "Two regions have data, and this may be stale.",
@@ -27,10 +27,6 @@ const URGENT_CAUTIONS: [(WarningType, &str); 4] = [
     (
         WarningType::ApplyWouldFail,
         "EC2 would deny this restore, so do not stop any node yet.",
-    ),
-    (
-        WarningType::VolumesUnread,
-        "New volumes have not been verified. If the cluster works, back up instead.",
     ),
     (
         WarningType::TimeInFuture,
@@ -101,15 +97,21 @@ fn summarize_plan(
     } else {
         with_next_action
     };
-    let mut room = limit.saturating_sub(words(&finish(summary.clone(), result).sentences));
+    let lost_data = lost_data(result);
+    let used = words(&finish(summary.clone(), result).sentences) + words(&lost_data.join(" "));
+    let mut room = limit.saturating_sub(used);
     let mut fits = |sentence: &String| {
         let left = room.checked_sub(words(sentence));
         room = left.unwrap_or(room);
         left.is_some()
     };
 
-    let mut shown: Vec<String> = time_caution.into_iter().chain(cautions(result)).collect();
+    let mut shown: Vec<String> = time_caution.into_iter().collect();
+    shown.extend(gists(result, &URGENT_CAUTIONS));
+    shown.extend(result.highlights.other_history.clone());
     shown.retain(&mut fits);
+    shown.extend(lost_data);
+    shown.extend(lesser_cautions(result).into_iter().filter(&mut fits));
     let state = result.highlights.state.clone().filter(fits);
     for sentence in state.iter().chain(&shown) {
         summary = summary.with_sentence(sentence);
@@ -125,29 +127,57 @@ fn losses(result: &RestoreResult) -> impl Iterator<Item = &Text> {
         .map(|warning| &warning.message)
 }
 
-/// Returns the reasons not to apply a plan, most important first.
-fn cautions(result: &RestoreResult) -> Vec<String> {
-    let gists = |table: &'static [(WarningType, &str)]| {
-        let found = table
-            .iter()
-            .filter(|(kind, _)| result.warnings.iter().any(|warning| warning.kind == *kind));
-        found.map(|(_, caution)| (*caution).to_owned())
-    };
-    let mut losses = losses(result).map(|loss| format!("Warning: {}.", loss.first_step().as_str()));
-    let mut cautions: Vec<String> = gists(&URGENT_CAUTIONS).collect();
-    cautions.extend(result.highlights.other_history.clone());
-    cautions.extend(losses.next());
-    match &result.highlights.skipped {
-        // A suggestion of other data says why.
-        Some(_) if result.suggests_other_data() || result.suggestion.iter().any(is_question) => {}
-        Some(skipped) => cautions.push(skipped.clone()),
-        None => cautions.extend(gists(&[(
+fn quote(loss: &Text) -> String {
+    format!("Warning: {}.", loss.first_step().as_str())
+}
+
+fn gists(result: &RestoreResult, table: &[(WarningType, &str)]) -> Vec<String> {
+    let found = table
+        .iter()
+        .filter(|(kind, _)| result.warnings.iter().any(|warning| warning.kind == *kind));
+    found.map(|(_, caution)| (*caution).to_owned()).collect()
+}
+
+/// Names the newest data that the plan would lose: on volumes, and in a snapshot.
+fn lost_data(result: &RestoreResult) -> Vec<String> {
+    let volume = losses(result).find(|loss| !offers_undo(loss)).map(quote);
+    // A suggestion of other data says why.
+    let is_explained = result.suggests_other_data() || result.suggestion.iter().any(is_question);
+    let skipped = result.highlights.skipped.clone().filter(|_| !is_explained);
+    let unverified = result.highlights.unverified.clone();
+    [unverified, volume, skipped]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+/// Returns the other reasons not to apply a plan, most important first.
+fn lesser_cautions(result: &RestoreResult) -> Vec<String> {
+    let (undos, volumes): (Vec<&Text>, Vec<&Text>) =
+        losses(result).partition(|loss| offers_undo(loss));
+    let mut cautions = Vec::new();
+    if result.highlights.skipped.is_none() {
+        let skipped = (
             WarningType::NewerPointPassedOver,
             "Newer snapshots were skipped.",
-        )])),
+        );
+        cautions.extend(gists(result, &[skipped]));
     }
-    cautions.extend(gists(&CAUTIONS).chain(losses));
+    cautions.extend(undos.into_iter().map(quote));
+    cautions.extend(gists(result, &CAUTIONS));
+    cautions.extend(volumes.into_iter().skip(1).map(quote));
     cautions
+}
+
+/// An undo brings back writes that a restore has already discarded.
+fn offers_undo(message: &Text) -> bool {
+    message.parts().any(|part| match part {
+        Part::Do(Remedy::Recover(flags)) => flags.undo,
+        Part::Do(Remedy::Send(request)) => {
+            matches!(&**request, Request::Restore(event) if event.mode == Some(Mode::Undo))
+        }
+        _ => false,
+    })
 }
 
 /// Refers to advice that is too long for a summary.

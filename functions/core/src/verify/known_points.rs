@@ -22,7 +22,7 @@ use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::scheduled_copy::has_copies;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
-/// A data replacement first detected by this run.
+/// A data replacement that this run reports.
 #[derive(Debug)]
 pub struct NewReplacement {
     /// The etcd cluster whose data was replaced.
@@ -116,24 +116,19 @@ impl KnownPoints {
         now: Timestamp,
     ) -> Option<NewReplacement> {
         let first = inspections.first()?;
+        let known = self.replacement(first, &[]);
         let points = self.points.get_mut(&first.history())?;
-        let is_local = first.source_region.is_none();
-        let find = |points: &[RecoveryPoint], records| {
-            let sources = LineageSources::new(&[], records, is_local && self.has_copies);
-            Lineage::without_volumes(points, sources).replacement(None)
-        };
-        let known = find(points, &[]);
         for (inspection, outcome) in zip_outcomes(inspections, outcomes) {
             if let Some(findings) = outcome.findings() {
                 apply_findings(points, inspection, findings, now);
             }
         }
-        let mut replacement = find(points, &[])?;
+        let mut replacement = self.replacement(first, &[])?;
         if known.is_some_and(|known| replacement.after <= known.after) {
             return None;
         }
         // A node could forge a recovery record, so one may only improve the advice.
-        if is_local && let Some(informed) = find(points, &self.records) {
+        if let Some(informed) = self.replacement(first, &self.records) {
             replacement = informed;
         }
         // An operator cannot have accepted a replacement that is only now being detected, so any
@@ -144,6 +139,35 @@ impl KnownPoints {
             replacement,
             source_region: first.source_region.clone(),
         })
+    }
+
+    /// Returns a warning if the point holds a new etcd that is still running, and was not accepted.
+    #[must_use]
+    pub fn new_etcd_warning(&self, inspection: &SnapshotInspection) -> Option<Warning> {
+        let replacement = self.replacement(inspection, &self.records)?;
+        if replacement.is_accepted || inspection.slot < replacement.after {
+            return None;
+        }
+        let found = NewReplacement {
+            etcd_cluster: inspection.member_ref.etcd_cluster.clone(),
+            replacement,
+            source_region: inspection.source_region.clone(),
+        };
+        Some(found.warning())
+    }
+
+    /// Returns the replacement that brought in the current data of the inspected etcd cluster.
+    fn replacement(
+        &self,
+        inspection: &SnapshotInspection,
+        records: &[RecoveryRecord],
+    ) -> Option<DataReplacement> {
+        let points = self.points.get(&inspection.history())?;
+        let sources = match inspection.source_region {
+            None => LineageSources::new(&[], records, self.has_copies),
+            Some(_) => LineageSources::default(),
+        };
+        Lineage::without_volumes(points, sources).replacement(None)
     }
 }
 

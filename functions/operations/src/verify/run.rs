@@ -144,6 +144,10 @@ impl VerifyRunner<'_> {
                 warnings: Vec::new(),
             };
             let replaced = known.add_findings(list, found, time::now());
+            if replaced.is_none() && !plan.is_sweep {
+                // The alarm is raised once, but whoever verifies the point again must know too.
+                warnings.extend(known.new_etcd_warning(&list[0]));
+            }
             let report = verify::report(&point, found);
             warnings.extend(self.publish_report(&report, replaced.as_slice()).await);
             verdict_tag::write_verdicts(self.verify, list, found, self.run.deadline).await;

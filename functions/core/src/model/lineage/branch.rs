@@ -88,6 +88,13 @@ impl<'a> Branch<'a> {
         points.filter(move |point| self.continuity(point.slot) != Continuity::Discarded)
     }
 
+    /// Returns whether a restore has taken the branch off this point's volumes.
+    pub(crate) fn is_before_restore(&self, slot: Slot) -> bool {
+        let point = self.lineage.points.get(&slot);
+        let stretch = point.and_then(|point| self.stretch(point.line, slot.time()));
+        stretch.is_some_and(|stretch| stretch.until.is_some())
+    }
+
     /// Returns whether the branch ends in an etcd that lacks the wanted data.
     pub(crate) fn ends_in_new_etcd(&self) -> bool {
         let last = self.stretches[0];

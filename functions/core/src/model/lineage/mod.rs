@@ -165,6 +165,10 @@ impl Lineage {
         {
             return point.line;
         }
+        self.line_in_use(time)
+    }
+
+    fn line_in_use(&self, time: Timestamp) -> LineId {
         let last_move = self.moves.iter().rfind(|(moved, _)| *moved <= time);
         last_move.map_or(0, |(_, line)| *line)
     }

@@ -69,31 +69,37 @@ pub(super) fn find_switches<'a>(
             switches.extend(recorded_switches(record, id, volumes));
         }
     }
-    // The volumes of manual restores, by the later restore that retired them.
+    // The volumes of manual restores, by the later restore or the undo that retired them.
     let mut superseded: BTreeMap<&str, Vec<&Volume>> = BTreeMap::new();
+    let mut undone: BTreeMap<Slot, Vec<&Volume>> = BTreeMap::new();
     let retired = volumes.iter().filter(|volume| volume.is_retired());
     for volume in retired.filter(|volume| was_retired_from(volume, id)) {
-        match volume.role() {
+        let is_recorded = records.iter().any(|it| it.is_new_volume(&volume.id));
+        let is_manual = volume.snapshot.is_some() && !is_recorded;
+        match (volume.role(), volume.retired_at()) {
             // One that still has the tags of its restore was never in use.
-            VolumeRole::Withdrawn(None) => {
-                let undone = volume.retired_at().map(Slot::time);
-                switches.extend(undone.map(|time| (time, Switch::Undo(&volume.id))));
+            (VolumeRole::Withdrawn(None), Some(retired_at)) => {
+                switches.push((retired_at.time(), Switch::Undo(&volume.id)));
+                if is_manual {
+                    undone.entry(retired_at).or_default().push(volume);
+                }
             }
-            VolumeRole::Replaced(replaced) if volume.snapshot.is_some() => {
-                let is_recorded = records.iter().any(|it| it.is_new_volume(&volume.id));
-                if let Some(restore) = replaced.restore.filter(|_| !is_recorded) {
+            (VolumeRole::Replaced(replaced), _) if is_manual => {
+                if let Some(restore) = replaced.restore {
                     superseded.entry(restore).or_default().push(volume);
                 }
             }
             _ => {}
         }
     }
-    for restored in superseded.into_values().filter(|it| it.len() >= quorum) {
+    let restores = superseded.into_values().chain(undone.into_values());
+    for restored in restores.filter(|it| it.len() >= quorum) {
         let created = restored.iter().map(|volume| volume.created).max();
         let origins = restored.into_iter().map(VolumeOrigin::from).collect();
         switches.extend(created.map(|time| (time, Switch::Restore(origins))));
     }
-    switches.sort_by_key(|(time, _)| *time);
+    // Tags record whole seconds, and within one, a restore comes before its undo.
+    switches.sort_by_key(|(time, switch)| (time.as_second(), matches!(switch, Switch::Undo(_))));
     switches
 }
 

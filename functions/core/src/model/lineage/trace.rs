@@ -13,6 +13,7 @@ use super::baseline::Baseline;
 use super::switches::{Switch, VolumeOrigin, find_switches};
 use super::{Line, LineId, Lineage, Origin};
 use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::deletion::{split_by_cluster, starts_new_cluster};
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -58,6 +59,10 @@ struct Tracer<'a> {
     forks: BTreeMap<&'a VolumeId, LineId>,
     /// The volumes whose last verdict was `corrupt`.
     damaged: BTreeSet<&'a VolumeId>,
+    /// The point to verify, for each line that may have been wiped before its first verdict.
+    witnesses: BTreeMap<LineId, Slot>,
+    /// The points with too few volumes to show which line they are on.
+    unplaced: Vec<&'a RecoveryPoint>,
     /// One for each line.
     baselines: Vec<Baseline<'a>>,
 }
@@ -138,6 +143,8 @@ impl<'a> Tracer<'a> {
             volumes: BTreeMap::new(),
             forks: BTreeMap::new(),
             damaged: BTreeSet::new(),
+            witnesses: BTreeMap::new(),
+            unplaced: Vec::new(),
             baselines: Vec::new(),
         };
         tracer.begin_line(Origin::Start, Timestamp::MIN);
@@ -177,6 +184,8 @@ impl<'a> Tracer<'a> {
         }
         if volumes.len() >= quorum(point.expected_members().len()) {
             self.follow_volumes(&volumes, point.started());
+        } else {
+            self.unplaced.push(point);
         }
         let judged = self.judge(point, &snapshots);
 
@@ -197,6 +206,12 @@ impl<'a> Tracer<'a> {
             in_use.extend(old);
         }
         self.follow_volumes(&in_use, Timestamp::MAX);
+        // Later volumes may have revealed a restore that came before such a point.
+        for point in self.unplaced {
+            let line = self.lineage.line_in_use(point.started());
+            let traced = self.lineage.points.entry(point.slot);
+            traced.and_modify(|traced| traced.line = line);
+        }
         let current = self.lineage.current_line();
         let intact = members.iter().filter(|volume| {
             self.volumes.get(volume.id) == Some(&current) && !self.damaged.contains(volume.id)

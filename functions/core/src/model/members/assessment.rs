@@ -89,7 +89,7 @@ pub(crate) struct MembershipHealth<'a> {
     pub(super) write_stall: Option<WriteStall>,
     pub confirmed_outage: Option<ConfirmedOutage>,
     /// The lost members' new volumes that may have received data without `verify` seeing it.
-    pub(super) unverified: BTreeMap<Member, &'a Volume>,
+    pub(crate) unverified: BTreeMap<Member, &'a Volume>,
     /// The members whose WAL advanced between two temporary snapshots, if any were taken.
     seen_writing: Option<BTreeSet<Member>>,
     pub(crate) signals: HealthSignals<'a>,

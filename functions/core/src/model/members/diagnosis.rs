@@ -133,8 +133,12 @@ impl<'a> EtcdClusterDiagnosis<'a> {
     }
 
     pub(crate) fn headline(&self) -> String {
+        self.headline_for(self.need)
+    }
+
+    pub(crate) fn headline_for(&self, need: Option<Need>) -> String {
         let EtcdClusterId { cluster, name } = &self.health.etcd_cluster;
-        match self.need {
+        match need {
             Some(need) => Diagnosis {
                 need,
                 finding: self.finding(),

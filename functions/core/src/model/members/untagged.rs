@@ -91,14 +91,20 @@ impl MembershipHealth<'_> {
             let mut newest_first = points
                 .iter()
                 .filter(|point| branch.continuity(point.slot).is_wanted())
-                .filter_map(|point| Some((point, *point.selected_snapshots().get(&member)?)));
+                .filter_map(|point| Some((point, *point.started_snapshots().get(&member)?)));
             // A later or corrupt snapshot may be of a blank volume, but a restored one has data.
             let last = newest_first.find(|(point, snapshot)| {
                 let is_early = before.is_none_or(|before| point.slot <= before.slot);
                 (is_early && !snapshot.is_corrupt()) || !snapshot.volume.created_blank
             });
-            found
-                .extend(last.map(|(_, last)| LastVolume::new(last, self.signals.volumes, records)));
+            let Some((point, snapshot)) = last else {
+                continue;
+            };
+            let last = LastVolume::new(snapshot, self.signals.volumes, records);
+            // A restore cannot retire an untagged volume, but discards its later writes all the same.
+            if last.id != snapshot.volume.id || !branch.is_before_restore(point.slot) {
+                found.push(last);
+            }
         }
         found
     }

@@ -74,7 +74,7 @@ pub(super) fn ensure_data_not_replaced(
         ", ",
         field!(recover.at),
         " must specify which data you want. ",
-        "For the newest point, ",
+        "For the newest point, which has the new data, ",
         roll_back_to(point.slot),
         ". For the last point before the change, ",
         roll_back_to(replacement.before),

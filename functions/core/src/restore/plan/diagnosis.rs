@@ -5,13 +5,14 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::Highlights;
+use etcd_backup_contract::status::Need;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
 use jiff::SignedDuration;
 
 use super::{other_history, skipped};
 
-use crate::model::catalog::DataNeed;
+use crate::model::catalog::{DataNeed, LiveData};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
@@ -39,6 +40,7 @@ impl PlanDiagnosis {
             state,
             skipped,
             other_history,
+            ..
         } = &self.highlights;
         let sentences: Vec<&str> = [state, skipped, other_history, &self.not_checked]
             .into_iter()
@@ -55,6 +57,7 @@ pub(super) fn describe(
     let mut diagnosis = PlanDiagnosis::default();
     diagnosis.highlights.skipped = skipped::describe(situation, selection);
     diagnosis.highlights.other_history = other_history::describe(situation);
+    diagnosis.highlights.unverified = situation.diagnosis.as_ref().and_then(unverified_volumes);
     // Without volumes or recovery points, or in a failover, there is nothing to diagnose.
     let Some(own) = situation
         .diagnosis
@@ -63,7 +66,14 @@ pub(super) fn describe(
     else {
         return diagnosis;
     };
-    let mut sentences = vec![own.headline()];
+    // No member has failed after a wipe, but that is not what the operator needs to know.
+    let is_wiped = own.need.is_none() && situation.catalog().live_data == LiveData::Replaced;
+    let need = if is_wiped {
+        Some(Need::Compare)
+    } else {
+        own.need
+    };
+    let mut sentences = vec![own.headline_for(need)];
     if !situation.repair_steps().is_empty() {
         sentences.push("A repair would keep its data.".to_owned());
     }
@@ -73,6 +83,18 @@ pub(super) fn describe(
     let missing = own.health.missing_evidence().join(", ");
     diagnosis.not_checked = Some(format!("Not checked: {missing}."));
     diagnosis
+}
+
+/// A member may have joined on such a volume before the others were lost.
+fn unverified_volumes(diagnosis: &EtcdClusterDiagnosis<'_>) -> Option<String> {
+    let health = diagnosis.health;
+    if health.warning()?.kind != WarningType::VolumesUnread {
+        return None;
+    }
+    let volumes = join(health.unverified.values().map(|volume| &volume.id));
+    Some(format!(
+        "New volumes have not been verified: {volumes}. If the cluster works, back up instead."
+    ))
 }
 
 /// Returns the cluster-wide finding, and warnings about volumes with newer data. A summary quotes

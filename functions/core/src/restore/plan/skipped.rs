@@ -60,7 +60,9 @@ fn describe_wanted(
         if newest.is_some_and(|newest| newest.time == best.time) {
             continue;
         }
-        if best.need == DataNeed::Nothing && (is_elsewhere || best.time > time) {
+        if is_elsewhere && catalog.live_data == LiveData::Continues {
+            sentences.push(text!["etcd's current data continues from {slot}"]);
+        } else if best.need == DataNeed::Nothing && (is_elsewhere || best.time > time) {
             sentences.push(text!["The last good point is {slot}"]);
         } else if is_elsewhere || (best.time > time && newest.is_some_and(is_unwanted)) {
             sentences.push(text!["The recommended data is from {slot}"]);

@@ -57,6 +57,13 @@ fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
     let with_details = verbose || result.outcome == Outcome::Undone;
     let steps = &result.next_steps;
     match result.next_action() {
+        // The steps would end in applying the data that the suggestion advises against.
+        NextAction::Suggestion(advice)
+            if result.outcome == Outcome::Planned && result.suggests_other_data() && !verbose =>
+        {
+            screen.paragraph("To see how to restore this data anyway, add --verbose");
+            screen.paragraph(advice);
+        }
         NextAction::Suggestion(advice) => {
             render_steps(&mut screen, steps, result.next_request(), with_details);
             screen.paragraph(advice);

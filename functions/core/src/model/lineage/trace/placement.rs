@@ -95,7 +95,7 @@ impl<'a> Tracer<'a> {
     }
 
     /// Returns the oldest of the points that the volumes were restored from.
-    fn source_point(&self, volumes: &[VolumeOrigin<'_>]) -> Option<&'a RecoveryPoint> {
+    pub(super) fn source_point(&self, volumes: &[VolumeOrigin<'_>]) -> Option<&'a RecoveryPoint> {
         // Snapshots from before 0.11 do not record the source, but the volume itself does.
         let listed_source = |id: &VolumeId| {
             let listed = self.sources.volumes.iter().find(|listed| listed.id == *id);

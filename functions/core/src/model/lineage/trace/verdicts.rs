@@ -10,6 +10,7 @@
 use super::Tracer;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::baseline::Comparison;
+use crate::model::lineage::switches::VolumeOrigin;
 use crate::model::lineage::{Continuity, LineId, Origin, TracedPoint};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::REPLACEMENT_RETENTION;
@@ -64,8 +65,12 @@ impl<'a> Tracer<'a> {
             return traced;
         }
         if is_verified && self.baselines[traced.line].is_empty() {
-            let oldest = self.unverified_predecessors(point).last().copied();
-            traced.link = oldest.map_or(Continuity::Continues, Continuity::Assumed);
+            let witness = self.earliest_witness(point);
+            self.witnesses
+                .extend(witness.map(|slot| (traced.line, slot)));
+        }
+        if is_verified && let Some(&slot) = self.witnesses.get(&traced.line) {
+            traced.link = Continuity::Assumed(slot);
         }
         for member in members {
             let snapshot = member.snapshot;
@@ -219,6 +224,32 @@ impl<'a> Tracer<'a> {
         }
     }
 
+    /// Returns the point whose verdict would show whether etcd was wiped before `first`, its line's
+    /// first verified point: the oldest of the same volumes, or else the one they were restored from.
+    fn earliest_witness(&self, first: &RecoveryPoint) -> Option<Slot> {
+        if self.counts_as_accepted(first) {
+            return None;
+        }
+        if let Some(&oldest) = self.unverified_predecessors(first).last() {
+            return Some(oldest);
+        }
+        let volumes: Vec<_> = first.snapshots.iter().map(VolumeOrigin::from).collect();
+        let source = self.source_point(&volumes)?;
+        let is_fork = matches!(
+            self.lineage.lines[self.lineage.current_line()].origin,
+            Origin::Fork { .. }
+        );
+        (is_fork && self.awaits_reading(source)).then_some(source.slot)
+    }
+
+    fn awaits_reading(&self, point: &RecoveryPoint) -> bool {
+        let snapshots = point.selected_snapshots();
+        self.lineage.points[&point.slot].has_quorum
+            && point.needs_verdict()
+            && snapshots.len() >= quorum(point.expected_members().len())
+            && snapshots.values().all(|snapshot| !snapshot.archived)
+    }
+
     /// Returns the points of the same volumes that `verify` could read, since the last one on the
     /// current line that it has read. The newest comes first.
     fn unverified_predecessors(&self, point: &RecoveryPoint) -> Vec<Slot> {
@@ -233,14 +264,7 @@ impl<'a> Tracer<'a> {
             if traced.position.is_some() {
                 break;
             }
-            let snapshots = earlier.selected_snapshots();
-            let is_readable = snapshots.len() >= quorum(earlier.expected_members().len())
-                && snapshots.values().all(|snapshot| !snapshot.archived);
-            if traced.has_quorum
-                && is_readable
-                && earlier.needs_verdict()
-                && !earlier.source_volumes().is_disjoint(&volumes)
-            {
+            if self.awaits_reading(earlier) && !earlier.source_volumes().is_disjoint(&volumes) {
                 slots.push(earlier.slot);
             }
         }

@@ -23,6 +23,7 @@ use crate::restore::ListRequest;
 /// More events than two etcd clusters need, even if every point must be verified.
 const MAX_EVENTS: usize = 20;
 
+/// Without the words that name the data that would be lost.
 const MAX_SUMMARY_WORDS: usize = 80;
 
 pub(super) struct Operator<'a> {
@@ -279,7 +280,15 @@ impl<'a> Operator<'a> {
         } else {
             READ_WARNINGS
         };
-        if format!("{summary} {ending}").split_whitespace().count() > MAX_SUMMARY_WORDS {
+        let mut losses = plan.warnings.iter();
+        let loss = losses.find(|warning| warning.kind == WarningType::WritesLost);
+        let loss = loss.map(|warning| warning.message.first_step().to_string());
+        let mut limited = format!("{summary} {ending}");
+        let (skipped, unverified) = (&plan.highlights.skipped, &plan.highlights.unverified);
+        for lost_data in [&loss, skipped, unverified].into_iter().flatten() {
+            limited = limited.replacen(lost_data, "", 1);
+        }
+        if limited.split_whitespace().count() > MAX_SUMMARY_WORDS {
             self.complaints.insert("a summary is too long");
         }
         if summary.contains("Read `suggestion` first") {

@@ -1,7 +1,9 @@
 //! Histories that matter, but that a sample of the generated ones may miss.
 
-use etcd_backup_contract::advice::Request;
-use etcd_backup_contract::restore::Mode;
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::Need;
 
 use super::History;
@@ -9,9 +11,10 @@ use super::operator::{Way, plan_events};
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Step::{
     Accept, BackUp, Corrupt, CreateBlankVolumes, Lose, LoseTags, MoveDataBack, PutTagsBack,
-    ReplaceMember, Restore, RestoreFromStore, Secede, StartOnBlankVolumes, Undo, Wait, Wipe,
+    Recover, ReplaceMember, Restore, RestoreFromStore, Secede, StartOnBlankVolumes,
+    ToggleDuplicate, Undo, Wait, Wipe,
 };
-use super::steps::{Ids, Members, Step};
+use super::steps::{Ids, Members, Recovery, Step};
 use super::tally::Tally;
 use crate::model::fixtures::main_etcd_cluster;
 
@@ -41,12 +44,17 @@ fn history(size: usize, steps: &[Step]) -> History {
     History::new(size, Verified).then(steps)
 }
 
+fn undo_event(message: &Text) -> Option<Event> {
+    message.requests().find_map(|request| match request {
+        Request::Restore(event) if event.mode == Some(Mode::Undo) => Some(event.clone()),
+        _ => None,
+    })
+}
+
 #[test]
 fn days_without_a_member_keep_their_quorum_points() {
-    history(
-        3,
-        &[Lose(Members::B), Wait(2), ReplaceMember, BACK_UP, BACK_UP],
-    );
+    let without_b = history(3, &[Lose(Members::B), Wait(2), Wait(2)]);
+    without_b.then(&[ReplaceMember, BACK_UP, BACK_UP]);
 }
 
 #[test]
@@ -151,11 +159,7 @@ fn plan_after_a_rollback_offers_its_undo() {
     let reply = restored.life.invoke_restore(&event).unwrap();
     assert!(reply.summary.sentences.contains("undoing"));
     let warnings = reply.result.unwrap().warnings;
-    let mut requests = warnings.iter().flat_map(|it| it.message.requests());
-    let undo = requests.find_map(|request| match request {
-        Request::Restore(event) if event.mode == Some(Mode::Undo) => Some(event.clone()),
-        _ => None,
-    });
+    let undo = warnings.iter().find_map(|it| undo_event(&it.message));
     assert_eq!(undo, restored.leftovers.undo_events[0]);
 }
 
@@ -205,17 +209,55 @@ fn lost_member_does_not_hide_a_wipe() {
 }
 
 #[test]
-fn undo_offer_names_the_volume_of_a_member_that_was_replaced_since() {
+fn offered_undo_works_although_a_member_was_replaced_since() {
     let without_b = history(3, &[Lose(Members::B), BACK_UP, Restore(Way::Rollback)]);
-    let restored = without_b.then(&[CreateBlankVolumes]);
+    let mut restored = without_b.then(&[CreateBlankVolumes]);
     let added = restored.life.sim.aws.volumes.last().unwrap().id.clone();
     let (event, _) = restored.first_event(Way::Rollback).unwrap();
     let warnings = restored.life.plan(event).unwrap().warnings;
-    let mut messages = warnings.iter().map(|warning| warning.message.as_str());
-    let offer = messages
-        .find(|message| message.contains("undoing"))
+    let mut messages = warnings.iter().map(|warning| &warning.message);
+    let offer = messages.find(|it| undo_event(it).is_some()).unwrap();
+    assert!(offer.contains(&format!("tags of {added}")), "{offer:?}");
+
+    restored.life.detach_volumes();
+    restored.life.sim.volume(added.as_str()).tags.clear();
+    let undo = undo_event(offer).unwrap();
+    restored.life.invoke_restore(&undo).unwrap();
+    assert_eq!(
+        restored.member_volumes(),
+        restored.leftovers.switches[0].retired
+    );
+}
+
+#[test]
+fn stopped_nodes_do_not_hide_a_wipe() {
+    let mut wiped = history(1, &[Wipe(Ids::New), BACK_UP]);
+    let last_good = wiped.usable_points()[1].slot;
+    wiped.life.detach_volumes();
+    let first_step = wiped.life.status().etcd_clusters[0].next_steps[0].clone();
+    let from_status = plan_events(&first_step.details).remove(0);
+    for event in [from_status, main_etcd_cluster().event(Mode::Plan)] {
+        assert_eq!(wiped.converse(event.into()).point(), Some(last_good));
+    }
+}
+
+#[test]
+fn plan_of_a_wiped_point_offers_no_data_that_a_later_rollback_has_discarded() {
+    let steps = [BACK_UP, Wipe(Ids::New), BACK_UP];
+    let mut restored = history(1, &steps).then(&[Restore(Way::OldestSnapshot)]);
+    let (event, _) = restored.first_event(Way::NewestPointAnyway).unwrap();
+    let plan = restored
+        .life
+        .invoke_restore(&event)
+        .unwrap()
+        .result
         .unwrap();
-    assert!(offer.contains(&format!("tags of {added}")), "{offer}");
+    let warnings = plan.warnings.iter().map(|warning| &warning.message);
+    let offered = warnings.chain(&plan.suggestion).flat_map(plan_events);
+    let points: BTreeSet<_> = offered
+        .map(|event| restored.converse(event.into()).point())
+        .collect();
+    assert_eq!(points.len(), 1, "{plan:#?}");
 }
 
 #[test]
@@ -224,4 +266,47 @@ fn unverified_point_that_an_undo_revives_is_named() {
     let backups = [BackUp(Unverified), BACK_UP, BackUp(Pending)];
     let restored = History::new(1, Unverified).then(&damaged);
     restored.then(&backups).then(&[Undo]);
+}
+
+#[test]
+fn wipe_before_the_first_verdict_is_found_although_later_points_are_verified() {
+    History::new(1, Unverified).then(&[Wipe(Ids::Same), BACK_UP, BACK_UP]);
+}
+
+#[test]
+fn wipe_after_the_recovery_of_an_unverified_point_is_found() {
+    let recovered = History::new(1, Unverified).then(&[Recover(Recovery::ToOldestPoint)]);
+    recovered.then(&[Wipe(Ids::New), BACK_UP]);
+}
+
+#[test]
+fn long_summary_names_both_the_survivor_and_the_last_good_point() {
+    let wiped = history(3, &[Wipe(Ids::New), BackUp(Pending)]);
+    wiped.then(&[Corrupt(Members::AAndC), BACK_UP, BackUp(Pending)]);
+}
+
+#[test]
+fn untagged_volume_that_a_restore_has_superseded_is_not_offered() {
+    let untagged = history(3, &[Restore(Way::Rollback), LoseTags]);
+    let restored = untagged.then(&[BACK_UP, Restore(Way::Rollback), ReplaceMember]);
+    restored.then(&[BackUp(Pending), Lose(Members::AAndC)]);
+}
+
+#[test]
+fn member_that_joined_since_the_last_backup_is_named() {
+    history(
+        3,
+        &[ReplaceMember, Lose(Members::AAndC), CreateBlankVolumes],
+    );
+}
+
+#[test]
+fn time_between_a_restore_and_its_undo_means_the_restored_data() {
+    let restored = history(1, &[Restore(Way::OldestSnapshot), Step::Write, Step::Write]);
+    restored.then(&[Undo, Step::Write]);
+}
+
+#[test]
+fn point_with_a_duplicate_volume_belongs_to_the_restore_before_it() {
+    history(1, &[Restore(Way::OldestSnapshot), ToggleDuplicate, BACK_UP]);
 }

@@ -10,6 +10,7 @@ use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use super::History;
+use super::backups::DAYS_KEPT;
 use super::ledger::Writes;
 use super::operator::{Conversation, Way, plan_events};
 use super::steps::{Backup, Step};
@@ -20,9 +21,6 @@ use crate::model::fixtures::main_etcd_cluster;
 use crate::recover::tests::life::etcds::{WriteId, last_write};
 use crate::recover::{ProposalOutcome, RecoveryRequest};
 use crate::restore::RefusalKind;
-
-/// The `keep-daily` count of the simulation's retention policy.
-const DAYS_KEPT: usize = 2;
 
 const SECONDS_PER_DAY: i64 = 24 * 3600;
 
@@ -272,7 +270,9 @@ impl History {
             if !is_lost && status.need == Need::Compare {
                 kinds.push(Fault::FalseStatus);
             }
-            self.ledger.kept.is_loss_reported &= is_lost;
+            // A later verdict may yet prove the loss that an alarm has already reported.
+            let is_new_etcd = !self.ledger.kept.wanted.contains(&point.last_write);
+            self.ledger.kept.is_loss_reported &= is_lost || is_new_etcd;
         }
         let is_visible = self.usable_points().iter().any(|point| {
             point.is_verified
@@ -388,6 +388,9 @@ impl History {
             && deletions.any(|deletion| Some(deletion.slot.time()) == rollback.point())
         {
             violations.push(violation(Fault::PrunedBest, rollback));
+        }
+        if self.leftovers.has_pruned_wanted {
+            violations.push(violation(Fault::PrunedWanted, rollback));
         }
 
         let day = |time: &Timestamp| time.as_second() / SECONDS_PER_DAY;

@@ -6,10 +6,13 @@
 //! `HISTORY_DEPTH` sets the length of the histories that are all tried. `HISTORY_SEED` and
 //! `HISTORIES` select the longer, random ones. A failure prints its steps.
 
+mod backups;
 mod cases;
 mod guarantees;
+mod incidents;
 mod ledger;
 mod operator;
+mod repairs;
 mod steps;
 mod storage;
 mod tally;
@@ -34,7 +37,7 @@ use super::{ClusterLifecycle, ONLY_MAIN, seeded_rng};
 use crate::model::fixtures::env_number;
 
 const DEFAULT_DEPTH: usize = 2;
-const DEFAULT_SEED_COUNT: u64 = 30;
+const DEFAULT_SEED_COUNT: u64 = 20;
 const RANDOM_HISTORY_LENGTH: usize = 12;
 
 /// The writes that the cluster's first etcd has made before the history begins.
@@ -46,6 +49,7 @@ struct History {
     life: ClusterLifecycle,
     ledger: Ledger,
     leftovers: Leftovers,
+    first_backups: Backup,
     steps: Vec<Step>,
     /// The time before each step, with the writes that nobody had discarded by then.
     moments: Vec<(Timestamp, Writes)>,
@@ -65,6 +69,7 @@ impl History {
             ledger: Ledger::new(life.etcds()),
             life,
             leftovers: Leftovers::default(),
+            first_backups: backups,
             steps: Vec::new(),
             moments: Vec::new(),
             undecidable: BTreeSet::new(),

@@ -29,6 +29,8 @@ pub(super) struct Leftovers {
     pub switches: Vec<Switch>,
     /// The last write in the oldest backup in etcd-manager's store.
     pub store_backup: Option<WriteId>,
+    /// Whether this step has pruned the verified point that had the most wanted writes.
+    pub has_pruned_wanted: bool,
     /// Every usable recovery point that was ever taken.
     pub taken: BTreeMap<Timestamp, UsablePoint>,
 }

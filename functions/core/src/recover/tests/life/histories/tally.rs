@@ -31,8 +31,9 @@ impl Tally {
             }
         }
         let (size, steps) = (history.life.sim.members.len(), &history.steps);
+        let backups = history.first_backups;
         for Violation { kind, details, .. } in &violations {
-            let example = format!("{size} members, {steps:?}\n{details}");
+            let example = format!("{size} members, {backups:?} at first, {steps:?}\n{details}");
             let examples = self.violations.entry(*kind).or_default();
             examples.push((steps.len(), example));
         }

@@ -33,15 +33,18 @@ pub(super) enum Undecidable {
 impl Undecidable {
     pub(super) fn excuses(self, violation: &Violation) -> bool {
         use Fault::{
-            DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, QuietStatus,
-            SilentLoss, SilentVolume, TwoAnswers, WrongPoint,
+            DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, PrunedWanted,
+            QuietStatus, SilentLoss, SilentVolume, TwoAnswers, WrongPoint,
         };
 
         let is_other_data = matches!(violation.kind, SilentLoss | WrongPoint | DiscardedWrites);
         let is_false_report = matches!(violation.kind, FalseAlarm | FalseStatus);
         match self {
             Self::SameIds => {
-                let is_missed = matches!(violation.kind, SilentVolume | NoAlarm | QuietStatus);
+                let is_missed = matches!(
+                    violation.kind,
+                    SilentVolume | NoAlarm | QuietStatus | PrunedWanted
+                );
                 is_other_data
                     || is_missed
                     || matches!(violation.kind, FalseStatus | NeedlessQuestion)
@@ -66,14 +69,17 @@ impl History {
         if self.has_overtaken_old_revision() {
             self.note(Undecidable::SameIds);
         }
-        let mut switches = self.leftovers.switches.clone();
-        if let Some(last) = switches.pop() {
-            for reason in self.reasons_for(&last) {
-                self.note(reason);
+        let switches = self.leftovers.switches.clone();
+        for switch in &switches {
+            let reasons = self.reasons_for(switch);
+            // An undo makes an earlier restore's volumes current again.
+            if switches
+                .last()
+                .is_some_and(|last| last.volumes == switch.volumes)
+            {
+                self.ledger.kept.undecidable.extend(&reasons);
             }
-        }
-        for earlier in switches {
-            self.undecidable.extend(self.reasons_for(&earlier));
+            self.undecidable.extend(reasons);
         }
     }
 
@@ -108,7 +114,7 @@ impl History {
         reasons
     }
 
-    fn has_overtaken_old_revision(&self) -> bool {
+    pub(super) fn has_overtaken_old_revision(&self) -> bool {
         let Some(old) = self.last_verified_wanted() else {
             return false;
         };

@@ -29,6 +29,8 @@ pub(super) enum Fault {
     TwoAnswers,
     /// Pruning deletes the recommended data.
     PrunedBest,
+    /// Pruning has deleted the last verified point that had some wanted write.
+    PrunedWanted,
     /// Pruning leaves a day without a usable point.
     PrunedDay,
 }

@@ -1,0 +1,149 @@
+//! What the operator does about an incident, and which writes that discards.
+
+use etcd_backup_contract::backup::Event as BackupEvent;
+use etcd_backup_contract::point::Verdict;
+
+use super::History;
+use super::operator::Way;
+use super::steps::Recovery;
+use super::storage::{is_tagged, slot};
+use super::undecidable::Undecidable;
+use crate::model::ec2::tags;
+use crate::recover::tests::life::etcds::last_write;
+use crate::recover::tests::operator::undo_request;
+use crate::recover::tests::simulation::CLUSTER;
+use crate::recover::{Outcome, ProposalOutcome, RecoveryRequest};
+
+impl History {
+    /// Putting the tags back also undoes any restore that was made meanwhile.
+    pub(super) fn put_tags_back(&mut self) -> Option<()> {
+        let restores = self.leftovers.restores_before_lost_tags;
+        if self.leftovers.lost_tags.is_empty() || self.ledger.restore_count() < restores {
+            return None;
+        }
+        self.delete_volumes(is_tagged);
+        for (id, tags) in std::mem::take(&mut self.leftovers.lost_tags) {
+            self.life.sim.volume(id.as_str()).tags = tags;
+        }
+        self.life.detach_volumes();
+        self.record_undo(restores);
+        Some(())
+    }
+
+    pub(super) fn move_data_back(&mut self) -> Option<()> {
+        let trashcan = std::mem::take(&mut self.leftovers.trashcan);
+        let volumes = self.member_volumes();
+        if trashcan.is_empty() || !trashcan.keys().all(|id| volumes.contains(id)) {
+            return None;
+        }
+        for (id, disk) in trashcan {
+            let wiped = &self.life.sim.disks[&id];
+            if wiped.verdict != Verdict::Ok {
+                return None;
+            }
+            if wiped.cluster_id == disk.cluster_id {
+                self.note(Undecidable::SameIds);
+            }
+            self.life.sim.disks.insert(id, disk);
+        }
+        self.life.detach_volumes();
+        Some(())
+    }
+
+    pub(super) fn accept(&mut self) -> Option<()> {
+        let event = BackupEvent {
+            cluster: Some(CLUSTER.to_owned()),
+            accept_data: Some(true),
+            ..BackupEvent::default()
+        };
+        let before = self.life.sim.aws.snapshots.clone();
+        self.life.invoke_backup(&event).ok()?;
+        let sim = &self.life.sim;
+        let tagged = sim.aws.snapshots.iter().filter(|snapshot| {
+            snapshot.tags.contains_key(tags::DATA_ACCEPTED) && !before.contains(snapshot)
+        });
+        let accepted = tagged
+            .filter_map(|snapshot| last_write(&sim.snapshot_contents[&snapshot.id]))
+            .max()?;
+        if self.ledger.kept.unaccepted.contains(&accepted) {
+            self.ledger.record_acceptance(self.life.etcds(), accepted);
+        }
+        Some(())
+    }
+
+    pub(super) fn restore(&mut self, way: Way) -> Option<()> {
+        let (event, _) = self.first_event(way)?;
+        let plan = if way == Way::NewestPointAnyway {
+            self.life.detach_volumes();
+            self.life.invoke_restore(&event).ok()?.result
+        } else {
+            let conversation = self.life.converse(event.into());
+            match conversation.options.last() {
+                Some(option) => self.life.converse(option.clone().into()).plan,
+                None => conversation.plan,
+            }
+        };
+        let applied = self.life.invoke_restore(&plan?.apply?).unwrap().result?;
+        self.life.detach_volumes();
+        self.leftovers.undo_events.push(applied.undo);
+        self.record_restore();
+        Some(())
+    }
+
+    pub(super) fn recover(&mut self, recovery: Recovery) -> Option<()> {
+        let oldest = self.life.sim.aws.snapshots.iter().find_map(slot);
+        let request = RecoveryRequest {
+            replace: recovery != Recovery::AfterLoss,
+            at: oldest.filter(|_| recovery == Recovery::ToOldestPoint),
+            again: true,
+            ..RecoveryRequest::default()
+        };
+        self.run_recovery(&request)?;
+        self.leftovers.undo_events.push(None);
+        self.record_restore();
+        Some(())
+    }
+
+    fn run_recovery(&mut self, request: &RecoveryRequest) -> Option<()> {
+        let sim = &mut self.life.sim;
+        sim.latencies.snapshot = 5;
+        let ProposalOutcome::Ready(proposal) = sim.propose(request) else {
+            return None;
+        };
+        let outcome = sim.confirm(&proposal).finish(sim).outcome;
+        matches!(outcome, Outcome::Recovered | Outcome::Undone).then_some(())
+    }
+
+    pub(super) fn undo(&mut self) -> Option<()> {
+        if let Some(event) = self.leftovers.undo_events.last()?.clone() {
+            self.life.detach_volumes();
+            self.life.invoke_restore(&event).ok()?;
+        } else {
+            self.run_recovery(&undo_request())?;
+        }
+        self.record_undo(self.ledger.restore_count() - 1);
+        Some(())
+    }
+
+    pub(super) fn replace_member(&mut self) -> Option<()> {
+        let volume = self.life.member_volume("main", "b");
+        let mut others = self.life.etcds().serving["main"].clone();
+        others.retain(|other| Some(other) != volume.as_ref());
+        if others.len() < 2 || !self.is_running() {
+            return None;
+        }
+        self.delete_volumes(|other| Some(&other.id) == volume.as_ref());
+        self.create_blank_volumes()
+    }
+
+    fn record_restore(&mut self) {
+        let data = self.live_data();
+        self.ledger.record_restore(self.life.etcds(), data);
+    }
+
+    fn record_undo(&mut self, remaining: usize) {
+        let data = self.live_data();
+        self.ledger.record_undo(self.life.etcds(), remaining, &data);
+        self.leftovers.undo_events.truncate(remaining);
+    }
+}
