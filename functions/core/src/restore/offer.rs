@@ -12,6 +12,7 @@ use super::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::Continuity;
 use crate::model::point::advice::verify_event;
 use crate::model::settings::ForeignSnapshots;
 
@@ -145,7 +146,11 @@ impl<'a> Advisor<'a> {
                     DataNeed::Override | DataNeed::Repair | DataNeed::Consent { .. }
                 )
         });
-        if best.verify.is_some() && has_last_resort {
+        // A new etcd's point that a restore chose would look unwanted as of its own time.
+        let lineage = &self.catalog.lineage;
+        let is_replaced = |as_of| entry.continuity(&lineage.branch(as_of)) == Continuity::Replaced;
+        let was_chosen_later = is_replaced(Some(entry.time)) && !is_replaced(limit);
+        if (best.verify.is_some() && has_last_resort) || was_chosen_later {
             offer.event.next_at = Some(limit.unwrap_or(Slot::at(self.now).time()).to_string());
         }
         offer

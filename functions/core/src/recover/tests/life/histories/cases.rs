@@ -310,3 +310,13 @@ fn time_between_a_restore_and_its_undo_means_the_restored_data() {
 fn point_with_a_duplicate_volume_belongs_to_the_restore_before_it() {
     history(1, &[Restore(Way::OldestSnapshot), ToggleDuplicate, BACK_UP]);
 }
+
+#[test]
+fn advice_for_a_named_point_stays_with_the_new_etcd_that_a_restore_had_chosen() {
+    let chosen = history(
+        1,
+        &[Wipe(Ids::New), BACK_UP, Restore(Way::NewestPointAnyway)],
+    );
+    let wiped_again = chosen.then(&[Wipe(Ids::New), BACK_UP]);
+    wiped_again.then(&[Recover(Recovery::ToOldestPoint)]);
+}

@@ -7,6 +7,7 @@ use super::steps::{Ids, Members};
 use super::storage::is_tagged;
 use super::undecidable::Undecidable;
 use crate::model::ec2::volume::Volume;
+use crate::model::point::deletion::ASSUME_DELETED_AFTER;
 use crate::recover::tests::life::etcds::{blank_disk, last_write};
 use crate::recover::tests::life::events::MemberFault;
 
@@ -62,6 +63,10 @@ impl History {
         let is_blank = |id| self.life.sim.disks[id] == blank_disk();
         if !self.has_one_volume_per_member() || !self.member_volumes().iter().all(is_blank) {
             return None;
+        }
+        let last_usable = self.usable_points().pop()?.slot;
+        if self.life.sim.now.duration_since(last_usable) >= ASSUME_DELETED_AFTER {
+            self.note(Undecidable::LongOutage);
         }
         self.start_new_etcd(ids)
     }

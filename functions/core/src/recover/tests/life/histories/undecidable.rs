@@ -21,13 +21,16 @@ pub(super) enum Undecidable {
     /// retired volume shows that step.
     UnrecordedSwitch,
     /// Such volumes have lost their tags instead, and no snapshot or other volume's tag refers to
-    /// them as current.
+    /// one of them as current.
     UntraceableVolumes,
     /// No volume is left to show at what time between two backups such a step was taken.
     UndatedSwitch,
     /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify`, they
     /// look like blank volumes on which protokube has started an empty etcd.
     ForgottenVolumes,
+    /// An etcd started on blank volumes a week or more after the last usable point. Once the
+    /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
+    LongOutage,
 }
 
 impl Undecidable {
@@ -48,6 +51,9 @@ impl Undecidable {
                 is_other_data
                     || is_missed
                     || matches!(violation.kind, FalseStatus | NeedlessQuestion)
+            }
+            Self::LongOutage => {
+                is_other_data || matches!(violation.kind, QuietStatus | PrunedWanted)
             }
             Self::CompleteStoreBackup => is_false_report,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
@@ -88,7 +94,8 @@ impl History {
         let has_tags = |id: &VolumeId| aws.volume(id).is_some_and(|it| !it.tags.is_empty());
         let visible = switch.volumes.iter().filter(|id| has_tags(id));
         let is_visible = self.is_quorum(visible.count());
-        let has_retired = switch.retired.iter().any(has_tags);
+        let retired_count = switch.retired.iter().filter(|id| has_tags(id)).count();
+        let has_retired = retired_count > 0;
 
         let mut reasons = Vec::new();
         if switch.has_forgotten_volumes {
@@ -103,11 +110,11 @@ impl History {
         if is_visible || self.is_backed_up(switch) {
             return reasons;
         }
+        if retired_count < switch.volumes.len() || !has_retired {
+            reasons.push(Undecidable::UntraceableVolumes);
+        }
         if !has_retired {
-            reasons.extend([
-                Undecidable::UnrecordedSwitch,
-                Undecidable::UntraceableVolumes,
-            ]);
+            reasons.push(Undecidable::UnrecordedSwitch);
         } else if switch.is_restore {
             reasons.push(Undecidable::LostRestore);
         }
