@@ -24,7 +24,7 @@ event! {
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
         at: String,
         /// The `at` of the plan that is suggested for the next etcd cluster. Suggested events set
-        /// it when a point replaces `at`. It does not affect this restore.
+        /// it when a point replaces `at`. It affects only the advice for this restore.
         next_at: String = Described("`at`"),
         /// Restricts `latest` to recovery points with an `ok` verdict.
         verified: bool = Switch(false),

@@ -65,7 +65,11 @@ impl RestoreResult {
     pub fn suggests_other_data(&self) -> bool {
         let (etcd_cluster, point) = match self.suggestion.iter().flat_map(Text::requests).next() {
             Some(Request::Restore(event)) => (&event.etcd_cluster, &event.recovery_point),
-            Some(Request::Verify(event)) => (&event.etcd_cluster, &event.recovery_point),
+            Some(Request::Verify(event)) => match &event.plan {
+                // The point is verified only to compare it with that plan's.
+                Some(plan) => (&plan.etcd_cluster, &plan.recovery_point),
+                None => (&event.etcd_cluster, &event.recovery_point),
+            },
             _ => return false,
         };
         let own = self.recovery_point.or(self.data_time);

@@ -97,22 +97,25 @@ fn summarize_plan(
     } else {
         with_next_action
     };
-    let lost_data = lost_data(result);
-    let used = words(&finish(summary.clone(), result).sentences) + words(&lost_data.join(" "));
-    let mut room = limit.saturating_sub(used);
-    let mut fits = |sentence: &String| {
-        let left = room.checked_sub(words(sentence));
-        room = left.unwrap_or(room);
-        left.is_some()
-    };
+    let room = limit.saturating_sub(words(&finish(summary.clone(), result).sentences));
+    let fits = |shown: &[String], sentence: &str| words(&shown.join(" ")) + words(sentence) <= room;
 
-    let mut shown: Vec<String> = time_caution.into_iter().collect();
-    shown.extend(gists(result, &URGENT_CAUTIONS));
-    shown.extend(result.highlights.other_history.clone());
-    shown.retain(&mut fits);
-    shown.extend(lost_data);
-    shown.extend(lesser_cautions(result).into_iter().filter(&mut fits));
-    let state = result.highlights.state.clone().filter(fits);
+    let mut urgent = Vec::from_iter(time_caution);
+    urgent.extend(gists(result, &URGENT_CAUTIONS));
+    urgent.extend(result.highlights.other_history.clone());
+    let add_fitting = |shown: &mut Vec<String>, sentences: Vec<String>| {
+        for sentence in sentences {
+            if fits(shown, &sentence) {
+                shown.push(sentence);
+            }
+        }
+    };
+    let mut shown = Vec::new();
+    add_fitting(&mut shown, urgent);
+    shown.extend(lost_data(result));
+    add_fitting(&mut shown, lesser_cautions(result));
+    let state = result.highlights.state.clone();
+    let state = state.filter(|state| fits(&shown, state));
     for sentence in state.iter().chain(&shown) {
         summary = summary.with_sentence(sentence);
     }

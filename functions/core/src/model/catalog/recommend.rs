@@ -49,8 +49,8 @@ pub(crate) struct Recommendation<'a> {
     pub members: BTreeSet<Member>,
     /// The point to verify first. The recommendation may then change.
     pub verify: Option<Slot>,
-    /// The oldest point, if the recommended one is the first that `verify` has read. Only that
-    /// comparison can show that etcd was wiped in between.
+    /// A point from before the first that `verify` has read. Only that comparison can show that etcd
+    /// was wiped in between.
     pub earlier: Option<Slot>,
     /// The time of a new etcd's best data, if only the operator knows which of the two they want.
     pub rival: Option<Timestamp>,

@@ -6,9 +6,11 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::recover::Way;
 use jiff::Timestamp;
 
+use super::LineageSources;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::model::restore_tags::retirement::was_retired_from;
 use crate::model::restore_tags::role::VolumeRole;
@@ -56,13 +58,19 @@ pub(super) enum Switch<'a> {
     Undo(&'a VolumeId),
 }
 
-/// Returns the switches with their times, oldest first.
+/// Returns the switches with their times, oldest first. `live` are the volumes in use.
 pub(super) fn find_switches<'a>(
     id: &EtcdClusterId,
-    volumes: &'a [Volume],
-    records: &'a [RecoveryRecord],
+    points: &[RecoveryPoint],
+    LineageSources {
+        volumes, records, ..
+    }: LineageSources<'a>,
+    live: &[&'a Volume],
     quorum: usize,
 ) -> Vec<(Timestamp, Switch<'a>)> {
+    let is_from_manual_restore = |volume: &Volume| {
+        volume.snapshot.is_some() && !records.iter().any(|it| it.is_new_volume(&volume.id))
+    };
     let mut switches = Vec::new();
     for record in records {
         if record.cluster == id.cluster && record.restores(&id.name) {
@@ -74,8 +82,7 @@ pub(super) fn find_switches<'a>(
     let mut undone: BTreeMap<Slot, Vec<&Volume>> = BTreeMap::new();
     let retired = volumes.iter().filter(|volume| volume.is_retired());
     for volume in retired.filter(|volume| was_retired_from(volume, id)) {
-        let is_recorded = records.iter().any(|it| it.is_new_volume(&volume.id));
-        let is_manual = volume.snapshot.is_some() && !is_recorded;
+        let is_manual = is_from_manual_restore(volume);
         match (volume.role(), volume.retired_at()) {
             // One that still has the tags of its restore was never in use.
             (VolumeRole::Withdrawn(None), Some(retired_at)) => {
@@ -92,7 +99,13 @@ pub(super) fn find_switches<'a>(
             _ => {}
         }
     }
-    let restores = superseded.into_values().chain(undone.into_values());
+    // A restore that was undone since may have followed the one that made the live volumes.
+    let is_restored = live.iter().copied().all(is_from_manual_restore);
+    let current = (is_restored && !has_survivor(live, points)).then(|| live.to_vec());
+    let restores = superseded
+        .into_values()
+        .chain(undone.into_values())
+        .chain(current);
     for restored in restores.filter(|it| it.len() >= quorum) {
         let created = restored.iter().map(|volume| volume.created).max();
         let origins = restored.into_iter().map(VolumeOrigin::from).collect();
@@ -101,6 +114,16 @@ pub(super) fn find_switches<'a>(
     // Tags record whole seconds, and within one, a restore comes before its undo.
     switches.sort_by_key(|(time, switch)| (time.as_second(), matches!(switch, Switch::Undo(_))));
     switches
+}
+
+/// Returns whether one of the volumes was backed up before another was created.
+fn has_survivor(volumes: &[&Volume], points: &[RecoveryPoint]) -> bool {
+    let last_created = volumes.iter().map(|volume| volume.created).max();
+    let mut snapshots = points.iter().flat_map(|point| &point.snapshots);
+    snapshots.any(|snapshot| {
+        Some(snapshot.started) < last_created
+            && volumes.iter().any(|it| it.id == snapshot.volume.id)
+    })
 }
 
 fn recorded_switches<'a>(

@@ -86,7 +86,8 @@ impl Lineage {
         };
         let id = &newest.snapshots[0].member_ref.etcd_cluster;
         let needed = quorum(newest.expected_members().len());
-        let switches = find_switches(id, sources.volumes, sources.records, needed);
+        let live = volumes_in_use(sources.members);
+        let switches = find_switches(id, points, sources, &live, needed);
         let mut switches = switches.into_iter().peekable();
         let own_count = points.len() - sources.deleted_points;
         // A delayed scheduled backup can have started after a manual one with a later slot.
@@ -108,7 +109,7 @@ impl Lineage {
         for (time, switch) in switches {
             tracer.switch(time, &switch);
         }
-        let live = volumes_in_use(sources.members);
+        let live: Vec<_> = live.into_iter().map(VolumeOrigin::from).collect();
         if own_count == 0 {
             tracer.start_cluster(&live, Timestamp::MAX);
         }
@@ -117,7 +118,7 @@ impl Lineage {
 }
 
 /// Returns the members' volumes. A member that has several uses the attached one.
-fn volumes_in_use<'a>(members: &[(Member, &'a Volume)]) -> Vec<VolumeOrigin<'a>> {
+fn volumes_in_use<'a>(members: &[(Member, &'a Volume)]) -> Vec<&'a Volume> {
     let has_attached = |member: &Member| {
         let mut volumes = members.iter();
         volumes.any(|(owner, volume)| owner == member && volume.is_attached())
@@ -125,7 +126,7 @@ fn volumes_in_use<'a>(members: &[(Member, &'a Volume)]) -> Vec<VolumeOrigin<'a>>
     members
         .iter()
         .filter(|(member, volume)| volume.is_attached() || !has_attached(member))
-        .map(|(_, volume)| VolumeOrigin::from(*volume))
+        .map(|(_, volume)| *volume)
         .collect()
 }
 

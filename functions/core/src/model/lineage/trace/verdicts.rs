@@ -227,7 +227,8 @@ impl<'a> Tracer<'a> {
     /// Returns the point whose verdict would show whether etcd was wiped before `first`, its line's
     /// first verified point: the oldest of the same volumes, or else the one they were restored from.
     fn earliest_witness(&self, first: &RecoveryPoint) -> Option<Slot> {
-        if self.counts_as_accepted(first) {
+        // An acceptance tag does not count, because a forged one must not prevent an alarm.
+        if self.is_accepted_by_age(first) {
             return None;
         }
         if let Some(&oldest) = self.unverified_predecessors(first).last() {
@@ -291,7 +292,10 @@ impl<'a> Tracer<'a> {
     }
 
     fn counts_as_accepted(&self, point: &RecoveryPoint) -> bool {
+        self.is_accepted_by_age(point) || point.snapshots.iter().any(|it| it.data_accepted)
+    }
+
+    fn is_accepted_by_age(&self, point: &RecoveryPoint) -> bool {
         self.points[0].slot.since(point.slot) >= REPLACEMENT_RETENTION
-            || point.snapshots.iter().any(|it| it.data_accepted)
     }
 }

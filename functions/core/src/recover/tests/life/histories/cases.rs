@@ -257,7 +257,8 @@ fn plan_of_a_wiped_point_offers_no_data_that_a_later_rollback_has_discarded() {
     let points: BTreeSet<_> = offered
         .map(|event| restored.converse(event.into()).point())
         .collect();
-    assert_eq!(points.len(), 1, "{plan:#?}");
+    let before_wipe = restored.usable_points()[2].slot;
+    assert_eq!(points, BTreeSet::from([Some(before_wipe)]), "{plan:#?}");
 }
 
 #[test]
@@ -319,4 +320,10 @@ fn advice_for_a_named_point_stays_with_the_new_etcd_that_a_restore_had_chosen() 
     );
     let wiped_again = chosen.then(&[Wipe(Ids::New), BACK_UP]);
     wiped_again.then(&[Recover(Recovery::ToOldestPoint)]);
+}
+
+#[test]
+fn undone_restore_does_not_hide_the_one_before_it() {
+    let restored = history(1, &[Restore(Way::OldestSnapshot), Step::Write, Step::Write]);
+    restored.then(&[Restore(Way::Rollback), Undo]);
 }

@@ -52,9 +52,9 @@ impl Undecidable {
                     || is_missed
                     || matches!(violation.kind, FalseStatus | NeedlessQuestion)
             }
-            Self::LongOutage => {
-                is_other_data || matches!(violation.kind, QuietStatus | PrunedWanted)
-            }
+            // A plan of the newest data still names the earlier cluster's.
+            Self::LongOutage if violation.kind == SilentLoss => violation.has_limit,
+            Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus | PrunedWanted),
             Self::CompleteStoreBackup => is_false_report,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
             Self::UnrecordedSwitch => is_other_data,
