@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::restore::{NextAction, Outcome, Response, RestoreResult};
 use etcd_backup_contract::text;
+use etcd_backup_contract::warning::WarningType;
 use etcd_backup_operations::OperationError;
 
 use super::refused::render_refused_plan;
@@ -57,10 +58,8 @@ fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
     let with_details = verbose || result.outcome == Outcome::Undone;
     let steps = &result.next_steps;
     match result.next_action() {
-        // The steps would end in applying the data that the suggestion advises against.
-        NextAction::Suggestion(advice)
-            if result.outcome == Outcome::Planned && result.suggests_other_data() && !verbose =>
-        {
+        // The steps would end in restoring what may be an empty etcd.
+        NextAction::Suggestion(advice) if is_advised_against(result) && !verbose => {
             screen.paragraph("To see how to restore this data anyway, add --verbose");
             screen.paragraph(advice);
         }
@@ -84,6 +83,13 @@ fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
         }
     }
     screen
+}
+
+fn is_advised_against(result: &RestoreResult) -> bool {
+    let mut warnings = result.warnings.iter();
+    result.outcome == Outcome::Planned
+        && result.suggests_other_data()
+        && warnings.any(|warning| warning.kind == WarningType::DataReplaced)
 }
 
 fn suggest_status(screen: &mut Screen, result: &RestoreResult) {
