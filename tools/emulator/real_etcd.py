@@ -45,6 +45,9 @@ class RealEtcdTestCase(EmulatorTestCase):
         self.assertEqual(max(self.listed_points()), point)
         event = console_event("Restore the latest recovery point")
         plan = self.stack.send("plan", event)
+        if named_event(plan["summary"]) == ("verify", "verify"):
+            # The oldest point was never verified, and only it can show that etcd was not wiped since.
+            plan = self.stack.send("plan", self.stack.send("verify", plan["verify"])["plan"])
         self.cluster.stop_nodes()
         self.apply(plan, point)
 
