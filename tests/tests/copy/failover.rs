@@ -412,3 +412,24 @@ async fn readiness_check_fails_without_a_usable_copy() {
 
     assert_eq!(checked["outcome"], "not_ready", "{checked:#}");
 }
+
+#[tokio::test]
+async fn wiped_cluster_of_the_standby_comes_before_a_healthy_source() {
+    const OWN: &str = "own.example.com";
+    let source = LocalAws::account();
+    let standby = source.in_region(STANDBY_REGION);
+    let own = KopsCluster::builder(OWN).zones(SPEC_ZONES).etcd(["main"]);
+    let own = create_cluster(&standby, own, 24).await;
+    seed_points(&own, 1).await;
+    mark_verified(&standby, 1000).await;
+    seed_points(&own, 0).await;
+    seed_standby(&source, &standby, KopsCluster::builder(CLUSTER)).await;
+
+    let listed = Operator::start(&standby)
+        .await
+        .send("plan", &json!({}))
+        .await;
+
+    assert_eq!(listed["plan"]["cluster"], OWN, "{listed:#}");
+    assert_eq!(listed["plan"]["recovery_point"], hours_ago(1));
+}

@@ -1,13 +1,15 @@
 //! Decides which of an etcd cluster's snapshots to copy now. Copies cost money, so every repetition
-//! is bounded: a UTC interval gets two points at most, and each snapshot four attempts.
+//! is bounded: each interval gets few points, and each snapshot four attempts.
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::new_copy::DueCopy;
+use super::source::SourceEtcdCluster;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::copies::CopyHistory;
+use crate::model::lineage::usable::UsablePoint;
 use crate::model::point::deletion::accepted_at;
-use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::scheduled_copy::{Acceptances, CopyDescription};
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
@@ -20,8 +22,8 @@ const RETRY_AFTER: SignedDuration = SignedDuration::from_mins(55);
 
 /// One etcd cluster in both regions.
 pub(super) struct Replication<'a> {
-    /// The source's points, newest first. Empty if the source could not be listed.
-    pub source: &'a [RecoveryPoint],
+    /// Empty if the source could not be listed.
+    pub source: &'a SourceEtcdCluster,
     pub history: Option<&'a CopyHistory<'a>>,
     /// The descriptions of the etcd cluster's untrusted copies.
     pub untrusted: Vec<CopyDescription>,
@@ -31,29 +33,24 @@ pub(super) struct Replication<'a> {
 }
 
 impl Replication<'_> {
-    /// Returns the copies to start, all of one recovery point.
+    /// Returns the copies to start.
     pub(super) fn due_copies(&self) -> Vec<DueCopy> {
-        let Some(point) = self.due_point() else {
+        if self.source.is_deleted && self.history.is_none() {
             return Vec::new();
-        };
-        // Leftover volumes are copied too, because only verification shows that they are leftovers.
-        let leftovers = point.leftover.iter();
-        let originals = leftovers
-            .filter(|snapshot| is_copyable(snapshot))
-            .chain(point.selected_snapshots().into_values());
-        let acceptances = self.acceptances(point);
-        originals
-            .filter(|original| self.needs_attempt(original))
-            .map(|original| DueCopy {
-                original: original.clone(),
-                acceptances,
-            })
-            .collect()
-    }
-
-    /// Returns the source's newest point that can be copied.
-    pub(super) fn newest_original(&self) -> Option<&RecoveryPoint> {
-        self.source.iter().find(|point| is_whole(point))
+        }
+        let mut points = Vec::from_iter(self.due_recommended());
+        points.extend(self.due_newest());
+        points.dedup_by_key(|point| point.slot);
+        let mut due = Vec::new();
+        for point in points {
+            let originals = self.source.originals(point).into_iter();
+            let missing = originals.filter(|original| self.needs_attempt(original));
+            due.extend(missing.map(|original| self.copy_of(original)));
+        }
+        if due.is_empty() {
+            due.extend(self.copy_for_acceptance());
+        }
+        due
     }
 
     /// Returns the points that have copies in any state, newest first.
@@ -61,61 +58,108 @@ impl Replication<'_> {
         self.history.map_or(&[], |history| &history.raw_points)
     }
 
-    pub(super) fn newest_usable(&self) -> Option<&RecoveryPoint> {
-        self.history?.newest_usable()
+    /// Returns the points whose first copy was requested in the current interval.
+    pub(super) fn begun_in_this_interval(&self) -> impl Iterator<Item = &RecoveryPoint> {
+        self.attempted().iter().filter(|point| {
+            self.first_request(point)
+                .is_some_and(|time| self.shares_interval(Slot::at(time), Slot::at(self.now)))
+        })
     }
 
-    fn due_point(&self) -> Option<&RecoveryPoint> {
+    /// Returns the usable copies, newest first, whatever data they have.
+    pub(super) fn usable(&self) -> &[UsablePoint] {
+        self.history.map_or(&[], |history| &history.usable)
+    }
+
+    /// Returns the source's newest point, so that the standby sees whatever has happened there.
+    fn due_newest(&self) -> Option<&UsablePoint> {
         if !self.is_manual
-            && let Some(unfinished) = self.unfinished()
+            && let Some(last) = self.attempted().first().filter(|it| self.is_recent(it))
         {
-            let mut source = self.source.iter();
-            match source.find(|point| point.slot == unfinished.slot && is_whole(point)) {
-                Some(point) if !self.has_untrusted_copy(point) => return Some(point),
-                None if unfinished.state() == PointState::Pending => return None,
+            let is_pending = |copy: &ManagedSnapshot| copy.state == SnapshotState::Pending;
+            match self.source.usable(last.slot) {
+                Some(point) if !self.is_copied(point) && !self.has_untrusted_copy(point) => {
+                    return Some(point);
+                }
+                None if last.snapshots.iter().any(is_pending) => return None,
                 _ => {}
             }
         }
-        let newest = self.newest_original()?;
-        let usable = self.newest_usable();
-        let is_newer = usable.is_none_or(|usable| newest.slot > usable.slot);
-        (is_newer && (self.is_manual || !self.is_interval_filled(newest))).then_some(newest)
+        let newest = self.source.newest()?;
+        let is_newer = self.usable().first().is_none_or(|it| newest.slot > it.slot);
+        let is_wanted = !self.source.is_deleted || self.lacks_acceptance(newest.slot);
+        let has_room = !self.has_untrusted_copy(newest)
+            && (self.is_last(newest) || !self.is_interval_filled(newest.slot));
+        (is_newer && is_wanted && (self.is_manual || has_room)).then_some(newest)
     }
 
-    /// Returns the last point attempted, if it is not whole and began less than an interval ago.
-    fn unfinished(&self) -> Option<&RecoveryPoint> {
-        let last = self.attempted().first()?;
-        let requests = last
-            .snapshots
-            .iter()
-            .filter_map(|copy| self.requested(copy));
-        let is_recent = self.now.duration_since(requests.min()?) < self.interval.length();
-        (is_recent && last.state() != PointState::Complete).then_some(last)
+    /// Returns the source's recommended point, if a later one has other data or would not start.
+    fn due_recommended(&self) -> Option<&UsablePoint> {
+        let best = self
+            .source
+            .recommended()
+            .filter(|_| !self.source.is_deleted)?;
+        let mut newest = self
+            .source
+            .newest()
+            .into_iter()
+            .chain(self.usable().first());
+        let is_begun = self.attempted().iter().any(|point| point.slot == best.slot);
+        let has_room = !self.has_untrusted_copy(best)
+            && (is_begun || self.begun_in_this_interval().count() < MAX_POINTS_PER_INTERVAL);
+        (newest.any(|newest| newest.slot > best.slot) && (self.is_manual || has_room))
+            .then_some(best)
     }
 
-    fn is_interval_filled(&self, point: &RecoveryPoint) -> bool {
-        let others: Vec<&RecoveryPoint> = self
-            .attempted()
-            .iter()
-            .filter(|other| {
-                other.slot != point.slot && self.shares_interval(other.slot, point.slot)
-            })
-            .collect();
-        let is_good =
-            |other: &&RecoveryPoint| other.state() == PointState::Complete && !other.is_corrupt();
-        others.iter().any(is_good)
-            || others.len() >= MAX_POINTS_PER_INTERVAL
-            || self.has_untrusted_copy(point)
+    /// Returns one more copy of the last point, if only that can record what an operator has
+    /// confirmed in the source. A description cannot be changed.
+    fn copy_for_acceptance(&self) -> Option<DueCopy> {
+        let last = self.source.newest()?;
+        let original = *self.source.originals(last).first()?;
+        let is_due = self.is_last(last)
+            && self.lacks_acceptance(last.slot)
+            && !self.has_untrusted_copy(last)
+            && self.attempts(original).len() <= MAX_ATTEMPTS;
+        is_due.then(|| self.copy_of(original))
+    }
+
+    /// Returns whether the source has stopped, so that no later interval would bring these writes.
+    fn is_last(&self, newest: &UsablePoint) -> bool {
+        self.source.is_deleted
+            || self.now.duration_since(newest.slot.time()) >= self.interval.length()
+    }
+
+    fn is_recent(&self, point: &RecoveryPoint) -> bool {
+        self.first_request(point)
+            .is_some_and(|time| self.now.duration_since(time) < self.interval.length())
+    }
+
+    fn first_request(&self, point: &RecoveryPoint) -> Option<Timestamp> {
+        let copies = point.snapshots.iter();
+        copies.filter_map(|copy| self.requested(copy)).min()
+    }
+
+    fn is_copied(&self, point: &UsablePoint) -> bool {
+        self.source.originals(point).into_iter().all(|original| {
+            let mut attempts = self.attempts(original).into_iter();
+            attempts.any(|copy| copy.state == SnapshotState::Completed)
+        })
+    }
+
+    fn is_interval_filled(&self, slot: Slot) -> bool {
+        let is_other = |other: &Slot| *other != slot && self.shares_interval(*other, slot);
+        let attempted = self.attempted().iter().map(|point| point.slot);
+        self.usable().iter().any(|point| is_other(&point.slot))
+            || attempted.filter(is_other).count() >= MAX_POINTS_PER_INTERVAL
     }
 
     /// Returns whether the point or its interval has an untrusted copy. Whatever changed that one
     /// would change its replacement too.
-    fn has_untrusted_copy(&self, point: &RecoveryPoint) -> bool {
+    fn has_untrusted_copy(&self, point: &UsablePoint) -> bool {
         self.untrusted.iter().any(|copy| {
+            let mut originals = self.source.originals(point).into_iter();
             self.shares_interval(Slot::at(copy.taken), point.slot)
-                || point
-                    .all_snapshots()
-                    .any(|original| original.id == copy.original)
+                || originals.any(|original| original.id == copy.original)
         })
     }
 
@@ -151,22 +195,46 @@ impl Replication<'_> {
         Some(self.history?.listed(copy).started)
     }
 
-    fn acceptances(&self, point: &RecoveryPoint) -> Acceptances {
-        let latest = |is_accepted: fn(&RecoveryPoint) -> bool| {
-            let mut earlier = self.source.iter().filter(|other| other.slot <= point.slot);
-            earlier
-                .find(|other| is_accepted(other))
-                .map(|other| other.slot)
+    fn copy_of(&self, original: &ManagedSnapshot) -> DueCopy {
+        DueCopy {
+            original: original.clone(),
+            acceptances: self.acceptances(original.slot),
+        }
+    }
+
+    /// Returns whether a copy of this point would record a confirmation that no other has.
+    fn lacks_acceptance(&self, slot: Slot) -> bool {
+        let wanted = self.acceptances(slot);
+        let copies = self.attempted().iter().flat_map(|point| &point.snapshots);
+        let mut recorded = copies.filter_map(|copy| self.history?.listed(copy).copy_description());
+        let has_both = |it: CopyDescription| {
+            it.acceptances.data >= wanted.data && it.acceptances.deletion >= wanted.deletion
         };
+        wanted.data.or(wanted.deletion).is_some() && !recorded.any(has_both)
+    }
+
+    fn acceptances(&self, slot: Slot) -> Acceptances {
+        // The last points of a deleted cluster may be unusable.
+        let points = self.source.points.iter();
+        let mut earlier = points.filter(|point| point.slot <= slot || self.source.is_deleted);
+        let deleted = earlier.find(|point| accepted_at(point).is_some());
         // The point that accepted the removal may be pruned by now, but without it the source would
-        // not count this one as valid.
-        let has_fewer_members = self
-            .newest_usable()
-            .is_some_and(|usable| point.expected_members().len() < usable.expected_members().len());
+        // not count this one as usable.
+        let copied = self
+            .history
+            .and_then(|it| it.point(it.usable.first()?.slot));
+        let has_fewer_members =
+            self.source
+                .point(slot)
+                .zip(copied)
+                .is_some_and(|(point, copied)| {
+                    point.leftover.is_empty()
+                        && point.expected_members().len() < copied.expected_members().len()
+                });
         Acceptances {
-            members: has_fewer_members && point.leftover.is_empty(),
-            data: latest(|point| point.all_snapshots().any(|snapshot| snapshot.data_accepted)),
-            deletion: latest(|point| accepted_at(point).is_some()),
+            members: has_fewer_members,
+            data: self.source.accepted_data,
+            deletion: deleted.map(|point| point.slot),
         }
     }
 }
@@ -175,12 +243,4 @@ pub(super) fn all_failed(attempts: &[&ManagedSnapshot]) -> bool {
     attempts
         .iter()
         .all(|copy| copy.state == SnapshotState::Error)
-}
-
-fn is_whole(point: &RecoveryPoint) -> bool {
-    point.is_valid() && point.selected_snapshots().into_values().all(is_copyable)
-}
-
-fn is_copyable(snapshot: &ManagedSnapshot) -> bool {
-    snapshot.state == SnapshotState::Completed && !snapshot.archived
 }

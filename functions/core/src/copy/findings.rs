@@ -8,17 +8,19 @@ use super::due::{MAX_ATTEMPTS, Replication, all_failed};
 use super::request::CopySettings;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::inventory::copies::CopyHistory;
-use crate::model::point::recovery_point::PointState;
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
 /// The least time that a copy may stay pending. The first copy of a volume transfers all of it.
 const MIN_PENDING_LIMIT: SignedDuration = SignedDuration::from_hours(3);
 
-/// Describes the failed copies of the last point attempted, with EC2's reasons.
+/// Describes the failed copies of the last point attempted and of the recommended one, with EC2's reasons.
 pub(super) fn failed_copies(replication: &Replication<'_>) -> Vec<String> {
     let mut problems = Vec::new();
-    let last = replication.attempted().first();
-    for copy in last.iter().flat_map(|point| &point.snapshots) {
+    let last = replication.attempted().first().map(|point| point.slot);
+    let best = replication.source.recommended().map(|point| point.slot);
+    let points = replication.attempted().iter();
+    let points = points.filter(|point| [last, best].contains(&Some(point.slot)));
+    for copy in points.flat_map(|point| &point.snapshots) {
         let attempts = replication.attempts(copy);
         let latest = attempts
             .iter()
@@ -38,11 +40,12 @@ pub(super) fn failed_copies(replication: &Replication<'_>) -> Vec<String> {
     problems
 }
 
-/// Describes the copies that have been pending for too long, unless a newer point is whole.
+/// Describes the copies that have been pending for too long, unless a newer point is usable.
 pub(super) fn stuck_copies(replication: &Replication<'_>) -> Vec<String> {
     let limit = replication.interval.length().max(MIN_PENDING_LIMIT);
+    let usable = replication.usable().first().map(|point| point.slot);
     let points = replication.attempted().iter();
-    let unfinished = points.take_while(|point| point.state() != PointState::Complete);
+    let unfinished = points.take_while(|point| Some(point.slot) >= usable);
     let mut problems = Vec::new();
     for copy in unfinished.flat_map(|point| &point.snapshots) {
         if copy.state == SnapshotState::Pending
@@ -69,18 +72,23 @@ pub(super) fn source_warning(
     settings: &CopySettings,
 ) -> Option<Warning> {
     let (source, interval) = (&settings.source, settings.interval.length());
-    let points = replication.source.iter();
+    let points = replication.source.points.iter();
     let scheduled: Vec<_> = points.filter(|point| !point.is_manual()).collect();
     // Retention and outages only widen the gaps between points.
     let gaps = scheduled.windows(2);
     let shortest_gap = gaps.map(|pair| pair[0].slot.since(pair[1].slot)).min();
-    let problem = match replication.newest_original().map(|point| point.slot) {
-        None => format!("has no whole recovery point in {source}. Check the backups there"),
+    let problem = match replication.source.newest().map(|point| point.slot) {
+        None => format!(
+            "has no usable recovery point in {source}. Check the backups there. If that region's \
+             `Clusters` leaves it out on purpose, set `Clusters` here too"
+        ),
         Some(_) if shortest_gap.is_some_and(|gap| gap > interval) => {
             format!("is backed up in {source} less often than COPY_INTERVAL ({interval:#})")
         }
         Some(slot) if replication.now.duration_since(slot.time()) > interval * 2 => {
-            format!("has no whole recovery point in {source} after {slot}. Check the backups there")
+            format!(
+                "has no usable recovery point in {source} after {slot}. Check the backups there"
+            )
         }
         Some(_) => return None,
     };
@@ -90,7 +98,7 @@ pub(super) fn source_warning(
     ))
 }
 
-/// Warns if the newest usable copy is not encrypted as requested.
+/// Warns if the recommended copy is not encrypted as requested.
 pub(super) fn encryption_warning(
     history: &CopyHistory<'_>,
     settings: &CopySettings,
@@ -100,7 +108,7 @@ pub(super) fn encryption_warning(
         .kms_key
         .as_ref()
         .filter(|key| key.contains(":key/"));
-    let copies = history.newest_usable()?.selected_snapshots();
+    let copies = history.recommended()?.selected_snapshots();
     copies.into_values().find_map(|copy| {
         let listed = history.listed(copy);
         let difference = match (wanted_key, &listed.kms_key) {

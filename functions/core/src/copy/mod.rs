@@ -10,6 +10,7 @@ mod planner;
 mod prune;
 mod report;
 mod request;
+mod source;
 #[cfg(test)]
 pub(crate) mod tests;
 

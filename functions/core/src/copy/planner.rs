@@ -13,6 +13,7 @@ use super::findings;
 use super::new_copy::DueCopy;
 use super::prune::{self, InUse};
 use super::request::{CopyRequest, CopySettings};
+use super::source::{self, Source, SourceEtcdCluster};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -22,7 +23,6 @@ use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::missing::is_recent;
 use crate::model::inventory::prune::SnapshotDeletion;
 use crate::model::members::HealthSignals;
-use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::restores::in_progress::{InProgressRestore, restores_in_progress};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::backup_tags::etcd_cluster_digest;
@@ -48,7 +48,7 @@ pub struct CopyPlan {
     /// The problems that fail the run once its work is done.
     pub(super) problems: Vec<Text>,
     pub(super) warnings: Vec<Warning>,
-    /// The age of the oldest of the etcd clusters' newest verified copies.
+    /// The age of the oldest of the etcd clusters' recommended, verified copies.
     age: SignedDuration,
     /// The number of etcd clusters without a verified copy.
     missing: u32,
@@ -64,14 +64,6 @@ impl CopyPlan {
         ]
     }
 }
-
-/// An etcd cluster of the source region.
-struct SourceEtcdCluster {
-    points: Vec<RecoveryPoint>,
-    is_deleted: bool,
-}
-
-type Source = BTreeMap<EtcdClusterId, SourceEtcdCluster>;
 
 /// Plans a run.
 #[must_use]
@@ -90,12 +82,12 @@ pub fn plan(
         let description = copy.copy_description();
         description.is_some_and(|description| description.region == settings.source)
     });
-    let inventory = CopyInventory::new(&copies, &request.scope);
+    let inventory = CopyInventory::new(&copies, &request.scope, now);
     let mut plan = CopyPlan::default();
     let source = match source {
         Ok(listing) => {
             plan.warnings.extend_from_slice(&listing.parse_warnings);
-            let source = source_etcd_clusters(listing, &request.scope, now);
+            let source = source::etcd_clusters(listing, &request.scope, now);
             plan.problems = not_found(&source, &local, &inventory, &request.scope, settings);
             Some(source)
         }
@@ -119,10 +111,12 @@ pub fn plan(
         .flat_map(InProgressRestore::source_snapshots);
     let planner = CopyPlanner {
         source: source.as_ref(),
+        unlisted: &SourceEtcdCluster::default(),
         inventory: &inventory,
         in_use: InUse {
             locked: &local.locked,
             restored_from: sources.collect(),
+            failovers: restored_copies(&local, &request.scope, now),
         },
         may_prune: settings.prune && local.locks_error.is_none(),
         request,
@@ -136,7 +130,7 @@ pub fn plan(
         .map(|etcd_cluster| (etcd_cluster, planner.replication(etcd_cluster)))
         .collect();
     replications.sort_by_cached_key(|(etcd_cluster, replication)| {
-        let newest = replication.newest_usable().map(|point| point.slot);
+        let newest = replication.usable().first().map(|point| point.slot);
         (newest, !etcd_cluster.is_main())
     });
     for (etcd_cluster, replication) in &replications {
@@ -151,19 +145,22 @@ pub fn plan(
     plan
 }
 
-/// Returns the source's etcd clusters that have volumes or trusted points.
-fn source_etcd_clusters(listing: Ec2Listing, scope: &Scope, now: Timestamp) -> Source {
-    let signals = HealthSignals::from_volumes(&listing.volumes);
-    let inventory = AccountInventory::new(signals, listing.snapshots, scope, now);
-    let mut source = Source::new();
+/// Returns the copies from which this region's current data descends. Without them, a wipe after a
+/// failover would go unnoticed, and nothing would link the two regions.
+fn restored_copies(
+    local: &Ec2Listing,
+    scope: &Scope,
+    now: Timestamp,
+) -> BTreeMap<EtcdClusterId, Slot> {
+    let signals = HealthSignals::from_volumes(&local.volumes);
+    let inventory = AccountInventory::new(signals, local.snapshots.clone(), scope, now);
+    let mut restored = BTreeMap::new();
     for state in inventory.into_states(Slot::at(now)) {
-        let is_deleted = state.is_deleted();
-        if !is_deleted || !state.points.is_empty() {
-            let points = state.points;
-            source.insert(state.etcd_cluster, SourceEtcdCluster { points, is_deleted });
+        if let Some(copy) = state.lineage().branch(None).restored_copy() {
+            restored.insert(state.etcd_cluster.clone(), copy.slot);
         }
     }
-    source
+    restored
 }
 
 /// Reports the names that neither region has, or a source that has nothing to copy.
@@ -213,6 +210,8 @@ fn untrusted_copies(copies: &CopyInventory<'_>, scope: &Scope) -> Vec<Text> {
 struct CopyPlanner<'a> {
     /// `None` if the source could not be listed.
     source: Option<&'a Source>,
+    /// Stands in for an etcd cluster that `source` lacks.
+    unlisted: &'a SourceEtcdCluster,
     inventory: &'a CopyInventory<'a>,
     in_use: InUse<'a>,
     may_prune: bool,
@@ -228,7 +227,7 @@ impl<'a> CopyPlanner<'a> {
         let digest = etcd_cluster_digest(etcd_cluster);
         let untrusted = self.inventory.untrusted.iter();
         Replication {
-            source: source.map_or(&[], |source| &source.points),
+            source: source.unwrap_or(self.unlisted),
             history: histories.find(|history| history.etcd_cluster == *etcd_cluster),
             untrusted: untrusted
                 .filter_map(|(_, listed)| listed.copy_description())
@@ -240,17 +239,17 @@ impl<'a> CopyPlanner<'a> {
         }
     }
 
-    /// Returns whether the source shows that the etcd cluster is gone for good. No newer copy could
-    /// then clear an alarm about it.
+    /// Returns whether the etcd cluster is gone for good. No newer copy could then
+    /// clear an alarm about it.
     fn is_gone(&self, id: &EtcdClusterId, replication: &Replication<'_>) -> bool {
-        let Some(source) = self.source else {
-            return false;
-        };
-        if let Some(in_source) = source.get(id) {
+        if let Some(in_source) = self.source.and_then(|source| source.get(id)) {
             return in_source.is_deleted;
         }
+        if replication.history.is_some_and(CopyHistory::has_ended) {
+            return true;
+        }
         let last = replication.attempted().first();
-        !last.is_some_and(|last| is_recent(last.slot.time(), self.now))
+        self.source.is_some() && !last.is_some_and(|last| is_recent(last.slot.time(), self.now))
     }
 
     fn check(
@@ -298,9 +297,11 @@ impl<'a> CopyPlanner<'a> {
     /// Adds an etcd cluster to the metrics.
     fn measure(&self, replication: &Replication<'_>, plan: &mut CopyPlan) {
         let newest = if self.settings.is_verified {
-            replication.history.and_then(CopyHistory::newest_verified)
+            replication
+                .history
+                .and_then(CopyHistory::recommended_verified)
         } else {
-            replication.newest_usable()
+            replication.history.and_then(CopyHistory::recommended)
         };
         match newest {
             Some(point) => plan.age = plan.age.max(self.now.duration_since(point.started())),

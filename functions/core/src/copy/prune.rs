@@ -6,7 +6,7 @@ use etcd_backup_contract::backup::KeepReason;
 
 use super::due::Replication;
 use super::request::CopySettings;
-use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::copies::CopyHistory;
 use crate::model::inventory::prune::{PrunePlan, PruneProtections, plan_prune};
@@ -17,6 +17,8 @@ pub(super) struct InUse<'a> {
     pub locked: &'a BTreeSet<SnapshotId>,
     /// The sources of unfinished restores.
     pub restored_from: BTreeSet<&'a SnapshotId>,
+    /// The copied point from which each etcd cluster in this region descends.
+    pub failovers: BTreeMap<EtcdClusterId, Slot>,
 }
 
 pub(super) fn plan(
@@ -25,10 +27,14 @@ pub(super) fn plan(
     in_use: &InUse<'_>,
     settings: &CopySettings,
 ) -> PrunePlan {
+    let mut needed = needed_points(replication, history);
+    if let Some(&restored) = in_use.failovers.get(&history.etcd_cluster) {
+        needed.entry(restored).or_insert(KeepReason::VolumeReplaced);
+    }
     let protections = PruneProtections {
         restored_from: in_use.restored_from.clone(),
         locked: in_use.locked.iter().collect(),
-        needed: needed_points(replication, history),
+        needed,
         ..PruneProtections::default()
     };
     plan_prune(
@@ -53,17 +59,27 @@ fn needed_points(
     {
         needed.insert(whole.slot, KeepReason::NewestComplete);
     }
-    if let Some(verified) = history.newest_verified() {
+    if let Some(verified) = history.recommended_verified() {
         needed.insert(verified.slot, KeepReason::NewestVerified);
     }
-    // An interval that can still get copies keeps its failures. Without them, the attempts would
-    // start again from zero.
-    let open = [points.first(), replication.newest_original()];
-    for point in points.iter().filter(|point| !point.is_valid()) {
-        let mut open = open.iter().flatten();
-        if open.any(|open| replication.shares_interval(open.slot, point.slot)) {
+    // The copies themselves record what has been attempted. Without them, the attempts would start
+    // again from zero.
+    let wanted = [
+        replication.source.newest(),
+        replication.source.recommended(),
+    ];
+    let wanted: Vec<Slot> = wanted.into_iter().flatten().map(|it| it.slot).collect();
+    let last = points.first().map(|point| point.slot);
+    for point in points {
+        let mut open = wanted.iter().chain(&last);
+        let is_open_failure =
+            !point.is_valid() && open.any(|open| replication.shares_interval(*open, point.slot));
+        if is_open_failure || wanted.contains(&point.slot) || Some(point.slot) == last {
             needed.insert(point.slot, KeepReason::ThisRun);
         }
+    }
+    for point in replication.begun_in_this_interval() {
+        needed.insert(point.slot, KeepReason::ThisRun);
     }
     needed
 }

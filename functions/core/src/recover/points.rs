@@ -8,12 +8,12 @@ use jiff::Timestamp;
 use super::observed::ObservedCluster;
 use crate::model::catalog::{DataCatalog, DataRequest};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Continuity, Lineage, LineageSources};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::is_within_time_limit;
 use crate::model::snapshot::Snapshot;
-use crate::model::snapshot::scheduled_copy::has_copies;
 
 /// The etcd cluster without which Kubernetes cannot work.
 pub(super) const MAIN: &str = "main";
@@ -55,10 +55,11 @@ impl<'a> PointCatalog<'a> {
         self.lineage.get_or_init(|| {
             let observed = self.observed;
             let members = observed.member_list(self.name());
-            let (records, has_copies) = (observed.records(), has_copies(&observed.snapshots));
+            let records = observed.records();
+            let copies = CopiedPoints::of(&self.etcd_cluster, &observed.snapshots);
             members.lineage(
                 &self.all,
-                LineageSources::new(&observed.volumes, &records, has_copies),
+                LineageSources::new(&observed.volumes, &records, &copies),
             )
         })
     }

@@ -16,8 +16,8 @@ use super::plan::restore_plan::RestorePlan;
 use super::request::validated::RestoreOperation;
 use super::selection::latest::has_default_point;
 use super::selection::zones::ZoneGuesser;
-use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
-use crate::model::catalog::{DataCatalog, DataRequest, Recommendation};
+use crate::model::catalog::failover::standby_etcd_clusters;
+use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::point::advice::verify_event;
@@ -49,20 +49,6 @@ impl RollbackCheck {
     ) -> Result<Self, NoPlanReason> {
         let now = id.planned_at();
         let snapshots = observed.snapshots.iter().collect();
-        let standby = standby_etcd_clusters(&snapshots, &observed.volumes, now);
-        if let Some(standby) = standby
-            .iter()
-            .find(|standby| standby.id == *etcd_cluster && !standby.has_local_data)
-        {
-            return Self::plan_failover(observed, standby, settings, id);
-        }
-        let point = point_to_check(
-            etcd_cluster,
-            &observed.volumes,
-            &observed.snapshots,
-            interval,
-            now,
-        )?;
         let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
         let catalog = DataCatalog::new(
             etcd_cluster,
@@ -71,6 +57,22 @@ impl RollbackCheck {
             &observed.volumes,
             now,
         );
+        let standby = standby_etcd_clusters(&snapshots, &observed.volumes, now);
+        let standby = standby.iter().find(|standby| standby.id == *etcd_cluster);
+        let copies = match standby {
+            Some(standby) => Some(&standby.copies),
+            None => catalog.choose_history(&DataRequest::default()).copies(),
+        };
+        if let Some(copies) = copies {
+            return Self::plan_failover(observed, etcd_cluster, copies, settings, id);
+        }
+        let point = point_to_check(
+            etcd_cluster,
+            &observed.volumes,
+            &observed.snapshots,
+            interval,
+            now,
+        )?;
         let best = catalog.recommend(&DataRequest::default());
         // A restore may prefer a later quorum. The check cannot follow it past a verification.
         let recommended = best.filter(|best| best.verify.is_none()).and_then(|best| {
@@ -110,18 +112,19 @@ impl RollbackCheck {
     /// Plans the restore that `{}` would suggest, with any guessed zones.
     fn plan_failover(
         observed: &RestoreObservation,
-        standby: &StandbyEtcdCluster,
+        etcd_cluster: &EtcdClusterId,
+        copies: &CopiedHistory,
         settings: &RestoreSettings,
         id: RestoreId,
     ) -> Result<Self, NoPlanReason> {
-        let (copies, wanted) = (&standby.copies, DataRequest::default());
+        let wanted = DataRequest::default();
         let Some(best) = copies.catalog.recommend(&wanted) else {
             let message = text![
                 format!(
-                    "{} has no usable copy from {}. To see why, ",
-                    standby.id, copies.region
+                    "{etcd_cluster} has no usable copy from {}. To see why, ",
+                    copies.region
                 ),
-                Remedy::send(standby.id.event(Mode::List))
+                Remedy::send(etcd_cluster.event(Mode::List))
             ];
             return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).into());
         };
@@ -130,9 +133,9 @@ impl RollbackCheck {
             allow_unordered: Some(true),
             ..Event::default()
         };
-        let EtcdClusterId { cluster, name } = &standby.id;
+        let EtcdClusterId { cluster, name } = etcd_cluster;
         let advisor = Advisor {
-            etcd_cluster: &standby.id,
+            etcd_cluster,
             catalog: &copies.catalog,
             copied_from: Some(&copies.region),
             wanted: &wanted,

@@ -12,6 +12,7 @@ use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::{ClusterRemains, is_recent};
 use crate::model::lineage::LineageSources;
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::grouping::group_points;
@@ -20,7 +21,6 @@ use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::finished::finished_restores;
 use crate::model::restores::in_progress::restores_in_progress;
-use crate::model::snapshot::scheduled_copy::has_copies;
 use crate::model::volume_plan::point::RecoveryPoints;
 
 /// What is known about the etcd cluster to restore, and the others on its nodes.
@@ -171,7 +171,8 @@ pub fn lost_volumes(
     let snapshots = observed.snapshots.iter();
     let records: Vec<_> = snapshots.flat_map(RecoveryRecord::parse_all).collect();
     let members = &health.member_list;
-    let sources = LineageSources::new(&observed.volumes, &records, has_copies(&observed.snapshots));
+    let copies = CopiedPoints::of(etcd_cluster, &observed.snapshots);
+    let sources = LineageSources::new(&observed.volumes, &records, &copies);
     let lineage = members.lineage(&points, sources);
     let last = health.last_volumes(&points, &lineage, &records).into_iter();
     last.map(|volume| volume.id).collect()

@@ -80,6 +80,9 @@ pub fn suggest_restore(
         return None;
     }
     match history {
+        HistoryChoice::Copies(copies) if copies.is_deleted() && list.source_region.is_none() => {
+            None
+        }
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise(),
         HistoryChoice::Both(copies) => Some(text![
             "Two regions have usable data: ",
@@ -124,14 +127,15 @@ impl ListRequest {
 }
 
 /// Returns the etcd cluster to restore from its copies, unless another problem comes first. Only a
-/// failover that has begun comes before another cluster's urgent problem.
+/// failover that has begun comes before another cluster's outage or replaced data.
 fn urgent_standby(
     listing: &Ec2Listing,
     statuses: &[EtcdClusterStatus],
     list: &ListRequest,
     now: Timestamp,
 ) -> Option<StandbyEtcdCluster> {
-    let urgent = statuses.first().filter(|status| status.need.is_urgent());
+    let is_urgent = |need: Need| need.is_urgent() || need == Need::Compare;
+    let urgent = statuses.first().filter(|status| is_urgent(status.need));
     let mut standby = standby_etcd_clusters(&listing.snapshots, &listing.volumes, now).into_iter();
     standby.find(|standby| {
         let comes_first = standby.is_failing_over

@@ -112,7 +112,7 @@ pub fn assess(
         });
     }
     etcd_clusters.sort_by(|a, b| a.health.urgency.cmp(&b.health.urgency));
-    let copies = CopyInventory::new(&listing.snapshots.copies, scope);
+    let copies = CopyInventory::new(&listing.snapshots.copies, scope, now);
     let mut warnings = warnings(listing, scope, &states, &copies);
     let seems_healthy = etcd_clusters
         .iter()
@@ -130,7 +130,9 @@ pub fn assess(
     let histories = copies.histories.iter();
     Assessment {
         etcd_clusters,
-        copies: histories.map(|history| history.status(now)).collect(),
+        copies: histories
+            .map(|history| copies.status(history, now))
+            .collect(),
         warnings,
     }
 }

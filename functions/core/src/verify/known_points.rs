@@ -14,12 +14,12 @@ use super::outcome::InspectionOutcome;
 use super::plan::{ObservedSnapshots, SnapshotInspection};
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::outcomes::zip_outcomes;
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::replacement::DataReplacement;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::RecoveryRecord;
-use crate::model::snapshot::scheduled_copy::has_copies;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// A data replacement that this run reports.
@@ -66,7 +66,6 @@ impl NewReplacement {
 pub struct KnownPoints {
     points: BTreeMap<(Option<Region>, EtcdClusterId), Vec<RecoveryPoint>>,
     records: Vec<RecoveryRecord>,
-    has_copies: bool,
 }
 
 impl KnownPoints {
@@ -98,7 +97,6 @@ impl KnownPoints {
         }
         Self {
             points: known,
-            has_copies: has_copies(&observed.snapshots),
             records: observed
                 .snapshots
                 .iter()
@@ -163,10 +161,20 @@ impl KnownPoints {
         records: &[RecoveryRecord],
     ) -> Option<DataReplacement> {
         let points = self.points.get(&inspection.history())?;
-        let sources = match inspection.source_region {
-            None => LineageSources::new(&[], records, self.has_copies),
-            Some(_) => LineageSources::default(),
-        };
+        if inspection.source_region.is_some() {
+            return Lineage::without_volumes(points, LineageSources::default()).replacement(None);
+        }
+        let mut copies = Vec::new();
+        for ((region, id), points) in &self.points {
+            if let Some(region) = region
+                .as_ref()
+                .filter(|_| *id == inspection.member_ref.etcd_cluster)
+            {
+                let (region, points) = (region.clone(), points.clone());
+                copies.push(CopiedPoints { region, points });
+            }
+        }
+        let sources = LineageSources::new(&[], records, &copies);
         Lineage::without_volumes(points, sources).replacement(None)
     }
 }

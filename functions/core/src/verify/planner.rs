@@ -18,6 +18,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored::remedy;
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
@@ -219,9 +220,11 @@ fn plan_sweep(
         settings.clusters.contains(&etcd_cluster.cluster)
     });
     let mut list = Vec::new();
-    for points in by_etcd_cluster.values() {
+    let copied_points = CopiedPoints::by_etcd_cluster(&observed.snapshots);
+    for (id, points) in &by_etcd_cluster {
         let mut due = last_good::candidates(points);
-        let lineage = Lineage::trace(points, LineageSources::default());
+        let copies = copied_points.get(id).map_or(&[][..], Vec::as_slice);
+        let lineage = Lineage::trace(points, LineageSources::new(&[], &[], copies));
         due.extend(lineage.points_around_setbacks(points));
         due.extend(
             due_points(points, settings.policy, now)

@@ -68,8 +68,11 @@ proptest! {
         let (corrupt, others): (Vec<_>, Vec<_>) = points.iter().cloned().partition(is_corrupt);
         let (verified, unverified, without_corrupt) = (plan(&points), plan(&without_verdicts(&points)), plan(&others));
         let has_intact_quorum = |point: &&RecoveryPoint| {
-            let intact = point.selected_snapshots().into_values().filter(|snapshot| !snapshot.is_corrupt());
-            intact.count() * 2 > point.expected_members().len()
+            // A second snapshot that is still pending may turn out to be the intact one.
+            [point.selected_snapshots(), point.started_snapshots()].into_iter().any(|snapshots| {
+                let intact = snapshots.into_values().filter(|snapshot| !snapshot.is_corrupt());
+                intact.count() * 2 > point.expected_members().len()
+            })
         };
         for point in &others {
             let mut expected = reasons(&without_corrupt, point).clone();

@@ -31,6 +31,30 @@ fn each_interval_gets_its_first_point() {
 }
 
 #[test]
+fn last_point_of_a_stopped_source_is_copied_once_after_an_interval() {
+    let mut regions = Regions::new("6h").with_retention("keep-last=1");
+    regions.run_hours(6);
+    regions.is_backed_up = false;
+    regions.run_hours(6);
+    assert!(regions.copied_slots().contains("2026-11-23T05:00:00Z"));
+    regions.run_hours(48);
+    assert_eq!(regions.calls, 2 * MEMBERS);
+}
+
+#[test]
+fn cluster_of_a_trial_is_neither_copied_nor_missed() {
+    let mut regions = Regions::new("6h");
+    regions.run_hours(2);
+    let trial = etcd_cluster("try-1-0000.etcd-backup.invalid", "main");
+    for snapshot in regions.point(Slot::at(regions.now)).snapshots {
+        let snapshot = snapshot.with_etcd_cluster(&trial);
+        regions.originals.push(snapshot.to_ec2_snapshot());
+    }
+    let (_, missing) = metrics(&mut regions);
+    assert_eq!((regions.calls, missing), (MEMBERS, 0.0));
+}
+
+#[test]
 fn manual_run_copies_the_newest_point_once() {
     let mut regions = Regions::new("6h");
     regions.run_hours(3);
@@ -121,7 +145,7 @@ fn interrupted_point_is_finished_before_a_newer_one() {
 }
 
 #[test]
-fn unusable_originals_are_passed_over() {
+fn unusable_original_is_left_out_while_the_others_are_a_quorum() {
     let flaws: [fn(&mut Regions); 4] = [
         |regions| drop(regions.originals.pop()),
         |regions| regions.originals[5].archived = true,
@@ -133,6 +157,15 @@ fn unusable_originals_are_passed_over() {
         regions.run_hours(2);
         regions.copies.clear();
         add_flaw(&mut regions);
+        regions.run_manually();
+        assert_eq!(
+            Vec::from_iter(regions.copied_slots()),
+            ["2026-11-23T01:00:00Z"]
+        );
+        assert_eq!(regions.copies.len(), 2);
+
+        regions.copies.clear();
+        regions.originals.remove(3);
         regions.run_manually();
         assert_eq!(
             Vec::from_iter(regions.copied_slots()),

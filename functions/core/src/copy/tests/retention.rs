@@ -20,7 +20,7 @@ fn copied_points(regions: &Regions) -> Vec<RecoveryPoint> {
         clusters: regions.clusters.clone(),
         etcd_cluster: None,
     };
-    CopyInventory::new(&regions.copies, &scope)
+    CopyInventory::new(&regions.copies, &scope, regions.now)
         .histories
         .remove(0)
         .points
@@ -90,6 +90,11 @@ fn recreated_cluster_is_no_replacement_once_its_deletion_is_accepted() {
         }
         for snapshot in &mut recreated.snapshots {
             Arc::make_mut(&mut snapshot.volume).created_blank = true;
+        }
+        for volume in &mut regions.volumes {
+            let member = volume.zone.as_str().chars().last().unwrap();
+            *volume = volume.clone().with_id(&format!("vol-new-{member}"));
+            volume.created = regions.now;
         }
         regions.add_point(&recreated);
         regions.run_manually();
@@ -173,7 +178,10 @@ fn only_a_pending_first_copy_is_not_stale() {
         regions.fate = fate;
         regions.run_hours(1);
         let scope = CopyRequest::scheduled(&regions.clusters).scope;
-        let copies = CopyInventory::new(&regions.copies, &scope);
-        assert_eq!(copies.histories[0].status(regions.now).stale, is_stale);
+        let copies = CopyInventory::new(&regions.copies, &scope, regions.now);
+        assert_eq!(
+            copies.status(&copies.histories[0], regions.now).stale,
+            is_stale
+        );
     }
 }

@@ -1,7 +1,5 @@
-//! Decides between an etcd cluster's own data and its scheduled copies from another region.
-//!
-//! Times cannot decide that, because a region that returns after a failover goes on taking
-//! snapshots of its stale volumes. Within each history, the usual rule recommends the data.
+//! Offers an etcd cluster's scheduled copies beside its own data. The lineage says which region has
+//! the wanted data, and within that region the usual rule recommends it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,25 +7,23 @@ use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
-use super::{DataCatalog, DataEntry, DataNeed, DataRequest};
-use crate::model::ec2::ids::{EtcdClusterId, Region, SnapshotId, VolumeId};
+use super::{DataCatalog, DataEntry, DataNeed, DataRequest, LiveData};
+use crate::model::ec2::ids::{EtcdClusterId, Region, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::lineage::Continuity;
+use crate::model::lineage::regions::{LastWrites, WantedRegion};
 use crate::model::members::data::is_blank;
 use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::scheduled_copy::copies_by_region;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
-
-/// How long the source's revision may advance without this region's before a failover counts as
-/// abandoned. `verify` may read only one point a day.
-const ABANDONED_AFTER: SignedDuration = SignedDuration::from_hours(24);
 
 /// One region's scheduled copies of an etcd cluster, and how this region's data relates to them.
 #[derive(Clone)]
@@ -40,13 +36,11 @@ pub(crate) struct CopiedHistory {
     pub is_restored: bool,
     /// Whether every current volume, if there is any, was created blank since the oldest copy.
     pub(super) has_only_blank_volumes: bool,
-    /// When this region's data was restored from these copies.
-    restores: BTreeSet<Timestamp>,
     /// The local points that are unverified, and of volumes created blank since the oldest copy.
     blank_points: BTreeSet<Slot>,
-    /// Whether an operator confirmed that the cluster in this region was deleted.
-    is_local_deleted: bool,
-    local_revision: Option<LastRevision>,
+    /// When this region's data was last restored, if it descends from these copies.
+    restored_at: Option<Timestamp>,
+    local_writes: Option<LastWrites>,
 }
 
 /// The history from which to restore.
@@ -90,7 +84,13 @@ impl DataCatalog {
             HistoryChoice::Local => None,
             HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => Some(copies),
         };
-        skipped(request).or_else(|| skipped(&DataRequest::default()))
+        let newest = DataRequest::default();
+        skipped(request).or_else(|| skipped(&newest)).or_else(|| {
+            self.copies.iter().find(|copies| {
+                let best = copies.catalog.recommend(&newest);
+                best.is_some_and(|best| self.compare(copies, best.entry, request).is_some())
+            })
+        })
     }
 
     /// Returns `None` if this region's data wins over the best of the copies.
@@ -114,61 +114,57 @@ impl DataCatalog {
         if !is_copy_trusted {
             return None;
         }
-        if !is_local_trusted || (copies.is_local_deleted && best_copy.time > local.time) {
+        if !is_local_trusted {
             return Some(HistoryChoice::Copies(copies));
         }
-        match copies.last_restore(request.as_of()) {
-            Some(restored) if local.last_start >= restored => None,
-            // The restore left this data behind.
-            Some(_) => Some(HistoryChoice::Copies(copies)),
-            None => Some(HistoryChoice::Both(copies)),
+        let branch = self.lineage.branch(request.as_of());
+        if branch.restored_copy().is_some() && local.continuity(&branch) == Continuity::Replaced {
+            // etcd was wiped straight after a failover, and the new one has run for long.
+            return match request.named {
+                _ if request.limit == Some(local.time) => None,
+                Some(_) => Some(HistoryChoice::Copies(copies)),
+                None => Some(HistoryChoice::Both(copies)),
+            };
+        }
+        let source = &copies.catalog.lineage;
+        match self
+            .lineage
+            .wanted_region(&copies.region, source, request.as_of())
+        {
+            WantedRegion::This => None,
+            WantedRegion::Source => Some(HistoryChoice::Copies(copies)),
+            WantedRegion::Unknown => Some(HistoryChoice::Both(copies)),
         }
     }
 }
 
 impl CopiedHistory {
-    /// Returns when this region's data was last restored from these copies, unless the cluster
-    /// has returned to the source: on restored volumes, as in a failback, or on its old ones.
-    fn last_restore(&self, limit: Option<Timestamp>) -> Option<Timestamp> {
-        let is_within = |time: Timestamp| limit.is_none_or(|limit| time <= limit);
-        let restored = self
-            .restores
-            .iter()
-            .copied()
-            .rfind(|time| is_within(*time))?;
-        let copies = self.points.iter().flat_map(|point| &point.snapshots);
-        let (before, since): (Vec<_>, Vec<_>) = copies.partition(|copy| copy.started <= restored);
-        let known: BTreeSet<&VolumeId> = before.iter().map(|copy| &copy.volume.id).collect();
-        let has_failed_back = since.iter().any(|copy| {
-            is_within(copy.started)
-                && !copy.volume.created_blank
-                && !known.contains(&copy.volume.id)
-        });
-        let last_write = self
-            .local_revision
-            .map_or(restored, |last| restored.max(last.since.time()));
-        let is_abandoned = LastRevision::find(&self.points).is_some_and(|copied| {
-            let advanced = copied.since.time();
-            is_within(advanced) && advanced.duration_since(last_write) > ABANDONED_AFTER
-        });
-        (!has_failed_back && !is_abandoned).then_some(restored)
+    /// Returns whether an operator has confirmed that the cluster was deleted in the source.
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.points.first().and_then(accepted_at).is_some()
     }
 
     /// Returns whether the current volumes were restored from these copies after `time`.
     pub(super) fn is_restored_since(&self, time: Timestamp) -> bool {
-        self.is_restored && self.last_restore(None) > Some(time)
+        self.is_restored && self.restored_at > Some(time)
     }
 
-    /// Says when each history's revision last advanced, in one sentence without a final period.
+    /// Says when each region's data last changed, in one sentence without a final period.
     pub(crate) fn describe_revisions(&self) -> String {
-        let describe = |last: Option<LastRevision>| match last {
-            Some(LastRevision { number, since }) => format!("{number} since {since}"),
-            None => "unverified".to_owned(),
+        let describe = |last: Option<LastWrites>| match last.map(|it| (it.revision, it.slot)) {
+            Some((Some((revision, since)), slot)) if since == slot => {
+                format!("{revision} since {since}")
+            }
+            Some((Some((revision, since)), slot)) => {
+                format!("{revision} since {since} (unknown at {slot})")
+            }
+            Some((None, slot)) => format!("unknown at {slot}"),
+            None => "unchanged".to_owned(),
         };
         format!(
             "etcd's revision is {} in this region's backups, and {} in the copies from {}",
-            describe(self.local_revision),
-            describe(LastRevision::find(&self.points)),
+            describe(self.local_writes),
+            describe(self.catalog.lineage.branch(None).last_writes()),
             self.region
         )
     }
@@ -188,41 +184,40 @@ impl CopiedHistory {
             ..DataRequest::default()
         });
         let plan = Event {
-            at: within_limit.and(limit).map(|limit| limit.to_string()),
+            at: within_limit
+                .as_ref()
+                .and(limit)
+                .map(|limit| limit.to_string()),
             ..self.plan_event(id)
         };
+        let best = within_limit.or_else(|| self.catalog.recommend(&DataRequest::default()));
+        let copies = best.map_or("the copies".to_owned(), |best| {
+            format!("the copy of {}", Slot::at(best.entry.time))
+        });
         let message = text![
             "this region's data of {id} may be stale: ",
             self.describe_revisions(),
-            ". To plan a restore from the copies instead, ",
+            ". To plan a restore from {copies} instead, ",
             Remedy::send(plan)
         ];
         id.warning(WarningType::OtherHistory, message)
     }
 }
 
-/// The revision in the newest verified point.
-#[derive(Clone, Copy)]
-struct LastRevision {
-    number: i64,
-    /// The first point that has this revision.
-    since: Slot,
+/// Returns the copies whose tags name this etcd cluster.
+pub(super) fn own_copies(id: &EtcdClusterId, copies: &[Snapshot]) -> Vec<Snapshot> {
+    let own = copies.iter().filter(|copy| {
+        tags::has_value(&copy.tags, tags::SNAPSHOT_CLUSTER, id.cluster.as_str())
+            && tags::has_value(&copy.tags, tags::SNAPSHOT_ETCD_CLUSTER, id.name.as_str())
+    });
+    own.cloned().collect()
 }
 
-impl LastRevision {
-    fn find(newest_first: &[RecoveryPoint]) -> Option<Self> {
-        let mut revisions = newest_first.iter().filter_map(|point| {
-            let snapshots = point.snapshots.iter();
-            let numbers = snapshots.filter_map(|snapshot| snapshot.position()?.revision);
-            Some(Self {
-                number: numbers.max()?,
-                since: point.slot,
-            })
-        });
-        let newest = revisions.next()?;
-        let unchanged = revisions.take_while(|earlier| earlier.number == newest.number);
-        unchanged.last().or(Some(newest))
-    }
+fn has_copy_before(copies: &[Snapshot], slot: Slot, time: Timestamp) -> bool {
+    let slot = slot.to_string();
+    copies.iter().any(|copy| {
+        copy.started <= time && tags::has_value(&copy.tags, tags::RECOVERY_POINT, &slot)
+    })
 }
 
 /// What this region has of an etcd cluster.
@@ -236,61 +231,49 @@ pub(super) struct LocalHistory<'a> {
 }
 
 impl LocalHistory<'_> {
-    /// `copies` are as EC2 lists them, and may include other etcd clusters'.
+    /// `copies` are the etcd cluster's own, as EC2 lists them.
     pub(super) fn copied_histories(
         &self,
         copies: &[Snapshot],
         now: Timestamp,
     ) -> Vec<CopiedHistory> {
-        let id = self.id;
-        let own = copies.iter().filter(|copy| {
-            tags::has_value(&copy.tags, tags::SNAPSHOT_CLUSTER, id.cluster.as_str())
-                && tags::has_value(&copy.tags, tags::SNAPSHOT_ETCD_CLUSTER, id.name.as_str())
-        });
+        let (id, lineage) = (self.id, &self.catalog.lineage);
         let mut histories = Vec::new();
-        for (region, originals) in copies_by_region(own) {
+        for (region, originals) in copies_by_region(copies) {
             let snapshots: ClassifiedSnapshots = originals.into_iter().collect();
             let mut points = group_points(snapshots.trusted.clone());
             let points = points.remove(id).unwrap_or_default();
+            // This region's volumes say nothing about what happened in the source.
+            let mut catalog = DataCatalog::new(id, &points, &snapshots, &[], now);
+            let failover = lineage.branch(None).failover_from(&region);
+            let restored_at = failover.map(|(_, time)| time);
+            let mut is_restored = false;
+            if let Some((restored, time)) = failover {
+                if lineage.wanted_region(&region, &catalog.lineage, None) == WantedRegion::This {
+                    catalog.lineage.add_failover(restored, time);
+                }
+                // The operator has chosen among the copies that existed at the time.
+                let last = catalog.lineage.branch(None).last_writes();
+                is_restored = last.is_none_or(|last| {
+                    last.slot == restored || has_copy_before(copies, last.slot, time)
+                });
+            }
             let oldest_copy = points.last().map_or(now, RecoveryPoint::started);
             let live = || live_member_volumes(self.volumes, id).map(|(volume, _)| volume);
-            let mut history = CopiedHistory {
+            histories.push(CopiedHistory {
                 region,
-                // This region's volumes say nothing about what happened in the source.
-                catalog: DataCatalog::new(id, &points, &snapshots, &[], now),
-                is_restored: false,
+                catalog,
+                is_restored: is_restored
+                    && self.catalog.live_data != LiveData::Replaced
+                    && live().any(|volume| volume.snapshot.is_some()),
                 has_only_blank_volumes: live().all(|volume| is_blank(volume, oldest_copy)),
-                restores: self.restores_from(&points),
                 blank_points: self.unverified_points_of_blank_volumes(oldest_copy),
-                is_local_deleted: self.points.first().and_then(accepted_at).is_some(),
-                local_revision: LastRevision::find(self.points),
+                restored_at,
+                local_writes: lineage.branch(None).last_writes(),
                 points,
-            };
-            history.is_restored = history.last_restore(None).is_some()
-                && live().any(|volume| volume.snapshot.is_some());
-            histories.push(history);
+            });
         }
         histories
-    }
-
-    /// Returns when volumes from these points were created: the current ones, and those of the
-    /// points that were not discarded. The latter are dated by their first snapshot.
-    fn restores_from(&self, copied_points: &[RecoveryPoint]) -> BTreeSet<Timestamp> {
-        let copies = copied_points.iter().flat_map(RecoveryPoint::all_snapshots);
-        let slots: BTreeMap<&SnapshotId, Slot> = copies.map(|copy| (&copy.id, copy.slot)).collect();
-        let copied_slot = |source: &Option<SnapshotId>| slots.get(source.as_ref()?).copied();
-        let kept = self.catalog.lineage.branch(None).undiscarded(self.points);
-        let kept: Vec<&RecoveryPoint> = kept.collect();
-        let mut first_snapshots = BTreeMap::new();
-        for snapshot in kept.into_iter().rev().flat_map(|point| &point.snapshots) {
-            if let Some(slot) = copied_slot(&snapshot.volume.source) {
-                first_snapshots.entry(slot).or_insert(snapshot.started);
-            }
-        }
-        let current = live_member_volumes(self.volumes, self.id)
-            .filter(|(volume, _)| copied_slot(&volume.snapshot).is_some())
-            .map(|(volume, _)| volume.created);
-        first_snapshots.into_values().chain(current.min()).collect()
     }
 
     fn unverified_points_of_blank_volumes(&self, created_after: Timestamp) -> BTreeSet<Slot> {

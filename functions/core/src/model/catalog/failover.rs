@@ -14,10 +14,10 @@ use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::ClusterRemains;
 use crate::model::kops::discovery::live_member_volumes;
-use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::restores::in_progress::restores_in_progress;
+use crate::model::trial::is_trial_cluster;
 
 /// How long a new standby may take to get its first usable copy.
 const FIRST_COPY_GRACE: SignedDuration = SignedDuration::from_hours(24);
@@ -93,12 +93,12 @@ pub(crate) fn standby_etcd_clusters(
             continue;
         };
         let is_deleted = copies.points.first().is_none_or(|last| {
-            accepted_at(last).is_some() || remains.was_removed(id, Some(last.slot.time()))
+            copies.is_deleted() || remains.was_removed(id, Some(last.slot.time()))
         });
         let is_being_restored = restores.iter().any(|restore| restore.etcd_cluster == *id);
         let is_running = has_local_data
             && live_member_volumes(volumes, id).any(|(volume, _)| volume.is_attached());
-        if is_deleted || is_being_restored || is_running {
+        if is_deleted || is_trial_cluster(id.cluster.as_str()) || is_being_restored || is_running {
             continue;
         }
         let is_failing_over = if has_local_data {

@@ -17,8 +17,8 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::advice::Text;
 use jiff::Timestamp;
 
-use self::copies::LocalHistory;
 pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
+use self::copies::{LocalHistory, own_copies};
 pub(crate) use self::entry::DataEntry;
 pub(crate) use self::recommend::{DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId, Zone};
@@ -26,6 +26,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored_backup::IgnoredBackup;
+use crate::model::lineage::regions::CopiedPoints;
 pub(crate) use crate::model::lineage::usable::DataNeed;
 use crate::model::lineage::{Continuity, Lineage, LineageSources};
 use crate::model::members::data::is_blank;
@@ -69,8 +70,9 @@ impl DataCatalog {
     ) -> Self {
         let members = MemberList::from_volumes(id, volumes, &TagCorrections::from_points(points));
         let deleted = &points[members.own_points(points).len()..];
-        let has_copies = !snapshots.copies.is_empty();
-        let sources = LineageSources::new(volumes, &snapshots.recoveries, has_copies);
+        let copies = own_copies(id, &snapshots.copies);
+        let copied_points = CopiedPoints::of(id, &copies);
+        let sources = LineageSources::new(volumes, &snapshots.recoveries, &copied_points);
         let lineage = members.lineage(points, sources);
         let mut entries = points::entries(points, volumes, &lineage, now);
 
@@ -107,21 +109,22 @@ impl DataCatalog {
             catalog: &catalog,
             volumes,
         };
-        catalog.copies = local.copied_histories(&snapshots.copies, now);
+        catalog.copies = local.copied_histories(&copies, now);
         catalog
     }
 
     fn assess_live_data(&self, members: &MemberList<'_>) -> LiveData {
-        let Some(Recommendation { entry, .. }) =
-            self.recommend(&DataRequest::without_verification())
-        else {
+        let branch = self.lineage.branch(None);
+        let best = self.recommend(&DataRequest::without_verification());
+        let copied = branch.restored_copy().map(|copy| copy.slot.time());
+        let Some(saved_at) = best.map(|best| best.entry.last_start).or(copied) else {
             return LiveData::Continues;
         };
-        if self.lineage.branch(None).ends_in_new_etcd() {
+        if branch.ends_in_new_etcd() {
             return LiveData::Replaced;
         }
         let mut volumes = members.volumes.iter();
-        if volumes.all(|(_, volume)| is_blank(volume, entry.last_start)) {
+        if volumes.all(|(_, volume)| is_blank(volume, saved_at)) {
             return LiveData::Unproven;
         }
         LiveData::Continues

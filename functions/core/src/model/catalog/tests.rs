@@ -408,12 +408,17 @@ fn data_restored_from_copies_wins_until_the_source_is_restored() {
 }
 
 #[test]
-fn accepted_deletion_gives_way_only_to_newer_copies() {
-    let copied = [in_source("11-23T10:00"), in_source("11-24T10:00")];
+fn accepted_deletion_gives_way_only_to_copies_with_later_writes() {
+    let failed_back = on_volumes(verified("11-25T10:00", "c1", 300), "back", &MEMBERS);
+    let copied = [
+        in_source("11-23T10:00"),
+        in_source("11-24T10:00"),
+        failed_back,
+    ];
     let mut last = after_failover("11-23T12:00", &copied[0]);
     last.snapshots[0].deletion_accepted = Some(time("11-23T13:00").into());
     let local = [last];
-    assert_eq!(history(&local, &copied[..1], &[], None), "local");
+    assert_eq!(history(&local, &copied[..2], &[], None), "local");
     assert_eq!(history(&local, &copied, &[], None), "copies");
 }
 
@@ -507,15 +512,14 @@ fn revision_is_dated_by_the_first_point_that_has_it() {
 }
 
 #[test]
-fn failover_is_abandoned_once_only_the_source_has_written_for_a_day() {
+fn source_that_writes_after_a_failover_wins_unless_this_region_has_written_too() {
     let restored = in_source("11-23T10:00");
-    let local = [after_failover("11-23T12:00", &restored)];
-    let with_writes_at = |slot| {
-        let written = on_volumes(verified(slot, "c1", 900), "blank-source", &MEMBERS);
-        history(&local, &[restored.clone(), written], &[], None)
-    };
-    assert_eq!(with_writes_at("11-24T12:00"), "local");
-    assert_eq!(with_writes_at("11-24T13:00"), "both");
+    let written = on_volumes(verified("11-23T13:00", "c1", 900), "blank-source", &MEMBERS);
+    let copied = [restored.clone(), written];
+    let running = after_failover("11-23T12:00", &restored);
+    let never_started = running.clone().with_etcd_state("c1", 100);
+    assert_eq!(history(&[running], &copied, &[], None), "both");
+    assert_eq!(history(&[never_started], &copied, &[], None), "copies");
 }
 
 #[test]

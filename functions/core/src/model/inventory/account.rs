@@ -16,6 +16,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::HealthSignals;
 use crate::model::point::grouping::group_points;
 use crate::model::point::grouping::group_raw_points;
@@ -45,8 +46,7 @@ pub(crate) struct AccountInventory<'a> {
     pub restores: Vec<InProgressRestore>,
     /// The records of all recoveries.
     records: Vec<RecoveryRecord>,
-    /// Whether the region holds scheduled copies, that is, whether it is a standby.
-    has_copies: bool,
+    copies: BTreeMap<EtcdClusterId, Vec<CopiedPoints>>,
     /// The trusted snapshots of the other etcd clusters of the kops clusters in scope.
     siblings: Vec<ManagedSnapshot>,
     signals: HealthSignals<'a>,
@@ -76,7 +76,7 @@ impl<'a> AccountInventory<'a> {
                 && (has_recent || !discovery.has_volumes(&etcd_cluster.cluster))
         });
 
-        let has_copies = !snapshots.copies.is_empty();
+        let copies = CopiedPoints::by_etcd_cluster(&snapshots.copies);
         let ClassifiedSnapshots {
             mut trusted,
             untrusted: all_untrusted,
@@ -112,7 +112,7 @@ impl<'a> AccountInventory<'a> {
             recoveries,
             restores,
             records,
-            has_copies,
+            copies,
             siblings,
             signals,
             scope,
@@ -151,7 +151,6 @@ impl<'a> AccountInventory<'a> {
         let context = InventoryContext {
             signals: self.signals,
             records: &self.records,
-            has_copies: self.has_copies,
             remains,
             names_clusters: matches!(self.scope.clusters, ClusterSet::Named(_)),
             slot,
@@ -162,6 +161,7 @@ impl<'a> AccountInventory<'a> {
             let listing = EtcdClusterListing {
                 discovered: self.discovery.etcd_clusters.remove(&etcd_cluster),
                 points: points.remove(&etcd_cluster).unwrap_or_default(),
+                copies: self.copies.remove(&etcd_cluster).unwrap_or_default(),
                 ignored: self.hints.ignored.remove(&etcd_cluster),
                 restores: restores.remove(&etcd_cluster).unwrap_or_default(),
                 recovery: self.recoveries.remove(&etcd_cluster),

@@ -15,6 +15,7 @@ use super::listing::Ec2Listing;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
 use crate::model::lineage::LineageSources;
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::{MemberList, TagCorrections};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::{RecoveryPoint, to_millis};
@@ -50,7 +51,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
     } = listing;
     let hints = NotFoundHints::from_snapshots(&snapshots);
     let scheduled_copies = std::mem::take(&mut snapshots.copies);
-    let standby = CopyInventory::new(&scheduled_copies, scope);
+    let standby = CopyInventory::new(&scheduled_copies, scope, now);
     let recoveries = unfinished_recoveries(&snapshots.recoveries, &volumes);
     let records = snapshots.recoveries.clone();
     let (trusted, untrusted_warnings) =
@@ -64,11 +65,15 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
     let points: BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> = group_points(trusted);
     let found = points.keys().chain(standby.etcd_clusters()).collect();
     warnings.extend(hints.warnings(scope, &found));
+    let copied_points = CopiedPoints::by_etcd_cluster(&scheduled_copies);
     let mut recovery_points = Vec::new();
     for (etcd_cluster, points) in &points {
         let corrections = TagCorrections::from_points(points);
         let members = MemberList::from_volumes(etcd_cluster, &volumes, &corrections);
-        let sources = LineageSources::new(&volumes, &records, !scheduled_copies.is_empty());
+        let copies = copied_points
+            .get(etcd_cluster)
+            .map_or(&[][..], Vec::as_slice);
+        let sources = LineageSources::new(&volumes, &records, copies);
         let replacement = members.lineage(points, sources).replacement(None);
         warnings.extend(replacement.map(|replacement| replacement.warning(etcd_cluster)));
         for point in points.iter().take(limit) {
@@ -80,7 +85,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         let list = |point| listed_point(&history.etcd_cluster, point, max_skew, now);
         copies.push(CopyStatus {
             recovery_points: history.points.iter().take(limit).map(list).collect(),
-            ..history.status(now)
+            ..standby.status(history, now)
         });
     }
     // The warnings about untrusted snapshots come last, because there may be thousands.

@@ -17,6 +17,7 @@ use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::members::data::latest_point_with_data;
 use crate::model::members::diagnosis::Lifecycle;
@@ -69,7 +70,7 @@ pub(crate) struct EtcdClusterState<'a> {
     recovered: BTreeSet<Slot>,
     /// The records of the cluster's recoveries.
     records: Vec<RecoveryRecord>,
-    has_copies: bool,
+    copies: Vec<CopiedPoints>,
     lineage: OnceCell<Lineage>,
     has_trust_issues: bool,
     /// A description of the etcd cluster's ignored snapshots, with the remedy.
@@ -83,6 +84,7 @@ pub(super) struct EtcdClusterListing<'a> {
     /// The discovered members, or `None` if the etcd cluster has no volumes.
     pub discovered: Option<DiscoveredEtcdCluster<'a>>,
     pub points: PointViews,
+    pub copies: Vec<CopiedPoints>,
     pub ignored: Option<IgnoredSummary>,
     pub restores: Vec<InProgressRestore>,
     pub recovery: Option<UnfinishedRecovery>,
@@ -118,8 +120,6 @@ pub(super) struct InventoryContext<'a, 's> {
     pub signals: HealthSignals<'a>,
     /// The records of all recoveries.
     pub records: &'s [RecoveryRecord],
-    /// Whether the region has any scheduled copies.
-    pub has_copies: bool,
     pub remains: ClusterRemains,
     /// Whether the kops clusters are listed by name, and so are expected to exist.
     pub names_clusters: bool,
@@ -176,7 +176,7 @@ impl<'a> EtcdClusterState<'a> {
                 raw_points.as_ref().unwrap_or(&points),
             ),
             records: records.cloned().collect(),
-            has_copies: context.has_copies,
+            copies: listing.copies,
             lineage: OnceCell::new(),
             etcd_cluster,
             members: Vec::new(),
@@ -312,7 +312,7 @@ impl<'a> EtcdClusterState<'a> {
     }
 
     fn lineage_sources(&self) -> LineageSources<'_> {
-        LineageSources::new(self.health.signals.volumes, &self.records, self.has_copies)
+        LineageSources::new(self.health.signals.volumes, &self.records, &self.copies)
     }
 
     /// Returns a warning if etcd's data was recently replaced and no operator has accepted the

@@ -24,9 +24,10 @@ impl Comparison {
 }
 
 /// Each member's last verified position on a line.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Baseline<'a>(BTreeMap<&'a Member, LastVerified<'a>>);
 
+#[derive(Clone)]
 struct LastVerified<'a> {
     /// `None` if the position is from before a restore, so that it holds for the restored volume.
     volume: Option<&'a VolumeId>,

@@ -12,10 +12,10 @@ const MAX_IGNORED_RUN: SignedDuration = SignedDuration::from_hours(24);
 /// A line with its ancestors, as far back as their data has not been discarded.
 #[derive(Clone)]
 pub(crate) struct Branch<'a> {
-    lineage: &'a Lineage,
+    pub(super) lineage: &'a Lineage,
     /// Newest first, and never empty.
     stretches: Vec<Stretch>,
-    as_of: Option<Timestamp>,
+    pub(super) as_of: Option<Timestamp>,
 }
 
 /// The part of a line that belongs to a branch.
@@ -137,6 +137,18 @@ impl<'a> Branch<'a> {
         stretches
             .find(|it| !it.is_unaccepted)
             .map_or(0, |it| it.line)
+    }
+
+    /// Returns the first point of the new etcd with which the branch begins, if an operator has
+    /// accepted or restored that etcd.
+    pub(crate) fn accepted_cut(&self) -> Option<Slot> {
+        let root = &self.lineage.lines[self.root()];
+        root.first_point
+            .filter(|_| matches!(root.origin, Origin::Cut { .. }))
+    }
+
+    pub(super) fn root(&self) -> LineId {
+        self.stretches.last().map_or(0, |oldest| oldest.line)
     }
 
     /// Returns the oldest line, if a restore has forked it.

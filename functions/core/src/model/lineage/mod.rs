@@ -3,10 +3,11 @@
 //! A backup of an empty etcd looks as healthy as any other, and the newest point may have data that
 //! a restore has discarded. So the points are arranged in lines, along which each has all writes of
 //! the one before. A restore forks a line. A new etcd cuts one. Plans, recoveries, alarms, the
-//! status and retention all ask this model.
+//! status, retention and `copy` all ask this model.
 
 mod baseline;
 mod branch;
+pub(crate) mod regions;
 pub mod replacement;
 mod retention;
 mod switches;
@@ -20,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 pub(crate) use self::branch::Branch;
+use self::regions::RestoredCopy;
 pub(crate) use self::trace::LineageSources;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -36,6 +38,8 @@ pub(crate) struct Lineage {
     moves: Vec<(Timestamp, LineId)>,
     /// Whether a quorum of the members' volumes still holds the last of those lines, undamaged.
     is_intact: bool,
+    /// Whether a node has one of those volumes.
+    is_attached: bool,
 }
 
 /// An index into [`Lineage::lines`].
@@ -50,12 +54,26 @@ struct Line {
     is_accepted: bool,
     /// Whether etcd's current data was restored from it, which is as good as accepting it.
     is_chosen: bool,
+    /// The copy whose place the line holds. Such a line has no points in this region.
+    copy: Option<RestoredCopy>,
+}
+
+impl Line {
+    fn new(origin: Origin) -> Self {
+        Self {
+            origin,
+            first_point: None,
+            is_accepted: false,
+            is_chosen: false,
+            copy: None,
+        }
+    }
 }
 
 /// How a line began.
 #[derive(Debug, Clone, Copy)]
 enum Origin {
-    /// The cluster was created.
+    /// The cluster was created, or came from another region.
     Start,
     /// A restore took the data that `parent` had at `until`, while etcd was on `replaced`.
     Fork {
@@ -73,6 +91,7 @@ enum Origin {
 #[derive(Debug, Clone)]
 struct TracedPoint {
     line: LineId,
+    started: Timestamp,
     /// How firmly the verdicts tie the point to its line.
     link: Continuity,
     /// The members that run another etcd than the quorum.
@@ -83,6 +102,8 @@ struct TracedPoint {
     position: Option<Box<RaftPosition>>,
     /// Whether `verify` could tell more about it.
     needs_verdict: bool,
+    /// Whether an operator has confirmed that the cluster was deleted after it.
+    ends_cluster: bool,
 }
 
 impl TracedPoint {

@@ -27,7 +27,8 @@ pub struct DataReplacement {
     pub(crate) is_accepted: bool,
     /// Whether the new data is on different volumes, as in a recreated cluster.
     is_on_new_volumes: bool,
-    /// Whether the operator must choose between `before` and an earlier new etcd.
+    /// Whether the operator may want other data than `before`: an earlier new etcd's or, if `before`
+    /// is the copy that a failover restored, a later copy.
     has_rival: bool,
     /// A description of how the new data differs from the old.
     difference: String,
@@ -53,26 +54,30 @@ impl Lineage {
         let (after, new) = new_points.find_map(|(slot, it)| Some((slot, it.position.as_ref()?)))?;
 
         let earlier = Branch::new(self, parent, None);
+        let copy = earlier.restored_copy();
+        let mut before = copy.and_then(|it| Some((it.slot, it.position.as_ref()?, true)));
         let mut unverified = Vec::new();
         for (slot, point) in earlier.points_before(after) {
             let is_wanted = earlier.continuity(slot) != Continuity::Replaced;
-            if let Some(old) = point.position.as_ref().filter(|_| is_wanted) {
-                return Some(DataReplacement {
-                    before: slot,
-                    after,
-                    unverified,
-                    is_accepted: self.lines[line].is_accepted,
-                    is_on_new_volumes,
-                    has_rival: earlier.rival().is_some(),
-                    difference: describe_differences(old, new),
-                });
+            if let Some(old) = point.position.as_deref().filter(|_| is_wanted) {
+                before = Some((slot, old, false));
+                break;
             }
             let is_in_doubt = matches!(point.link, Continuity::Unproven(_));
             if point.awaits_verdict() && (is_wanted || is_in_doubt) {
                 unverified.push(slot);
             }
         }
-        None
+        let (before, old, is_copy) = before?;
+        Some(DataReplacement {
+            before,
+            after,
+            unverified,
+            is_accepted: self.lines[line].is_accepted,
+            is_on_new_volumes,
+            has_rival: is_copy || earlier.rival().is_some(),
+            difference: describe_differences(old, new),
+        })
     }
 }
 

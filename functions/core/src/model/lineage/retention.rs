@@ -86,6 +86,14 @@ impl Lineage {
         is_kept: impl Fn(Slot) -> bool,
     ) -> Vec<(Slot, KeepReason)> {
         let mut kept = Vec::new();
+        // The earlier point may be the copy that a failover restored.
+        let first_verified = self.points.iter().find(|(_, point)| {
+            let Origin::Cut { parent, .. } = self.lines[point.line].origin else {
+                return false;
+            };
+            point.position.is_some() && Branch::new(self, parent, None).restored_copy().is_some()
+        });
+        kept.extend(first_verified.map(|(slot, _)| (*slot, KeepReason::ReplacementData)));
         for series in self.verified_series(points) {
             let mut last_kept = None;
             for (slot, point) in series {

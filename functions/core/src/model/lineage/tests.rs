@@ -1,5 +1,7 @@
 //! Tests for the rules that the simulated histories do not reach.
 
+use super::regions::CopiedPoints;
+use crate::model::ec2::ids::Region;
 use std::sync::Arc;
 
 use jiff::SignedDuration;
@@ -259,7 +261,13 @@ fn failover_to_another_cluster_id_is_not_replacement() {
         restored_from("snap-copy", point_at(2).with_etcd_state("c2", 5)),
         point_at(1).with_etcd_state("c1", 500),
     ];
-    let in_standby = LineageSources::new(&[], &[], true);
+    let mut copy = point_at(0).with_etcd_state("c2", 4);
+    copy.snapshots[0].id = SnapshotId::parse("snap-copy").unwrap();
+    let copies = [CopiedPoints {
+        region: Region::parse("eu-west-1").unwrap(),
+        points: vec![copy],
+    }];
+    let in_standby = LineageSources::new(&[], &[], &copies);
     assert_eq!(Lineage::trace(&points, in_standby).replacement(None), None);
 }
 

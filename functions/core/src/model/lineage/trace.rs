@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::baseline::Baseline;
+use super::regions::CopiedPoints;
 use super::switches::{Switch, VolumeOrigin, find_switches};
 use super::{Line, LineId, Lineage, Origin};
 use crate::model::ec2::ids::{Member, VolumeId};
@@ -27,8 +28,8 @@ pub(crate) struct LineageSources<'a> {
     /// The members' current volumes.
     pub members: &'a [(Member, &'a Volume)],
     pub records: &'a [RecoveryRecord],
-    /// Whether the region has scheduled copies, so that a restore may bring any cluster ID.
-    pub has_copies: bool,
+    /// The etcd cluster's scheduled copies.
+    pub copies: &'a [CopiedPoints],
     /// How many of the oldest points belong to deleted clusters with the same name.
     pub deleted_points: usize,
 }
@@ -37,12 +38,12 @@ impl<'a> LineageSources<'a> {
     pub(crate) fn new(
         volumes: &'a [Volume],
         records: &'a [RecoveryRecord],
-        has_copies: bool,
+        copies: &'a [CopiedPoints],
     ) -> Self {
         Self {
             volumes,
             records,
-            has_copies,
+            copies,
             ..Self::default()
         }
     }
@@ -81,7 +82,8 @@ impl Lineage {
     /// Traces one etcd cluster's points, which must be sorted newest first.
     pub(crate) fn trace(points: &[RecoveryPoint], sources: LineageSources<'_>) -> Self {
         let mut tracer = Tracer::new(points, sources);
-        let Some(newest) = points.first() else {
+        let copied = sources.copies.iter().flat_map(|copies| &copies.points);
+        let Some(newest) = points.iter().chain(copied).next() else {
             return tracer.lineage;
         };
         let id = &newest.snapshots[0].member_ref.etcd_cluster;
@@ -90,6 +92,11 @@ impl Lineage {
         let switches = find_switches(id, points, sources, &live, needed);
         let mut switches = switches.into_iter().peekable();
         let own_count = points.len() - sources.deleted_points;
+        // In a standby, kops creates blank volumes for a failover. They are no new cluster until an
+        // etcd has run on them.
+        let mut own_snapshots = points[..own_count].iter().flat_map(|it| &it.snapshots);
+        let is_recreated = sources.deleted_points > 0
+            && (sources.copies.is_empty() || own_snapshots.any(|it| it.position().is_some()));
         // A delayed scheduled backup can have started after a manual one with a later slot.
         let mut oldest_first: Vec<_> = points.iter().enumerate().rev().collect();
         oldest_first.sort_by_cached_key(|(_, point)| point.started());
@@ -101,7 +108,7 @@ impl Lineage {
                 tracer.switch(time, &switch);
             }
             let is_first_of_cluster = points.get(index + 1).is_some_and(|previous| {
-                index + 1 == own_count
+                (index + 1 == own_count && is_recreated)
                     || (index >= own_count && starts_new_cluster(point, previous))
             });
             tracer.add_point(point, is_first_of_cluster);
@@ -109,8 +116,9 @@ impl Lineage {
         for (time, switch) in switches {
             tracer.switch(time, &switch);
         }
+        tracer.lineage.is_attached = live.iter().any(|volume| volume.is_attached());
         let live: Vec<_> = live.into_iter().map(VolumeOrigin::from).collect();
-        if own_count == 0 {
+        if own_count == 0 && is_recreated {
             tracer.start_cluster(&live, Timestamp::MAX);
         }
         tracer.finish(&live, needed)
@@ -138,6 +146,7 @@ impl<'a> Tracer<'a> {
                 points: BTreeMap::new(),
                 moves: Vec::new(),
                 is_intact: false,
+                is_attached: false,
             },
             points,
             sources,
@@ -225,16 +234,15 @@ impl<'a> Tracer<'a> {
     }
 
     fn begin_line(&mut self, origin: Origin, time: Timestamp) -> LineId {
-        let line = self.lineage.lines.len();
-        self.lineage.lines.push(Line {
-            origin,
-            first_point: None,
-            is_accepted: false,
-            is_chosen: false,
-        });
-        self.baselines.push(Baseline::default());
+        let line = self.add_line(Line::new(origin));
         self.move_to(line, time);
         line
+    }
+
+    fn add_line(&mut self, line: Line) -> LineId {
+        self.lineage.lines.push(line);
+        self.baselines.push(Baseline::default());
+        self.lineage.lines.len() - 1
     }
 
     fn move_to(&mut self, line: LineId, time: Timestamp) {

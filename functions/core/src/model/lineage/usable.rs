@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::point::Verdict;
 use jiff::{SignedDuration, Timestamp};
 
-use super::Lineage;
+use super::{Continuity, Lineage};
 use crate::model::ec2::ids::Member;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
 use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::{RecoveryPoint, position};
 use crate::model::raft::quorum;
@@ -40,7 +42,54 @@ pub(crate) enum DataNeed {
     Corrupt,
 }
 
+/// A point in which a quorum of the members has intact data.
+#[derive(Debug, Clone)]
+pub(crate) struct UsablePoint {
+    pub slot: Slot,
+    pub need: DataNeed,
+    pub continuity: Continuity,
+    /// The members to restore.
+    pub members: Vec<Member>,
+}
+
+impl UsablePoint {
+    /// Returns whether a restore could choose the point, if need be after verifying it.
+    pub(crate) fn is_recommendable(&self) -> bool {
+        self.need != DataNeed::Repair
+            && !matches!(
+                self.continuity,
+                Continuity::Replaced | Continuity::Discarded
+            )
+    }
+}
+
 impl Lineage {
+    /// Returns the usable points, newest first.
+    pub(crate) fn usable_points(
+        &self,
+        points: &[RecoveryPoint],
+        volumes: &[Volume],
+        now: Timestamp,
+    ) -> Vec<UsablePoint> {
+        let (branch, divergences) = (self.branch(None), Divergences::find(points, volumes));
+        let mut usable = Vec::new();
+        for point in points {
+            let (need, snapshots) = self.usable_snapshots(point, &divergences, now);
+            if matches!(
+                need,
+                DataNeed::Nothing | DataNeed::Verification | DataNeed::Override | DataNeed::Repair
+            ) {
+                usable.push(UsablePoint {
+                    slot: point.slot,
+                    need,
+                    continuity: branch.continuity(point.slot),
+                    members: snapshots.into_keys().cloned().collect(),
+                });
+            }
+        }
+        usable
+    }
+
     /// Returns what the point needs, and the snapshots to restore. While it needs verification,
     /// these are the ones that may be usable.
     pub(crate) fn usable_snapshots<'p>(

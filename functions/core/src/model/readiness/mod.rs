@@ -126,7 +126,7 @@ pub fn select(
     };
     let standby = standby_etcd_clusters(&listing.snapshots, &listing.volumes, now).into_iter();
     let standby: Vec<EtcdClusterId> = standby
-        .filter(|standby| !standby.has_local_data && scope.contains(&standby.id))
+        .filter(|standby| scope.contains(&standby.id))
         .map(|standby| standby.id)
         .collect();
     for state in &states {
@@ -142,7 +142,7 @@ pub fn select(
             Err(not_planned) => report.merge(not_planned.into_report(id)),
         }
     }
-    let copies = CopyInventory::new(&listing.snapshots.copies, scope);
+    let copies = CopyInventory::new(&listing.snapshots.copies, scope, now);
     let local = states.iter().map(|state| &state.etcd_cluster);
     for missing in scope.missing_scopes(&local.chain(copies.etcd_clusters()).collect()) {
         report.problems.push(Problem {

@@ -40,7 +40,7 @@ pub struct ManagedSnapshot {
     pub pinned: bool,
     /// The value of the tag that `verify` wrote, see [`crate::model::raft::verdict::VerdictTag`].
     pub verified: Option<String>,
-    /// The ID of the invocation that took the snapshot.
+    /// The ID of the invocation that took the snapshot. For a scheduled copy, the original's ID.
     pub request: String,
     /// Whether the backup request confirmed that members were removed intentionally.
     pub accepts_members: bool,
@@ -55,6 +55,11 @@ pub struct ManagedSnapshot {
 }
 
 impl ManagedSnapshot {
+    /// Returns whether this is the given snapshot, or a scheduled copy in its place.
+    pub(crate) fn is_or_copies(&self, id: &SnapshotId) -> bool {
+        self.id == *id || self.request == id.as_str()
+    }
+
     /// Returns the verdict from `verify`, or `None` if there is none yet or it does not
     /// [count](VerdictTag::is_valid).
     #[must_use]

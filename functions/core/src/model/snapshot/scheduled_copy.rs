@@ -1,9 +1,9 @@
 //! Scheduled copies: the snapshots that `copy` pulls from another region.
 //!
 //! EC2 gives a copy a new start time and no volume, so its immutable description records what the
-//! original had. The copies from one region are a history of their own. [`copies_by_region`] puts
-//! each in its original's place, after which trust, grouping, retention and verification treat it
-//! like any backup. Everywhere else it is just a copy, and counts for nothing.
+//! original had. [`copies_by_region`] puts each in its original's place, after which trust,
+//! grouping, retention, verification and the lineage treat it like any backup of that region. It
+//! never counts as a backup of this one.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -51,7 +51,7 @@ pub struct CopyDescription {
 pub struct Acceptances {
     /// Whether this point has fewer members on purpose.
     pub members: bool,
-    /// The source's latest point with `accept_data`.
+    /// The source's latest new etcd that was accepted, by `accept_data` or by a restore from it.
     pub data: Option<Slot>,
     /// The source's latest point with `accept_deletion`.
     pub deletion: Option<Slot>,
@@ -117,11 +117,6 @@ impl fmt::Display for CopyDescription {
     }
 }
 
-/// Returns whether any of the snapshots is a scheduled copy.
-pub(crate) fn has_copies(snapshots: &[Snapshot]) -> bool {
-    snapshots.iter().any(|it| it.copy_description().is_some())
-}
-
 impl Snapshot {
     /// Returns the parsed description, if this is one of this account's scheduled copies.
     #[must_use]
@@ -185,10 +180,10 @@ pub fn copies_by_region<'a>(
         let etcd_clusters = by_region.entry(description.region).or_default();
         let copies = etcd_clusters.entry(description.etcd_cluster).or_default();
         if let Some(trusted) = original.to_managed() {
-            copies.acceptances.push(description.acceptances);
-            if trusted.state == SnapshotState::Completed {
-                copies.slots.push(trusted.slot);
-            }
+            copies
+                .acceptances
+                .push((snapshot.started, description.acceptances));
+            copies.slots.push(trusted.slot);
         }
         copies.snapshots.push(original);
     }
@@ -205,10 +200,10 @@ pub fn copies_by_region<'a>(
 #[derive(Default)]
 struct EtcdClusterCopies {
     snapshots: Vec<Snapshot>,
-    /// The slots of the trusted, completed copies.
+    /// The slots of the trusted copies.
     slots: Vec<Slot>,
-    /// What the trusted copies record.
-    acceptances: Vec<Acceptances>,
+    /// What the trusted copies record, and when each was made.
+    acceptances: Vec<(Timestamp, Acceptances)>,
 }
 
 impl EtcdClusterCopies {
@@ -216,11 +211,19 @@ impl EtcdClusterCopies {
     /// copied, so each tag goes to the nearest copy on the same side of the change.
     fn with_acceptance_tags(mut self) -> Vec<Snapshot> {
         let mut accepted: Vec<(&str, Slot)> = Vec::new();
-        for Acceptances { data, deletion, .. } in self.acceptances {
-            let slots = || self.slots.iter().copied();
-            let first_new = data.and_then(|data| slots().filter(|slot| *slot >= data).min());
-            let last_old = deletion.and_then(|last| slots().filter(|slot| *slot <= last).max());
+        let slots = || self.slots.iter().copied();
+        // Only the last copy counts, because an undo takes back the choice of a new etcd.
+        let last = self
+            .acceptances
+            .iter()
+            .map(|(copied, it)| (copied, it.data))
+            .max();
+        if let Some((_, Some(data))) = last {
+            let first_new = slots().filter(|slot| *slot >= data).min();
             accepted.extend(first_new.map(|slot| (tags::DATA_ACCEPTED, slot)));
+        }
+        for deletion in self.acceptances.iter().filter_map(|(_, it)| it.deletion) {
+            let last_old = slots().filter(|slot| *slot <= deletion).max();
             accepted.extend(last_old.map(|slot| (tags::DELETION_ACCEPTED, slot)));
         }
         accepted.sort_unstable();

@@ -14,8 +14,10 @@ use super::proposer::Proposer;
 use super::readiness::{DraftProposal, check_readiness};
 use super::target::RecoveryTarget;
 use super::targets::{SelectedTargets, select_targets};
+use crate::model::catalog::DataRequest;
 use crate::model::catalog::failover::standby_etcd_clusters;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
+use crate::model::ec2::slot::Slot;
 use crate::model::members::{QuorumState, would_not_survive_restart};
 use crate::model::point::time_limit::future_time_warning;
 use crate::model::raft::verdict::Verdict;
@@ -132,9 +134,13 @@ fn refuse_failover(proposer: &Proposer<'_>) -> Result<(), Refusal> {
         return Ok(());
     };
     let id = &main.id;
+    let best = main.copies.catalog.recommend(&DataRequest::default());
+    let newest = best.map_or(String::new(), |best| {
+        format!(" up to {}", Slot::at(best.entry.time))
+    });
     let message = text![
-        "the data of {id} is in copies from another region, which `recover` does not use. To fail \
-         over (",
+        "the data of {id}{newest} is in copies from another region, which `recover` does not use. \
+         To fail over (",
         links::FAIL_OVER,
         "), ",
         Remedy::send(main.copies.plan_event(id))

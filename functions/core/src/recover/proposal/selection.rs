@@ -152,7 +152,11 @@ impl PointCatalog<'_> {
         } else {
             message.push(manual_restore_up_to(etcd_cluster, request.at));
         }
-        Ok(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
+        let copies = self.copies_warning(request.at, now);
+        Ok(
+            Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
+                .and(copies.map(|it| it.message)),
+        )
     }
 
     /// Explains why etcd cannot start from the newest point.

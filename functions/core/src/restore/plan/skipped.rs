@@ -5,7 +5,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use crate::model::catalog::{DataEntry, DataNeed, LiveData, Recommendation};
+use crate::model::catalog::{DataEntry, DataNeed, DataRequest, LiveData, Recommendation};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::ignored::NotFoundHints;
@@ -30,6 +30,15 @@ pub(super) fn describe(
     };
     let (catalog, wanted) = (situation.catalog(), &situation.wanted);
     let mut sentences = Vec::from_iter(catalog.describe_skipped(time, wanted));
+    // After a failover, the copy is the last resort, and this region's points say why.
+    let own = &situation.evidence.own.catalog;
+    let has_failed_over = own.lineage.branch(None).restored_copy().is_some();
+    if situation.copies.is_some()
+        && has_failed_over
+        && own.recommend(&DataRequest::default()).is_none()
+    {
+        sentences.extend(own.describe_skipped(time, wanted));
+    }
     sentences.extend(describe_wanted(situation, selection, time));
     if !sentences.is_empty() {
         return Some(format!("{}.", Text::join(sentences, ". ").as_str()));
@@ -67,6 +76,16 @@ fn describe_wanted(
         } else if is_elsewhere || (best.time > time && newest.is_some_and(is_unwanted)) {
             sentences.push(text!["The recommended data is from {slot}"]);
         }
+    }
+    let mut of_today = catalog.best_of_today(limit).into_iter();
+    if let Some(copy) = catalog.lineage.branch(None).restored_copy()
+        && (is_elsewhere || copy.slot.time() > time)
+        && !of_today.any(|best| best.need == DataNeed::Nothing)
+    {
+        sentences.push(text![format!(
+            "The last good data is the copy of {}",
+            copy.slot
+        )]);
     }
     sentences
 }

@@ -8,8 +8,10 @@ use crate::model::ec2::ids::Region;
 
 pub(super) fn stop_source_step(source: &Region) -> Step {
     Step::new(text![
-        "If you can reach {source}, stop the cluster's control plane there. Do not run `kops \
-         delete cluster` for it"
+        "If you can reach {source}, stop the cluster's control plane there, and copy its last \
+         writes (",
+        links::FAIL_OVER,
+        "). Do not run `kops delete cluster` for it"
     ])
     .with_details("IAM and DNS are global, so the clusters in both regions share roles and records")
 }
@@ -64,7 +66,8 @@ pub(super) fn remove_source_objects_step(source: &Region) -> Step {
 
 pub(super) fn stop_copying_step() -> Step {
     Step::new(text![
-        "When every etcd cluster is restored and backed up, clear this stack's `CopyFromRegion` (",
+        "When every etcd cluster is restored and backed up, clear this stack's `CopyFromRegion`, \
+         unless another cluster still needs its copies (",
         links::FAIL_OVER,
         ")"
     ])

@@ -7,9 +7,11 @@ use jiff::Timestamp;
 use super::Tracer;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::lineage::baseline::Baseline;
+use crate::model::lineage::regions::RestoredCopy;
 use crate::model::lineage::switches::VolumeOrigin;
-use crate::model::lineage::{Branch, LineId, Origin};
+use crate::model::lineage::{Branch, Line, LineId, Origin};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::ManagedSnapshot;
 
 impl<'a> Tracer<'a> {
     /// Moves to the line of these volumes, which the members use at `time`.
@@ -74,11 +76,10 @@ impl<'a> Tracer<'a> {
     fn fork(&mut self, volumes: &[VolumeOrigin<'a>], time: Timestamp) {
         let time = self.created(volumes).unwrap_or(time);
         let source = self.source_point(volumes);
-        let (parent, until) = match source {
-            Some(source) => (self.lineage.points[&source.slot].line, source.slot.time()),
-            // The source was pruned, is in another region, or was not recorded.
-            None => (self.lineage.branch(None).wanted_line(), time),
-        };
+        let source = source.map(|point| (self.lineage.points[&point.slot].line, point.slot.time()));
+        let source = source.or_else(|| self.add_source_copy(volumes));
+        // Otherwise, the source was pruned, is in another region, or was not recorded.
+        let (parent, until) = source.unwrap_or((self.lineage.branch(None).wanted_line(), time));
         let origin = Origin::Fork {
             parent,
             until,
@@ -96,19 +97,52 @@ impl<'a> Tracer<'a> {
 
     /// Returns the oldest of the points that the volumes were restored from.
     pub(super) fn source_point(&self, volumes: &[VolumeOrigin<'_>]) -> Option<&'a RecoveryPoint> {
+        let sources = self.source_ids(volumes);
+        let is_source =
+            |snapshot: &ManagedSnapshot| sources.iter().any(|id| snapshot.is_or_copies(id));
+        self.points.iter().rfind(|point| {
+            point.all_snapshots().any(is_source) && self.lineage.points.contains_key(&point.slot)
+        })
+    }
+
+    /// Adds a line for the copy that the volumes were restored from. Returns it, and the copy's time.
+    fn add_source_copy(&mut self, volumes: &[VolumeOrigin<'_>]) -> Option<(LineId, Timestamp)> {
+        let sources = self.source_ids(volumes);
+        for copies in self.sources.copies {
+            for point in copies.points.iter().rev() {
+                let mut restored: Vec<_> = point.all_snapshots().collect();
+                restored.retain(|snapshot| sources.contains(&snapshot.id));
+                if restored.is_empty() {
+                    continue;
+                }
+                let positions = restored.iter().filter_map(|snapshot| snapshot.position());
+                let copy = RestoredCopy {
+                    region: copies.region.clone(),
+                    slot: point.slot,
+                    position: positions.max_by_key(|it| (it.revision, it.commit)),
+                };
+                let line = self.add_line(Line {
+                    copy: Some(copy),
+                    ..Line::new(Origin::Start)
+                });
+                self.baselines[line] = Baseline::inherited_from(restored.into_iter());
+                return Some((line, point.slot.time()));
+            }
+        }
+        None
+    }
+
+    fn source_ids(&self, volumes: &[VolumeOrigin<'_>]) -> Vec<SnapshotId> {
         // Snapshots from before 0.11 do not record the source, but the volume itself does.
         let listed_source = |id: &VolumeId| {
             let listed = self.sources.volumes.iter().find(|listed| listed.id == *id);
             listed?.snapshot.as_ref()
         };
-        let sources: Vec<&SnapshotId> = volumes
+        volumes
             .iter()
             .filter_map(|volume| volume.source.or_else(|| listed_source(volume.id)))
-            .collect();
-        self.points.iter().rfind(|point| {
-            point.all_snapshots().any(|it| sources.contains(&&it.id))
-                && self.lineage.points.contains_key(&point.slot)
-        })
+            .cloned()
+            .collect()
     }
 
     /// Returns the positions in the last verified point whose writes a restored line has.
@@ -120,7 +154,10 @@ impl<'a> Tracer<'a> {
             (is_ancestor && traced.position.is_some()).then_some((point, traced))
         });
         let Some((point, traced)) = verified else {
-            return Baseline::default();
+            let copied = branch
+                .restored_copy()
+                .map(|_| &self.baselines[branch.root()]);
+            return copied.cloned().unwrap_or_default();
         };
         let mut snapshots = point.selected_snapshots();
         snapshots.retain(|member, _| !traced.strays.contains(member));

@@ -12,6 +12,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::lineage::baseline::Comparison;
 use crate::model::lineage::switches::VolumeOrigin;
 use crate::model::lineage::{Continuity, LineId, Origin, TracedPoint};
+use crate::model::point::deletion::accepted_at;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::raft::{RaftPosition, quorum};
@@ -49,6 +50,7 @@ impl<'a> Tracer<'a> {
         let is_verified = members.iter().filter(|it| it.position.is_some()).count() >= needed;
         let mut traced = TracedPoint {
             line: self.lineage.current_line(),
+            started: point.started(),
             link: Continuity::Continues,
             strays: Vec::new(),
             has_quorum: members.len() >= needed,
@@ -56,6 +58,7 @@ impl<'a> Tracer<'a> {
             needs_verdict: members
                 .iter()
                 .any(|it| it.position.is_none() && it.snapshot.needs_verdict()),
+            ends_cluster: accepted_at(point).is_some(),
         };
         let unlinked = members.iter().filter(|member| {
             member.is(Comparison::Other) || (member.is_newcomer && member.comparison.is_none())
@@ -155,7 +158,7 @@ impl<'a> Tracer<'a> {
                 last_revision = position.revision;
             }
         }
-        !self.sources.has_copies
+        self.lineage.lines[parent].copy.is_none()
             && position.revision < last_revision
             && known
                 .iter()
@@ -288,7 +291,8 @@ impl<'a> Tracer<'a> {
     fn has_data_before(&self, end: Slot) -> bool {
         let branch = self.lineage.branch(None);
         let mut oldest_first = branch.points_before(end).rev();
-        oldest_first.any(|(_, point)| point.may_have_wanted_data())
+        branch.restored_copy().is_some()
+            || oldest_first.any(|(_, point)| point.may_have_wanted_data())
     }
 
     fn counts_as_accepted(&self, point: &RecoveryPoint) -> bool {

@@ -100,6 +100,12 @@ impl EtcdSimulator {
             .map(|(write, predecessor)| (*write, *predecessor))
     }
 
+    /// Exchanges the writes and IDs, which the regions of a simulation have in common.
+    pub(super) fn swap_writes(&mut self, other: &mut Self) {
+        std::mem::swap(&mut self.predecessors, &mut other.predecessors);
+        std::mem::swap(&mut self.names, &mut other.names);
+    }
+
     pub(super) fn first_write(&self, last: WriteId) -> WriteId {
         self.log(last).last().unwrap()
     }

@@ -98,8 +98,8 @@ impl ClusterLifecycle {
         }
 
         let report = self.next_report();
-        let most_urgent = &status.etcd_clusters[0];
-        if most_urgent.need == Need::Restore
+        if let Some(most_urgent) = status.etcd_clusters.first()
+            && most_urgent.need == Need::Restore
             && report
                 .notice
                 .is_some_and(|notice| notice.headline != most_urgent.headline())

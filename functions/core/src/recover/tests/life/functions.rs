@@ -278,6 +278,7 @@ impl ClusterLifecycle {
         restore::RestoreObservation {
             volumes: self.tagged_volumes(),
             snapshots: self.sim.aws.snapshots.clone(),
+            region: self.region.map(str::to_owned),
             ..restore::RestoreObservation::default()
         }
     }

@@ -71,6 +71,8 @@ struct ClusterLifecycle {
     period: SlotInterval,
     /// The `DataReplaced` alarms that `verify` has raised.
     data_alarms: Vec<DataReplaced>,
+    /// The region's name, if the simulation has another.
+    region: Option<&'static str>,
 }
 
 impl ClusterLifecycle {
@@ -92,6 +94,7 @@ impl ClusterLifecycle {
             abandoned_at: None,
             period: functions::settings().interval,
             data_alarms: Vec::new(),
+            region: None,
         }
     }
 

@@ -4,7 +4,6 @@ use jiff::SignedDuration;
 
 use super::History;
 use super::steps::Backup;
-use super::storage::is_tagged;
 use crate::backup::{self, BackupPlan, BackupRunRequest, BackupTrigger};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState;
@@ -27,11 +26,9 @@ const ACCEPTED_AFTER: SignedDuration = SignedDuration::from_secs(30 * DAY);
 const MAX_BACKUP_GAP: SignedDuration = SignedDuration::from_secs(6 * DAY);
 
 impl History {
-    /// Plans the next scheduled backup. Its listing has no retired volumes.
+    /// Plans the next scheduled backup.
     pub(super) fn plan_backup(&self) -> BackupPlan {
         let now = self.life.sim.now;
-        let mut listing = self.life.listing();
-        listing.volumes.retain(is_tagged);
         let trigger = BackupTrigger::Schedule(self.life.period.slot(now).time());
         let request = BackupRunRequest {
             prune: true,
@@ -39,35 +36,49 @@ impl History {
         };
         let policy = format!("keep-hourly=4,keep-daily={DAYS_KEPT}");
         let settings = BackupSettings::from_retention(&policy);
-        backup::plan(listing, &request, &settings, now)
+        backup::plan(self.life.listing_for_backup(), &request, &settings, now)
     }
 
+    /// Runs the next hour's schedules in both regions.
     pub(super) fn back_up(&mut self, kind: Backup) -> Option<()> {
+        self.pass_seconds(HOUR - self.life.sim.now.as_second() % HOUR);
+        self.back_up_here(kind);
+        self.in_other_region(|other| {
+            other.pass_seconds(0);
+            if !other.member_volumes().is_empty() {
+                other.back_up_here(Backup::Verified);
+                // The wanted data has moved on, so these points age out.
+                other.leftovers.has_pruned_wanted = false;
+            }
+            other.run_copy(false);
+        });
+        self.run_copy(false);
+        (!self.usable_points_and_copies().is_empty()).then_some(())
+    }
+
+    fn back_up_here(&mut self, kind: Backup) {
         for snapshot in &mut self.life.sim.aws.snapshots {
             snapshot.state = SnapshotState::Completed;
         }
-        self.pass_seconds(HOUR - self.life.sim.now.as_second() % HOUR);
         let is_pending = kind == Backup::Pending;
         self.life.sim.latencies.snapshot = if is_pending { DAY } else { 5 };
         let plan = self.plan_backup();
-        let best_write = |history: &Self| history.last_verified_wanted().map(|it| it.last_write);
-        // A wipe that looks like progress may be accepted by the end of this step, and so be
-        // forgotten as an excuse.
-        let before_pruning = best_write(self).filter(|_| !self.has_overtaken_old_revision());
+        let before_pruning = self.best_verified_write();
         self.life.execute_backup(&plan);
-        self.leftovers.has_pruned_wanted |= best_write(self) < before_pruning;
+        let after_pruning = self.last_verified_wanted().map(|it| it.last_write);
+        self.leftovers.has_pruned_wanted |= after_pruning < before_pruning;
         self.pass_seconds(90);
         if kind == Backup::Verified {
             let (every, slot) = (self.life.period, self.life.period);
             let policy = VerifyPolicy::Periodic(VerifySchedule { every, slot });
             self.life.verify(&VerifyRequest::Sweep, policy).unwrap();
         }
-        let newest = self.usable_points().pop()?;
-        if self.life.sim.now.duration_since(newest.slot).as_secs() < HOUR {
+        if let Some(newest) = self.usable_points().pop()
+            && self.life.sim.now.duration_since(newest.slot).as_secs() < HOUR
+        {
             self.leftovers.store_backup.get_or_insert(newest.last_write);
             self.leftovers.taken.insert(newest.slot, newest);
         }
-        Some(())
     }
 
     pub(super) fn wait(&mut self, days: i64) -> Option<()> {
@@ -76,7 +87,7 @@ impl History {
             self.back_up(Backup::Verified)?;
             self.accept_by_age();
         }
-        let last_backup = self.life.sim.aws.snapshots.last()?.started;
+        let last_backup = self.own_snapshots().last()?.started;
         (self.life.sim.now.duration_since(last_backup) < MAX_BACKUP_GAP).then_some(())
     }
 
@@ -84,7 +95,11 @@ impl History {
     fn accept_by_age(&mut self) {
         let (now, etcds) = (self.life.sim.now, self.life.etcds());
         let unaccepted = &self.ledger.kept.unaccepted;
-        if !unaccepted.contains(&etcds.last_writes["main"]) {
+        if !etcds
+            .last_writes
+            .get("main")
+            .is_some_and(|last| unaccepted.contains(last))
+        {
             return;
         }
         let old = self.leftovers.taken.values().rfind(|point| {

@@ -24,22 +24,34 @@ use crate::restore::RefusalKind;
 
 const SECONDS_PER_DAY: i64 = 24 * 3600;
 
-fn violation(kind: Fault, conversation: &Conversation) -> Violation {
+pub(super) fn violation(kind: Fault, conversation: &Conversation) -> Violation {
     Violation {
         kind,
         details: conversation.transcript.join("\n"),
-        has_limit: false,
         is_warned: conversation
             .plan
             .iter()
             .flat_map(|plan| &plan.warnings)
             .any(|warning| warning.kind == WarningType::DataReplaced),
+        ..Violation::default()
     }
 }
 
 impl History {
     pub(super) fn check_guarantees(&mut self) -> Vec<Violation> {
         self.note_undecidable();
+        if self.other.is_none() {
+            return self.check_this_region();
+        }
+        let mut violations = self.check_standby();
+        // The histories without a standby cover a region that has only its own points.
+        if !self.is_deleted && !self.usable_copies().is_empty() {
+            violations.extend(self.check_this_region());
+        }
+        violations
+    }
+
+    fn check_this_region(&mut self) -> Vec<Violation> {
         let mut violations = self.check_alarms();
         let mut unlimited = Vec::new();
         for way in [
@@ -74,7 +86,13 @@ impl History {
         self.life.clone().converse(first)
     }
 
-    fn restored_writes(&self, plan: &RestoreResult) -> Writes {
+    /// Follows each event between which a conversation leaves the choice.
+    pub(super) fn answers(&self, conversation: &Conversation) -> Vec<Conversation> {
+        let options = conversation.options.iter();
+        options.map(|it| self.converse(it.clone().into())).collect()
+    }
+
+    pub(super) fn restored_writes(&self, plan: &RestoreResult) -> Writes {
         let is_restored = |id: &str| {
             let mut members = plan.members.iter();
             members.any(|member| member.snapshot.as_deref() == Some(id))
@@ -86,7 +104,7 @@ impl History {
 
     /// Returns the point within the limit that has the most wanted writes, and no others.
     fn best_point(&self, limit: Option<Timestamp>) -> Option<UsablePoint> {
-        let mut points = self.usable_points();
+        let mut points = self.usable_points_and_copies();
         points.retain(|point| {
             limit.is_none_or(|limit| point.started <= limit)
                 && self.ledger.kept.wanted.contains(&point.last_write)
@@ -98,7 +116,7 @@ impl History {
 
     /// Returns whether an etcd without the wanted data has points that are more than a day apart.
     fn has_long_unaccepted_etcd(&self) -> bool {
-        let mut points = self.usable_points();
+        let mut points = self.usable_points_and_copies();
         points.retain(|point| !self.ledger.kept.wanted.contains(&point.last_write));
         points.iter().any(|last| {
             let log = self.log(Some(last.last_write));
@@ -110,7 +128,7 @@ impl History {
     }
 
     /// Checks guarantees 1 and 2.
-    fn check_conversation(
+    pub(super) fn check_conversation(
         &self,
         conversation: &Conversation,
         way: Way,
@@ -122,6 +140,9 @@ impl History {
         let best = self.best_point(limit);
         let Some(plan) = &conversation.plan else {
             let must_answer = way == Way::Rollback && best.as_ref().is_some_and(|b| !b.is_pending);
+            if conversation.offers_two_regions() {
+                return self.check_choice_of_region(conversation, way, limit);
+            }
             if conversation.options.len() > 1 {
                 return Vec::from_iter(self.check_question(conversation));
             }
@@ -152,7 +173,12 @@ impl History {
         if way == Way::NewestSnapshot && self.skips_long_unaccepted_etcd(&restored) {
             kinds.push(Fault::NoQuestion);
         }
-        if !restored.is_subset(&self.permitted_writes(limit)) {
+        // A source goes on taking snapshots after a failover. The operator may name one, or a time
+        // for which there is no copy.
+        let mut warnings = plan.warnings.iter();
+        let is_named_despite_warning =
+            limit.is_some() && warnings.any(|warning| warning.kind == WarningType::OtherHistory);
+        if !restored.is_subset(&self.permitted_writes(limit)) && !is_named_despite_warning {
             kinds.push(Fault::DiscardedWrites);
         }
         kinds
@@ -160,7 +186,7 @@ impl History {
 
     /// Returns whether a summary names a point that has all of this point's writes.
     fn names_data(&self, conversation: &Conversation, best: &UsablePoint) -> bool {
-        self.usable_points().iter().any(|point| {
+        self.usable_points_and_copies().iter().any(|point| {
             self.last_wanted(point.last_write) >= Some(best.last_write)
                 && conversation.summaries.contains(&point.slot.to_string())
         })
@@ -178,7 +204,7 @@ impl History {
                 && log.contains(&first.last_write)
                 && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
         };
-        let named = self.life.sim.aws.snapshots.last().and_then(slot);
+        let named = self.own_snapshots().last().and_then(slot);
         named == Some(last.slot) && points.iter().any(is_early) && restored.is_disjoint(unaccepted)
     }
 
@@ -191,11 +217,30 @@ impl History {
         if !self.leftovers.lost_tags.is_empty() {
             return None;
         }
-        let options = conversation.options.iter();
-        let points: BTreeSet<Timestamp> = options
-            .filter_map(|event| self.converse(event.clone().into()).point())
-            .collect();
+        let answers = self.answers(conversation);
+        let points: BTreeSet<Timestamp> = answers.iter().filter_map(Conversation::point).collect();
         (points.len() != conversation.options.len()).then_some(Fault::NoAnswer)
+    }
+
+    /// Checks that etcd has run here and that the copies differ, and that one answer is right.
+    fn check_choice_of_region(
+        &self,
+        conversation: &Conversation,
+        way: Way,
+        limit: Option<Timestamp>,
+    ) -> Vec<Fault> {
+        let answers = self.answers(conversation);
+        let own = answers[0].plan.as_ref().map(|it| self.restored_writes(it));
+        let copies = self.usable_copies();
+        let has_all = own.is_some_and(|own| copies.iter().all(|it| own.contains(&it.last_write)));
+        let has_run = self.life.etcds().last_writes.contains_key("main");
+        if !has_run || (has_all && limit.is_none()) {
+            return vec![Fault::NeedlessQuestion];
+        }
+        let faults = answers
+            .iter()
+            .map(|it| self.check_conversation(it, way, limit));
+        faults.rev().min_by_key(Vec::len).unwrap_or_default()
     }
 
     /// Returns the writes that nobody has discarded, or that were live at the requested time.
@@ -256,7 +301,10 @@ impl History {
         let mut kinds = Vec::new();
         let has_alarm = !self.life.data_alarms.is_empty();
         self.ledger.kept.is_loss_reported |= has_alarm;
-        let status = self.life.status().etcd_clusters.remove(0);
+        // A region that has only copies has no status of its own.
+        let Some(status) = self.life.status().etcd_clusters.pop() else {
+            return Vec::new();
+        };
         let is_live_data_lost = self.lacks_verified_writes(&self.live_data());
         if let Some(point) = self.just_verified() {
             let is_lost = self.lacks_verified_writes(&self.log(Some(point.last_write)));
@@ -310,9 +358,10 @@ impl History {
         rollback: &Conversation,
         mut others: Vec<Conversation>,
     ) -> Vec<Violation> {
-        let status = self.life.status().etcd_clusters.remove(0);
         let mut messages: Vec<Text> = Vec::new();
-        if matches!(status.need, Need::Compare | Need::Restore) {
+        if let Some(status) = self.life.status().etcd_clusters.pop()
+            && matches!(status.need, Need::Compare | Need::Restore)
+        {
             messages.extend(status.next_steps.iter().map(advice::Step::full_text));
         }
         if !matches!(self.steps.last(), Some(Step::Wait(_))) {
@@ -333,8 +382,12 @@ impl History {
                 ..Violation::default()
             });
         };
+        let mut points = vec![rollback.point()];
+        if rollback.offers_two_regions() {
+            points.extend(self.answers(rollback).iter().map(Conversation::point));
+        }
         for other in others {
-            if other.plan.is_some() && other.point() != rollback.point() {
+            if other.plan.is_some() && !points.contains(&other.point()) {
                 disagree(other.transcript.join("\n"));
             }
         }
@@ -384,7 +437,12 @@ impl History {
         let plan = self.plan_backup();
         let plans = plan.etcd_clusters.iter();
         let mut deletions = plans.flat_map(|plan| &plan.prune.deletions);
-        if !rollback.has_verified
+        let is_own = rollback
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.source_region.is_none());
+        if is_own
+            && !rollback.has_verified
             && deletions.any(|deletion| Some(deletion.slot.time()) == rollback.point())
         {
             violations.push(violation(Fault::PrunedBest, rollback));

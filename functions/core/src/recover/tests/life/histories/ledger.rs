@@ -25,6 +25,8 @@ pub(super) struct KeptWrites {
 #[derive(Clone)]
 pub(super) struct Ledger {
     pub kept: KeptWrites,
+    /// The writes that did not continue the wanted data when they were made.
+    pub ever_unaccepted: Writes,
     /// What each restore has replaced, oldest first, unless it was undone.
     before_restores: Vec<KeptWrites>,
     recorded: usize,
@@ -41,6 +43,7 @@ impl Ledger {
                 wanted,
                 ..KeptWrites::default()
             },
+            ever_unaccepted: Writes::new(),
             before_restores: Vec::new(),
             is_next_etcd_new: false,
         }
@@ -69,6 +72,7 @@ impl Ledger {
                 self.kept.wanted.insert(write);
             } else {
                 self.kept.unaccepted.insert(write);
+                self.ever_unaccepted.insert(write);
             }
         }
     }
@@ -82,6 +86,12 @@ impl Ledger {
         self.record_only(etcds, |write| !data.contains(write));
         self.before_restores.push(std::mem::take(&mut self.kept));
         self.kept.wanted = data;
+    }
+
+    /// Records a restore in another region, from which no earlier restore can be undone.
+    pub(super) fn record_failover(&mut self, etcds: &EtcdSimulator, data: Writes) {
+        self.record_restore(etcds, data);
+        self.before_restores.clear();
     }
 
     /// Records that all but the first `remaining` restores were undone, after which the members'

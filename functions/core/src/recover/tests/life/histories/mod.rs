@@ -8,11 +8,14 @@
 
 mod backups;
 mod cases;
+mod copies;
 mod guarantees;
 mod incidents;
 mod ledger;
 mod operator;
+mod regions;
 mod repairs;
+mod standby;
 mod steps;
 mod storage;
 mod tally;
@@ -28,6 +31,7 @@ use jiff::Timestamp;
 use proptest::prelude::RngExt;
 
 use self::ledger::{Ledger, Writes};
+use self::regions::{Failover, OtherRegion};
 use self::steps::{Backup, Step};
 use self::storage::Leftovers;
 use self::tally::Tally;
@@ -49,6 +53,10 @@ struct History {
     life: ClusterLifecycle,
     ledger: Ledger,
     leftovers: Leftovers,
+    other: Option<Box<OtherRegion>>,
+    /// The failover that brought the cluster to this region, if it can be called off.
+    failover: Option<Failover>,
+    is_deleted: bool,
     first_backups: Backup,
     steps: Vec<Step>,
     /// The time before each step, with the writes that nobody had discarded by then.
@@ -69,6 +77,9 @@ impl History {
             ledger: Ledger::new(life.etcds()),
             life,
             leftovers: Leftovers::default(),
+            other: None,
+            failover: None,
+            is_deleted: false,
             first_backups: backups,
             steps: Vec::new(),
             moments: Vec::new(),
@@ -107,21 +118,32 @@ impl History {
     /// state, as several ways to ask for one restore do, it returns the first.
     fn continuations(&self, tally: &mut Tally) -> Vec<Self> {
         let mut distinct: Vec<Self> = Vec::new();
-        for step in Step::INCIDENTS_AND_REPAIRS {
+        for step in Step::INCIDENTS_AND_REPAIRS
+            .into_iter()
+            .chain(Step::BETWEEN_REGIONS)
+        {
             let Some(next) = self.after(step, tally) else {
                 continue;
             };
-            let is_same = |other: &Self| {
-                let (own, other) = (&next.life.sim, &other.life.sim);
-                own.aws.volumes == other.aws.volumes
-                    && own.aws.snapshots == other.aws.snapshots
-                    && own.disks == other.disks
-            };
-            if !distinct.iter().any(is_same) {
+            if !distinct.iter().any(|other| next.has_same_state(other)) {
                 distinct.push(next);
             }
         }
         distinct
+    }
+
+    fn has_same_state(&self, other: &Self) -> bool {
+        let has_same_resources = |own: &ClusterLifecycle, other: &ClusterLifecycle| {
+            own.sim.aws.volumes == other.sim.aws.volumes
+                && own.sim.aws.snapshots == other.sim.aws.snapshots
+        };
+        let standbys = self.other.as_ref().zip(other.other.as_ref());
+        has_same_resources(&self.life, &other.life)
+            && self.life.sim.disks == other.life.sim.disks
+            && standbys.is_none_or(|(own, other)| {
+                has_same_resources(&own.life, &other.life)
+                    && own.leftovers.is_dark == other.leftovers.is_dark
+            })
     }
 
     /// Checks this history and its next backup, and then each that is up to `depth` steps longer.
@@ -158,19 +180,17 @@ fn run_all<Job>(jobs: impl Iterator<Item = Job> + Send, run: impl Fn(Job, &mut T
     total.into_inner().unwrap().assert_no_violations();
 }
 
-#[test]
-fn slow_guarantees_hold_in_every_short_history() {
+fn check_every_short_history(start: &History) {
     let depth = env_number("HISTORY_DEPTH").unwrap_or(DEFAULT_DEPTH);
     let mut tally = Tally::default();
-    let first_steps = History::new(1, Backup::Verified).continuations(&mut tally);
+    let first_steps = start.continuations(&mut tally);
     assert_eq!(tally.violation_count(), 0);
     run_all(first_steps.into_iter(), |history, tally| {
         history.explore(depth - 1, tally);
     });
 }
 
-#[test]
-fn slow_guarantees_hold_in_random_histories() {
+fn check_random_histories(has_standby: bool) {
     let first = env_number("HISTORY_SEED").unwrap_or(0);
     let count = env_number("HISTORIES").unwrap_or(DEFAULT_SEED_COUNT);
     run_all(first..first + count, |seed, tally| {
@@ -182,13 +202,19 @@ fn slow_guarantees_hold_in_random_histories() {
             Backup::Verified
         };
         let mut history = History::new(size, first_backups);
+        if has_standby {
+            history = history.with_standby();
+        }
         tally.histories += 1;
         let earlier_violations = tally.violation_count();
         while history.steps.len() < RANDOM_HISTORY_LENGTH
             && tally.violation_count() == earlier_violations
+            && !history.is_deleted
         {
             let choices: &[Step] = if rng.random_range(0..3) == 0 {
                 &Step::ROUTINE
+            } else if has_standby && rng.random_range(0..4) == 0 {
+                &Step::BETWEEN_REGIONS
             } else {
                 &Step::INCIDENTS_AND_REPAIRS
             };
@@ -197,4 +223,24 @@ fn slow_guarantees_hold_in_random_histories() {
             history = next.and_then(|next| next.checked(tally)).unwrap_or(history);
         }
     });
+}
+
+#[test]
+fn slow_guarantees_hold_in_every_short_history() {
+    check_every_short_history(&History::new(1, Backup::Verified));
+}
+
+#[test]
+fn slow_guarantees_hold_in_random_histories() {
+    check_random_histories(false);
+}
+
+#[test]
+fn slow_guarantees_hold_with_a_standby_in_every_short_history() {
+    check_every_short_history(&History::new(1, Backup::Verified).with_standby());
+}
+
+#[test]
+fn slow_guarantees_hold_with_a_standby_in_random_histories() {
+    check_random_histories(true);
 }

@@ -1,6 +1,7 @@
 //! An operator who asks in one way, and then sends whatever event each summary names.
 
 use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Mode, RestoreResult};
 use jiff::{SignedDuration, Timestamp};
 
@@ -45,6 +46,10 @@ pub(super) struct Conversation {
 }
 
 impl Conversation {
+    pub(super) fn offers_two_regions(&self) -> bool {
+        matches!(&self.options[..], [first, second] if first.source_region != second.source_region)
+    }
+
     pub(super) fn point(&self) -> Option<Timestamp> {
         self.plan.as_ref()?.recovery_point
     }
@@ -66,7 +71,7 @@ impl History {
             replace: Some(true),
             ..main_etcd_cluster().event(Mode::Plan)
         };
-        let snapshots = self.life.sim.aws.snapshots.iter();
+        let snapshots = self.own_snapshots();
         let mut completed = snapshots.filter(|snapshot| snapshot.state == SnapshotState::Completed);
         let named = match way {
             Way::Empty => return Some((Event::default(), None)),
@@ -146,7 +151,10 @@ impl ClusterLifecycle {
         if reply.names("verify") {
             return summary.verify.clone().map(Request::from);
         }
-        if reply.names("apply") {
+        let mut refusals = reply.result.iter().flat_map(|result| &result.refusals);
+        if let Some(question) = refusals.find(|it| it.kind == RefusalKind::AmbiguousHistory) {
+            conversation.options = plan_events(&question.message);
+        } else if reply.names("apply") {
             conversation.plan = reply.result;
         } else if let Some(suggestion) = &reply.suggestion {
             conversation.options = plan_events(suggestion);

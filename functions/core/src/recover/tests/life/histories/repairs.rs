@@ -5,6 +5,7 @@ use etcd_backup_contract::point::Verdict;
 
 use super::History;
 use super::operator::Way;
+use super::regions::OTHER_REGION;
 use super::steps::Recovery;
 use super::storage::{is_tagged, slot};
 use super::undecidable::Undecidable;
@@ -78,7 +79,8 @@ impl History {
             self.life.invoke_restore(&event).ok()?.result
         } else {
             let conversation = self.life.converse(event.into());
-            match conversation.options.last() {
+            let mut options = conversation.options.iter();
+            match options.rfind(|it| it.source_region.as_deref() != Some(OTHER_REGION)) {
                 Some(option) => self.life.converse(option.clone().into()).plan,
                 None => conversation.plan,
             }
@@ -91,7 +93,7 @@ impl History {
     }
 
     pub(super) fn recover(&mut self, recovery: Recovery) -> Option<()> {
-        let oldest = self.life.sim.aws.snapshots.iter().find_map(slot);
+        let oldest = self.own_snapshots().find_map(slot);
         let request = RecoveryRequest {
             replace: recovery != Recovery::AfterLoss,
             at: oldest.filter(|_| recovery == Recovery::ToOldestPoint),
@@ -141,7 +143,7 @@ impl History {
         self.ledger.record_restore(self.life.etcds(), data);
     }
 
-    fn record_undo(&mut self, remaining: usize) {
+    pub(super) fn record_undo(&mut self, remaining: usize) {
         let data = self.live_data();
         self.ledger.record_undo(self.life.etcds(), remaining, &data);
         self.leftovers.undo_events.truncate(remaining);

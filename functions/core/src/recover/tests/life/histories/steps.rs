@@ -39,6 +39,35 @@ pub(super) enum Step {
     /// Member b gets a blank volume while the others have quorum.
     ReplaceMember,
     DeleteRetiredVolumes,
+    FailOver(Outage),
+    /// The copies are restored in the other region, but no node starts there.
+    AbandonFailover(Cleanup),
+    CallOffFailover,
+    /// The dark region answers again, and its nodes stay stopped.
+    EndOutage,
+    FailBack {
+        accepts_deletion: bool,
+    },
+    /// The cluster is deleted, and the operator confirms that.
+    DeleteCluster,
+}
+
+/// What has become of the source of a failover.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// It is stopped, and its last writes are backed up and copied.
+    Planned,
+    /// It is stopped, and does not answer.
+    Dark,
+    /// Nobody can stop it, so it goes on writing.
+    Unreachable,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cleanup {
+    Nothing,
+    Undo,
+    DeleteVolumes,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -116,20 +145,41 @@ impl Step {
         Self::ReplaceMember,
         Self::DeleteRetiredVolumes,
     ];
+
+    pub(super) const BETWEEN_REGIONS: [Self; 11] = [
+        Self::FailOver(Outage::Planned),
+        Self::FailOver(Outage::Dark),
+        Self::FailOver(Outage::Unreachable),
+        Self::AbandonFailover(Cleanup::Nothing),
+        Self::AbandonFailover(Cleanup::Undo),
+        Self::AbandonFailover(Cleanup::DeleteVolumes),
+        Self::CallOffFailover,
+        Self::EndOutage,
+        Self::FailBack {
+            accepts_deletion: true,
+        },
+        Self::FailBack {
+            accepts_deletion: false,
+        },
+        Self::DeleteCluster,
+    ];
 }
 
 impl History {
     /// Takes a step, and returns whether that was possible. If not, the history is of no more use.
     pub(super) fn take(&mut self, step: Step) -> bool {
+        if self.is_deleted && !Step::ROUTINE.contains(&step) {
+            return false;
+        }
         self.steps.push(step);
         let moment = (self.life.sim.now, self.ledger.undiscarded());
         self.life.data_alarms.clear();
         self.leftovers.has_pruned_wanted = false;
         self.pass_seconds(60);
         let volumes_before = self.member_volumes();
-        let is_recovery = matches!(
+        let is_recorded = matches!(
             (step, self.leftovers.undo_events.last()),
-            (Step::Recover(_), _) | (Step::Undo, Some(None))
+            (Step::Recover(_) | Step::CallOffFailover, _) | (Step::Undo, Some(None))
         );
         let outcome = match step {
             Step::Write => Some(()),
@@ -152,9 +202,15 @@ impl History {
             Step::Undo => self.undo(),
             Step::ReplaceMember => self.replace_member(),
             Step::DeleteRetiredVolumes => self.delete_volumes(Volume::is_retired),
+            Step::FailOver(outage) => self.fail_over(outage),
+            Step::AbandonFailover(cleanup) => self.abandon_failover(cleanup),
+            Step::CallOffFailover => self.call_off_failover(),
+            Step::EndOutage => self.end_outage(),
+            Step::FailBack { accepts_deletion } => self.fail_back(accepts_deletion),
+            Step::DeleteCluster => self.delete_cluster(),
         };
         self.moments.push(moment);
-        self.note_switch(step, &volumes_before, is_recovery);
+        self.note_switch(step, &volumes_before, is_recorded);
         self.settle();
         outcome.is_some()
     }
@@ -164,12 +220,12 @@ impl History {
         self.ledger.record_writes(self.life.etcds());
     }
 
-    fn settle(&mut self) {
+    pub(super) fn settle(&mut self) {
         self.life.settle();
         self.ledger.record_writes(self.life.etcds());
     }
 
-    fn note_switch(&mut self, step: Step, before: &[VolumeId], is_recovery: bool) {
+    fn note_switch(&mut self, step: Step, before: &[VolumeId], is_recorded: bool) {
         let sim = &self.life.sim;
         let is_retired = |id: &&VolumeId| sim.aws.volume(id).is_some_and(Volume::is_retired);
         let is_forgotten = |id: &VolumeId| {
@@ -177,17 +233,23 @@ impl History {
                 && sim.aws.snapshots.iter().all(|it| it.volume != *id)
                 && self.leftovers.taken.values().any(|it| it.volume == *id)
         };
-        if matches!(
+        let is_restore = matches!(
             step,
-            Step::Restore(_) | Step::Recover(_) | Step::Undo | Step::PutTagsBack
-        ) {
+            Step::Restore(_) | Step::FailOver(_) | Step::FailBack { .. }
+        );
+        if is_restore
+            || matches!(
+                step,
+                Step::Recover(_) | Step::Undo | Step::PutTagsBack | Step::CallOffFailover
+            )
+        {
             self.leftovers.switches.push(Switch {
                 at: sim.now,
                 volumes: self.member_volumes(),
                 retired: before.iter().filter(is_retired).cloned().collect(),
-                is_recorded: is_recovery,
+                is_recorded,
                 has_forgotten_volumes: self.member_volumes().iter().any(is_forgotten),
-                is_restore: matches!(step, Step::Restore(_)),
+                is_restore,
             });
         }
     }

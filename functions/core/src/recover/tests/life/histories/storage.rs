@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::findings::Findings;
+use etcd_backup_contract::notification::DataReplaced;
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::restore::Event;
 use jiff::Timestamp;
@@ -33,6 +34,12 @@ pub(super) struct Leftovers {
     pub has_pruned_wanted: bool,
     /// Every usable recovery point that was ever taken.
     pub taken: BTreeMap<Timestamp, UsablePoint>,
+    /// Whether the region's stack copies from the other region.
+    pub is_copying: bool,
+    /// The `DataReplaced` alarms that the copies have raised.
+    pub copy_alarms: Vec<DataReplaced>,
+    /// Whether the region answers no call, and runs no function.
+    pub is_dark: bool,
 }
 
 #[derive(Clone)]
@@ -41,7 +48,7 @@ pub(super) struct Switch {
     pub volumes: Vec<VolumeId>,
     /// The volumes that it retired, whose tags show it.
     pub retired: Vec<VolumeId>,
-    /// Whether a recovery record shows it.
+    /// Whether a recovery record shows it, or the region's own volumes did not change.
     pub is_recorded: bool,
     pub is_restore: bool,
     /// Whether it went back to volumes that were created blank, and have no snapshot left.
@@ -63,6 +70,10 @@ pub(super) struct UsablePoint {
 
 pub(super) fn slot(snapshot: &Snapshot) -> Option<Timestamp> {
     snapshot.tags.get(tags::RECOVERY_POINT)?.parse().ok()
+}
+
+pub(super) fn is_copy(snapshot: &Snapshot) -> bool {
+    snapshot.tags.contains_key(tags::COPIED_FROM)
 }
 
 pub(super) fn is_tagged(volume: &Volume) -> bool {
@@ -117,10 +128,33 @@ impl History {
         self.is_quorum(serving.len())
     }
 
-    /// Returns the points that still exist, oldest first.
+    /// Returns the snapshots that this region has taken itself, oldest first.
+    pub(super) fn own_snapshots(&self) -> impl DoubleEndedIterator<Item = &Snapshot> {
+        self.life.sim.aws.snapshots.iter().filter(|it| !is_copy(it))
+    }
+
+    /// Returns this region's own points that still exist, oldest first.
     pub(super) fn usable_points(&self) -> Vec<UsablePoint> {
+        self.usable_among(self.own_snapshots())
+    }
+
+    /// Returns the copied points, oldest first.
+    pub(super) fn usable_copies(&self) -> Vec<UsablePoint> {
+        let mut originals = BTreeSet::new();
+        let snapshots = self.life.sim.aws.snapshots.iter();
+        self.usable_among(snapshots.filter(|snapshot| {
+            let description = snapshot.copy_description();
+            description.is_some_and(|it| originals.insert(it.original))
+        }))
+    }
+
+    pub(super) fn usable_points_and_copies(&self) -> Vec<UsablePoint> {
+        [self.usable_copies(), self.usable_points()].concat()
+    }
+
+    fn usable_among<'s>(&self, snapshots: impl Iterator<Item = &'s Snapshot>) -> Vec<UsablePoint> {
         let mut by_slot: BTreeMap<Timestamp, Vec<&Snapshot>> = BTreeMap::new();
-        for snapshot in &self.life.sim.aws.snapshots {
+        for snapshot in snapshots {
             if let Some(slot) = slot(snapshot) {
                 by_slot.entry(slot).or_default().push(snapshot);
             }
@@ -151,7 +185,9 @@ impl History {
         });
         self.is_quorum(snapshots.len()).then_some(UsablePoint {
             slot,
-            started: newest.started,
+            started: newest
+                .copy_description()
+                .map_or(newest.started, |it| it.taken),
             volume: newest.volume.clone(),
             disk: disk(newest).clone(),
             last_write: last_write(disk(newest))?,
@@ -170,11 +206,18 @@ impl History {
 
     /// Returns the verified point that has the most wanted writes, and no others.
     pub(super) fn last_verified_wanted(&self) -> Option<UsablePoint> {
-        let mut points = self.usable_points();
+        let mut points = self.usable_points_and_copies();
         points.retain(|point| {
             point.is_verified && self.ledger.kept.wanted.contains(&point.last_write)
         });
         points.into_iter().max_by_key(|point| point.last_write)
+    }
+
+    /// Returns the last wanted write that pruning must keep. A wipe that looks like progress may be
+    /// accepted by the end of this step, and so be forgotten as an excuse.
+    pub(super) fn best_verified_write(&self) -> Option<WriteId> {
+        let best = self.last_verified_wanted()?;
+        (!self.has_overtaken_old_revision()).then_some(best.last_write)
     }
 
     /// Returns whether `data` lacks a wanted write that a verified point holds.

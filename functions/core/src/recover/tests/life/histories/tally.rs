@@ -25,15 +25,29 @@ impl Tally {
         for reason in &history.undecidable {
             let found = violations.len();
             let is_current = history.ledger.kept.undecidable.contains(reason);
-            violations.retain(|it| !((is_current || it.has_limit) && reason.excuses(it)));
+            violations.retain(|it| {
+                !((is_current || it.has_limit || it.is_in_standby) && reason.excuses(it))
+            });
             if violations.len() < found {
                 *self.excused.entry(*reason).or_default() += 1;
             }
         }
         let (size, steps) = (history.life.sim.members.len(), &history.steps);
         let backups = history.first_backups;
-        for Violation { kind, details, .. } in &violations {
-            let example = format!("{size} members, {backups:?} at first, {steps:?}\n{details}");
+        for Violation {
+            kind,
+            details,
+            is_in_standby,
+            ..
+        } in &violations
+        {
+            let place = if *is_in_standby {
+                " in the standby"
+            } else {
+                ""
+            };
+            let example =
+                format!("{size} members, {backups:?} at first, {steps:?}{place}\n{details}");
             let examples = self.violations.entry(*kind).or_default();
             examples.push((steps.len(), example));
         }

@@ -21,9 +21,10 @@ pub(super) enum Undecidable {
     /// retired volume shows that step.
     UnrecordedSwitch,
     /// Such volumes have lost their tags instead, and no snapshot or other volume's tag refers to
-    /// one of them as current.
+    /// one of them as current, or the region has no snapshot that says which tags they had.
     UntraceableVolumes,
-    /// No volume is left to show at what time between two backups such a step was taken.
+    /// No volume is left to show at what time between two backups such a step was taken, or the
+    /// volumes are in the other region.
     UndatedSwitch,
     /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify`, they
     /// look like blank volumes on which protokube has started an empty etcd.
@@ -31,6 +32,12 @@ pub(super) enum Undecidable {
     /// An etcd started on blank volumes a week or more after the last usable point. Once the
     /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
     LongOutage,
+    /// The source has taken no usable backup since a restore, an undo or a retagging. Only its
+    /// volumes show that step, and the standby cannot see them.
+    UncopiedSwitch,
+    /// No usable point shows that etcd ran after a failover, and the source has more writes than the
+    /// restored copy. That is how a failover looks that was called off.
+    UnrecordedFailover,
 }
 
 impl Undecidable {
@@ -55,6 +62,11 @@ impl Undecidable {
             // A plan of the newest data still names the earlier cluster's.
             Self::LongOutage if violation.kind == SilentLoss => violation.has_limit,
             Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus | PrunedWanted),
+            Self::UncopiedSwitch => {
+                (is_other_data || violation.kind == Fault::StandbyBehind)
+                    && violation.is_before_backup
+            }
+            Self::UnrecordedFailover => violation.kind == DiscardedWrites,
             Self::CompleteStoreBackup => is_false_report,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
             Self::UnrecordedSwitch => is_other_data,
@@ -75,6 +87,13 @@ impl History {
         if self.has_overtaken_old_revision() {
             self.note(Undecidable::SameIds);
         }
+        self.ledger
+            .kept
+            .undecidable
+            .remove(&Undecidable::UnrecordedFailover);
+        if self.is_failover_unrecorded() {
+            self.note(Undecidable::UnrecordedFailover);
+        }
         let switches = self.leftovers.switches.clone();
         for switch in &switches {
             let reasons = self.reasons_for(switch);
@@ -87,6 +106,21 @@ impl History {
             }
             self.undecidable.extend(reasons);
         }
+    }
+
+    fn is_failover_unrecorded(&self) -> bool {
+        let wanted = &self.ledger.kept.wanted;
+        let Some(last_copy) = self.usable_copies().pop() else {
+            return false;
+        };
+        let copied = self.log(Some(last_copy.last_write));
+        let mut points = self.usable_points().into_iter();
+        !wanted.contains(&last_copy.last_write)
+            && !points.any(|it| {
+                !it.is_pending
+                    && wanted.contains(&it.last_write)
+                    && !copied.contains(&it.last_write)
+            })
     }
 
     fn reasons_for(&self, switch: &Switch) -> Vec<Undecidable> {
@@ -110,7 +144,10 @@ impl History {
         if is_visible || self.is_backed_up(switch) {
             return reasons;
         }
-        if retired_count < switch.volumes.len() || !has_retired {
+        if retired_count < switch.volumes.len()
+            || !has_retired
+            || self.own_snapshots().next().is_none()
+        {
             reasons.push(Undecidable::UntraceableVolumes);
         }
         if !has_retired {

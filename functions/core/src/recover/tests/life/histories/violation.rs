@@ -33,9 +33,18 @@ pub(super) enum Fault {
     PrunedWanted,
     /// Pruning leaves a day without a usable point.
     PrunedDay,
+    /// A failover would get less than the source recommended an interval ago.
+    StandbyBehind,
+    /// `CopyAge`, the status or the readiness check measures other data than a failover would get.
+    FalseHealth,
+    /// The readiness check passes without planning a failover.
+    NotChecked,
+    /// A deleted cluster is still copied, reported or offered.
+    DeletedButReported,
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub(super) struct Violation {
     pub kind: Fault,
     pub details: String,
@@ -43,4 +52,7 @@ pub(super) struct Violation {
     pub has_limit: bool,
     /// Whether the plan warned that its data may not be the wanted one.
     pub is_warned: bool,
+    pub is_in_standby: bool,
+    /// Whether the source has taken no usable backup since its last restore, undo or retagging.
+    pub is_before_backup: bool,
 }

@@ -73,7 +73,7 @@ impl ClusterLifecycle {
                 &etcd_clusters,
                 request,
                 restore::RegionZones {
-                    region: None,
+                    region: self.region,
                     zones: &[],
                 },
                 &operator::settings().restore,
@@ -88,7 +88,10 @@ impl ClusterLifecycle {
         &mut self,
         event: &verify::Event,
     ) -> Result<Reply, Refusal> {
-        let request = VerifyRequest::from_event(event, &ClusterSet::All, self.sim.now)
+        let mut own = event.clone();
+        own.source_region
+            .take_if(|region| Some(region.as_str()) == self.region);
+        let request = VerifyRequest::from_event(&own, &ClusterSet::All, self.sim.now)
             .expect("a suggested event should be valid");
         let response = self
             .write_verdicts(&request, VerifyPolicy::Off)
