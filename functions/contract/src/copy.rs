@@ -107,12 +107,12 @@ pub struct CopyStatus {
     pub source_region: String,
     /// How many recovery points have copies.
     pub points: usize,
-    /// The newest recovery point with a whole, usable copy.
+    /// The copied recovery point that a failover would try first.
     pub newest: Option<Timestamp>,
-    /// The newest recovery point whose copies `verify` found restorable.
+    /// The best copied recovery point that `verify` found restorable.
     pub verified: Option<Timestamp>,
-    /// Whether no whole, usable copy has data from the last three copy intervals. A pending first
-    /// copy has that long to finish.
+    /// Whether a failover would get no data from the last three copy intervals. A pending first
+    /// copy has that long to finish. Never true for a deleted cluster, or a former source region.
     pub stale: bool,
     /// The copied recovery points, newest first. Only in a list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

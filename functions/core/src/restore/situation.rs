@@ -105,7 +105,11 @@ impl<'a> Situation<'a> {
     /// The health of those volumes is then beside the point.
     pub(crate) fn is_failover(&self) -> bool {
         let own = &self.evidence.own;
-        match self.history().copies() {
+        // The request may ask for a time at which no copy is usable.
+        let newest = || own.catalog.choose_history(&DataRequest::default());
+        let is_open = self.request.source_region.is_none();
+        let copies = self.history().copies();
+        match copies.or_else(|| newest().copies().filter(|_| is_open)) {
             Some(copies) => !copies.is_restored,
             None => !own.catalog.copies.is_empty() && own.has_never_run(),
         }

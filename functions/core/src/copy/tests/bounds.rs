@@ -10,9 +10,9 @@ use crate::model::ec2::tags;
 use crate::model::fixtures::{etcd_cluster, main_etcd_cluster};
 use crate::model::inventory::listing::Ec2Listing;
 
-const MEMBERS: usize = 3;
+pub(super) const MEMBERS: usize = 3;
 
-fn metrics(regions: &mut Regions) -> (f64, f64) {
+pub(super) fn metrics(regions: &mut Regions) -> (f64, f64) {
     let [(Metric::CopyAge, age), (Metric::CopiesMissing, missing)] =
         regions.run_quarter_hour().0.metrics()
     else {

@@ -3,6 +3,7 @@
 mod bounds;
 mod regions;
 mod retention;
+mod source;
 mod trust;
 
 pub(crate) use regions::{Fate, Regions};

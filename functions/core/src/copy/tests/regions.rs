@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::copy::CopyStatus;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::copy::{
@@ -13,6 +14,7 @@ use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{MEMBERS, point};
+use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::prune::DeletionOutcome;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -55,6 +57,8 @@ pub(crate) struct Regions {
     pub is_backed_up: bool,
     /// The cluster ID of the source's etcd.
     pub etcd_id: &'static str,
+    /// Whether etcd would start from the source's new points.
+    pub can_start: bool,
     /// The number of `CopySnapshot` calls so far.
     pub calls: usize,
     /// What `verify` would find in each original.
@@ -84,6 +88,7 @@ impl Regions {
             is_source_dark: false,
             is_backed_up: true,
             etcd_id: "c1",
+            can_start: true,
             calls: 0,
             contents: BTreeMap::new(),
         }
@@ -120,8 +125,12 @@ impl Regions {
 
     pub(crate) fn point(&self, slot: Slot) -> RecoveryPoint {
         let revision = slot.time().as_second().unsigned_abs();
-        point(&slot.to_string(), &[SnapshotState::Completed; 3])
-            .with_etcd_state(self.etcd_id, revision)
+        let mut point = point(&slot.to_string(), &[SnapshotState::Completed; 3])
+            .with_etcd_state(self.etcd_id, revision);
+        for snapshot in point.snapshots.iter_mut().filter(|_| !self.can_start) {
+            snapshot.verified.as_mut().unwrap().push_str(" starts=no");
+        }
+        point
     }
 
     pub(crate) fn add_point(&mut self, point: &RecoveryPoint) {
@@ -142,6 +151,15 @@ impl Regions {
             snapshots: self.copies.iter().collect(),
             ..Ec2Listing::default()
         }
+    }
+
+    pub(crate) fn statuses(&self) -> Vec<CopyStatus> {
+        let scope = CopyRequest::scheduled(&self.clusters).scope;
+        let copies = CopyInventory::new(&self.copies, &scope, self.now);
+        let histories = copies.histories.iter();
+        histories
+            .map(|history| copies.status(history, self.now))
+            .collect()
     }
 
     /// Returns the slots that have copies.

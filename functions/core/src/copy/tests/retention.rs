@@ -177,11 +177,6 @@ fn only_a_pending_first_copy_is_not_stale() {
         let mut regions = Regions::new("6h");
         regions.fate = fate;
         regions.run_hours(1);
-        let scope = CopyRequest::scheduled(&regions.clusters).scope;
-        let copies = CopyInventory::new(&regions.copies, &scope, regions.now);
-        assert_eq!(
-            copies.status(&copies.histories[0], regions.now).stale,
-            is_stale
-        );
+        assert_eq!(regions.statuses()[0].stale, is_stale);
     }
 }

@@ -18,11 +18,11 @@ use super::steps::{Ids, Members, Recovery, Step};
 use super::tally::Tally;
 use crate::model::fixtures::main_etcd_cluster;
 
-const BACK_UP: Step = BackUp(Verified);
+pub(super) const BACK_UP: Step = BackUp(Verified);
 
 impl History {
     /// Takes the steps, and panics unless the guarantees hold after each, without any excuse.
-    fn then(mut self, steps: &[Step]) -> Self {
+    pub(super) fn then(mut self, steps: &[Step]) -> Self {
         for &step in steps {
             assert!(self.take(step), "{step:?} should be possible");
             let violations = self.check_guarantees();
@@ -35,7 +35,7 @@ impl History {
         self
     }
 
-    fn need(&self) -> Need {
+    pub(super) fn need(&self) -> Need {
         self.life.status().etcd_clusters[0].need
     }
 }

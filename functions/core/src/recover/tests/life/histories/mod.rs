@@ -16,6 +16,7 @@ mod operator;
 mod regions;
 mod repairs;
 mod standby;
+mod standby_cases;
 mod steps;
 mod storage;
 mod tally;

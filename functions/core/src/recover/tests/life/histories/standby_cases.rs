@@ -1,0 +1,149 @@
+//! Histories with a standby that matter, but that a sample of the generated ones may miss.
+
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::warning::WarningType;
+use jiff::SignedDuration;
+
+use super::History;
+use super::cases::BACK_UP;
+use super::operator::Way;
+use super::steps::Backup::{Pending, Unverified, Verified};
+use super::steps::Step::{
+    AbandonFailover, Accept, BackUp, CallOffFailover, Corrupt, DeleteCluster, EndOutage, FailBack,
+    FailOver, Lose, Restore, Wait, Wipe,
+};
+use super::steps::{Cleanup, Ids, Members, Outage, Step};
+
+fn history(size: usize, steps: &[Step]) -> History {
+    History::new(size, Verified).with_standby().then(steps)
+}
+
+#[test]
+fn wipe_after_a_failover_raises_the_alarm_and_the_copy_comes_back() {
+    for ids in [Ids::New, Ids::Same] {
+        let wiped = history(3, &[FailOver(Outage::Dark), Wipe(ids), BACK_UP]);
+        assert_eq!(
+            (wiped.life.data_alarms.len(), wiped.need()),
+            (1, Need::Compare)
+        );
+        let restored = wiped.then(&[Restore(Way::Empty), BACK_UP]);
+        assert_eq!(restored.need(), Need::Nothing);
+    }
+}
+
+#[test]
+fn wipe_after_a_failover_is_found_behind_unverified_points() {
+    history(
+        1,
+        &[
+            FailOver(Outage::Planned),
+            Wipe(Ids::Same),
+            BackUp(Unverified),
+            Wait(2),
+        ],
+    );
+}
+
+#[test]
+fn wipe_after_a_failover_counts_as_accepted_after_30_days() {
+    let wiped = history(1, &[FailOver(Outage::Planned), Wipe(Ids::New), Wait(2)]);
+    assert_eq!(wiped.need(), Need::Compare);
+    assert_eq!(wiped.then(&[Wait(36), BACK_UP]).need(), Need::Nothing);
+}
+
+#[test]
+fn plan_of_the_copy_names_the_first_pending_point_after_a_failover() {
+    history(
+        3,
+        &[
+            FailOver(Outage::Planned),
+            BackUp(Pending),
+            Lose(Members::All),
+        ],
+    );
+}
+
+#[test]
+fn standby_sees_a_restore_and_a_wipe_within_one_interval() {
+    for ids in [Ids::New, Ids::Same] {
+        history(3, &[BACK_UP, Restore(Way::Rollback), Wipe(ids), BACK_UP]);
+    }
+}
+
+#[test]
+fn standby_follows_the_choice_of_a_new_etcd() {
+    let wiped = history(1, &[Wipe(Ids::New), BACK_UP]);
+    wiped.clone().then(&[BACK_UP; 4]).then(&[Accept]);
+    let mut restored = wiped;
+    assert!(restored.take(Restore(Way::NewestPointAnyway)));
+    restored.then(&[BACK_UP]);
+}
+
+#[test]
+fn standby_gets_the_quorum_while_a_member_is_corrupt() {
+    history(3, &[Corrupt(Members::B), Wait(2)]);
+}
+
+#[test]
+fn second_failover_skips_the_stale_volumes_of_a_failback() {
+    for accepts_deletion in [true, false] {
+        let away = history(1, &[FailOver(Outage::Planned), Wait(2)]);
+        let back = away.then(&[FailBack { accepts_deletion }]);
+        back.clone().then(&[FailOver(Outage::Dark), BACK_UP]);
+        back.then(&[BACK_UP, FailOver(Outage::Dark), BACK_UP]);
+    }
+}
+
+#[test]
+fn rollback_to_before_a_failback_names_the_copy() {
+    let mut back = history(
+        1,
+        &[
+            FailOver(Outage::Planned),
+            Wait(2),
+            FailBack {
+                accepts_deletion: true,
+            },
+        ],
+    );
+    let copy = back.usable_copies().pop().unwrap().slot;
+    back = back.then(&[BACK_UP]);
+    let (rollback, _) = back.first_event(Way::Rollback).unwrap();
+    let at = Some((copy - SignedDuration::from_mins(1)).to_string());
+    let conversation = back.converse(Event { at, ..rollback }.into());
+    assert!(conversation.summaries.contains(&copy.to_string()));
+    let warnings = conversation.plan.unwrap().warnings;
+    assert!(
+        warnings
+            .iter()
+            .any(|it| it.kind == WarningType::OtherHistory)
+    );
+}
+
+#[test]
+fn failover_that_is_called_off_hides_no_later_copy() {
+    for cleanup in [Cleanup::Nothing, Cleanup::Undo, Cleanup::DeleteVolumes] {
+        let called_off = history(3, &[AbandonFailover(cleanup), BACK_UP, Wait(2)]);
+        called_off.then(&[FailOver(Outage::Dark), BACK_UP]);
+    }
+    let mut started = history(3, &[FailOver(Outage::Dark), BACK_UP, EndOutage]);
+    assert!(started.take(CallOffFailover));
+    started.then(&[BACK_UP, FailOver(Outage::Dark)]);
+}
+
+#[test]
+fn plan_asks_if_both_regions_have_written_since_the_failover() {
+    let split = history(
+        1,
+        &[FailOver(Outage::Unreachable), Wait(2), Lose(Members::All)],
+    );
+    let (rollback, _) = split.first_event(Way::Rollback).unwrap();
+    assert!(split.converse(rollback.into()).offers_two_regions());
+}
+
+#[test]
+fn deleted_cluster_is_quiet_in_the_standby() {
+    history(3, &[DeleteCluster]);
+    history(3, &[BACK_UP, DeleteCluster, BACK_UP]);
+}
