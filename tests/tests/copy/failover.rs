@@ -433,3 +433,41 @@ async fn wiped_cluster_of_the_standby_comes_before_a_healthy_source() {
     assert_eq!(listed["plan"]["cluster"], OWN, "{listed:#}");
     assert_eq!(listed["plan"]["recovery_point"], hours_ago(1));
 }
+
+#[tokio::test]
+async fn copy_that_arrives_during_a_failover_repeats_no_restore() {
+    for has_time_limit in [false, true] {
+        let source = LocalAws::account();
+        let standby = source.in_region(STANDBY_REGION);
+        let cluster = seed_standby(&source, &standby, KopsCluster::builder(CLUSTER)).await;
+        let operator = Operator::start(&standby).await;
+        let limit = has_time_limit.then(|| hours_ago(POINT_AGE - 1));
+        let first = main_event(json!({"source_region": REGION, "at": limit}));
+        let copy_later_point = async || {
+            clock::skip(Duration::from_mins(1));
+            seed_points(&cluster, 0).await;
+            run_copy(&source, &standby, json!({})).await;
+            mark_verified(&standby, 1000).await;
+        };
+        let main = operator.follow_to_plan(first).await;
+        let main = operator.send("restore", &main["apply"]).await;
+        if has_time_limit {
+            copy_later_point().await;
+        }
+        let events = operator.follow_to_plan(main["plan"].clone()).await;
+        let events = operator.send("restore", &events["apply"]).await;
+        assert_eq!(events.get("plan"), None, "{events:#}");
+        let first_stages = live_volumes(&standby).await;
+        let ids: Vec<&str> = first_stages.values().map(|it| it.id.as_str()).collect();
+        standby.attach_backdated(&ids, 90).await;
+        if !has_time_limit {
+            copy_later_point().await;
+        }
+
+        operator.send("restore", &main["then"]).await;
+        let last = operator.send("restore", &events["then"]).await;
+
+        assert_eq!(last.get("plan"), None, "{last:#}");
+        assert_restored_from(&standby, REGION, POINT_AGE).await;
+    }
+}

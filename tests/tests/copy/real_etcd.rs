@@ -88,18 +88,15 @@ async fn wipe_after_a_failover_raises_the_alarm_and_the_copy_comes_back() {
         operator.send("verify", &json!({"cluster": CLUSTER})).await
     };
     let alarms = || {
-        operator
-            .verify
-            .metric("DataReplaced", &[])
-            .iter()
-            .sum::<f64>()
+        let values = operator.verify.metric("DataReplaced", &[]);
+        values.iter().filter(|value| **value > 0.0).count()
     };
 
     plane.wipe_etcd("main").await;
     let empty = plane.etcd_state("main", &["before"]).await;
     assert_eq!(empty["keys"], json!({"a": [0], "b": [0], "c": [0]}));
     back_up_and_verify().await;
-    assert_eq!([alarms()], [1.0]);
+    assert_eq!(alarms(), 1);
 
     let listed = operator.send("plan", &json!({})).await;
     stop_nodes(&standby, &plane).await;
@@ -111,7 +108,7 @@ async fn wipe_after_a_failover_raises_the_alarm_and_the_copy_comes_back() {
     back_up_and_verify().await;
     let listed = operator.send("plan", &json!({})).await;
     assert_eq!(listed["etcd_clusters"][0]["need"], "nothing", "{listed:#}");
-    assert_eq!([alarms()], [1.0]);
+    assert_eq!(alarms(), 1);
     assert_not_called(&source).await;
     source.close().await;
 }

@@ -9,7 +9,7 @@ use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::copies::CopyHistory;
 use crate::model::lineage::usable::UsablePoint;
 use crate::model::point::deletion::accepted_at;
-use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::snapshot::scheduled_copy::{Acceptances, CopyDescription};
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
@@ -119,14 +119,16 @@ impl Replication<'_> {
         let is_due = self.is_last(last)
             && self.lacks_acceptance(last.slot)
             && !self.has_untrusted_copy(last)
-            && self.attempts(original).len() <= MAX_ATTEMPTS;
+            && self.attempts(original).len() < MAX_ATTEMPTS;
         is_due.then(|| self.copy_of(original))
     }
 
     /// Returns whether the source has stopped, so that no later interval would bring these writes.
     fn is_last(&self, newest: &UsablePoint) -> bool {
-        self.source.is_deleted
-            || self.now.duration_since(newest.slot.time()) >= self.interval.length()
+        let next = self.source.points.iter().rfind(|it| it.slot > newest.slot);
+        let awaited = next.filter(|next| next.state() == PointState::Pending);
+        let since = awaited.map_or(newest.slot, |awaited| awaited.slot);
+        self.source.is_deleted || self.now.duration_since(since.time()) >= self.interval.length()
     }
 
     fn is_recent(&self, point: &RecoveryPoint) -> bool {
@@ -216,7 +218,7 @@ impl Replication<'_> {
     fn acceptances(&self, slot: Slot) -> Acceptances {
         // The last points of a deleted cluster may be unusable.
         let points = self.source.points.iter();
-        let mut earlier = points.filter(|point| point.slot <= slot || self.source.is_deleted);
+        let mut earlier = points.filter(|point| point.slot < slot || self.source.is_deleted);
         let deleted = earlier.find(|point| accepted_at(point).is_some());
         // The point that accepted the removal may be pruned by now, but without it the source would
         // not count this one as usable.

@@ -118,7 +118,8 @@ pub fn plan(
             restored_from: sources.collect(),
             failovers: restored_copies(&local, &request.scope, now),
         },
-        may_prune: settings.prune && local.locks_error.is_none(),
+        // Only the source can say which unverified copy has the last good data.
+        may_prune: settings.prune && source.is_some() && local.locks_error.is_none(),
         request,
         settings,
         now,

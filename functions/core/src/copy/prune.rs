@@ -1,4 +1,4 @@
-//! Plans which of an etcd cluster's copies to delete. What the source has deleted plays no part.
+//! Plans which of an etcd cluster's copies to delete.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +35,7 @@ pub(super) fn plan(
         restored_from: in_use.restored_from.clone(),
         locked: in_use.locked.iter().collect(),
         needed,
+        newest_quorum: history.usable.first().map(|point| point.slot),
         ..PruneProtections::default()
     };
     plan_prune(

@@ -59,6 +59,8 @@ pub(crate) struct Regions {
     pub etcd_id: &'static str,
     /// Whether etcd would start from the source's new points.
     pub can_start: bool,
+    /// How many members the source backs up.
+    pub members: usize,
     /// The number of `CopySnapshot` calls so far.
     pub calls: usize,
     /// What `verify` would find in each original.
@@ -89,6 +91,7 @@ impl Regions {
             is_backed_up: true,
             etcd_id: "c1",
             can_start: true,
+            members: MEMBERS.len(),
             calls: 0,
             contents: BTreeMap::new(),
         }
@@ -127,6 +130,7 @@ impl Regions {
         let revision = slot.time().as_second().unsigned_abs();
         let mut point = point(&slot.to_string(), &[SnapshotState::Completed; 3])
             .with_etcd_state(self.etcd_id, revision);
+        point.snapshots.truncate(self.members);
         for snapshot in point.snapshots.iter_mut().filter(|_| !self.can_start) {
             snapshot.verified.as_mut().unwrap().push_str(" starts=no");
         }

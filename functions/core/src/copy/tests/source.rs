@@ -1,11 +1,13 @@
 //! Tests that the standby follows what happens in the source.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::bounds::{MEMBERS, metrics};
 use super::{Fate, Regions};
 use crate::model::ec2::ids::Region;
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
+use crate::model::snapshot::SnapshotState;
 
 const HOUR_5: &str = "2026-11-23T05:00:00Z";
 
@@ -103,4 +105,63 @@ fn copies_from_a_former_source_are_not_stale() {
     regions.is_source_dark = true;
     regions.run_hours(24);
     assert_eq!(stale(&regions), [false, true]);
+}
+
+#[test]
+fn quorum_copies_expire_like_whole_ones() {
+    let mut regions = Regions::new("6h").with_retention("keep-last=2");
+    regions.members = 2;
+    assert_eq!(regions.run_hours(5 * 24), 0);
+    assert!(metrics(&mut regions).0 < 7.0);
+    assert!(
+        regions.copied_slots().len() <= 6,
+        "{:?}",
+        regions.copied_slots()
+    );
+}
+
+#[test]
+fn unverified_last_good_copy_outlives_an_outage_of_the_source() {
+    let mut regions = Regions::new("6h").with_retention("keep-last=1");
+    regions.settings.is_verified = false;
+    regions.run_hours(6);
+    regions.etcd_id = "c2";
+    regions.run_hours(2);
+    regions.is_source_dark = true;
+    regions.run_hours(12);
+    assert!(regions.copied_slots().contains(HOUR_5));
+}
+
+#[test]
+fn deletion_tag_on_a_copy_or_on_a_running_cluster_hides_no_stale_copy() {
+    let mut regions = Regions::new("6h");
+    regions.run_hours(2);
+    accept_deletion(&mut regions);
+    regions.run_manually();
+    let forged = regions.copies.last_mut().unwrap();
+    forged
+        .tags
+        .insert(tags::DELETION_ACCEPTED.to_owned(), HOUR_5.to_owned());
+    regions.is_source_dark = true;
+    regions.run_hours(24);
+    assert!(regions.statuses()[0].stale);
+}
+
+#[test]
+fn snapshots_that_take_long_cost_no_more_copies() {
+    let mut regions = Regions::new("2h");
+    regions.is_backed_up = false;
+    for _ in 0..12 {
+        // Each point is complete only when the next one starts.
+        for original in &mut regions.originals {
+            original.state = SnapshotState::Completed;
+        }
+        let mut point = regions.point(Slot::at(regions.now - SignedDuration::from_mins(10)));
+        for snapshot in &mut point.snapshots {
+            snapshot.state = SnapshotState::Pending;
+        }
+        regions.add_point(&point);
+        regions.run_hours(1);
+    }
+    assert_eq!(regions.calls, 6 * MEMBERS);
 }

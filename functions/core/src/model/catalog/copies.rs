@@ -38,8 +38,8 @@ pub(crate) struct CopiedHistory {
     pub(super) has_only_blank_volumes: bool,
     /// The local points that are unverified, and of volumes created blank since the oldest copy.
     blank_points: BTreeSet<Slot>,
-    /// When this region's data was last restored, if it descends from these copies.
-    restored_at: Option<Timestamp>,
+    /// The copy that the current volumes continue, and when they were restored.
+    failover: Option<(Slot, Timestamp)>,
     local_writes: Option<LastWrites>,
 }
 
@@ -88,7 +88,11 @@ impl DataCatalog {
         skipped(request).or_else(|| skipped(&newest)).or_else(|| {
             self.copies.iter().find(|copies| {
                 let best = copies.catalog.recommend(&newest);
-                best.is_some_and(|best| self.compare(copies, best.entry, request).is_some())
+                let source = &copies.catalog.lineage;
+                let wanted = self
+                    .lineage
+                    .wanted_region(&copies.region, source, request.as_of());
+                best.is_some_and(|best| best.entry.point.is_some()) && wanted != WantedRegion::This
             })
         })
     }
@@ -131,7 +135,7 @@ impl DataCatalog {
             .lineage
             .wanted_region(&copies.region, source, request.as_of())
         {
-            WantedRegion::This => None,
+            WantedRegion::This | WantedRegion::ProbablyThis => None,
             WantedRegion::Source => Some(HistoryChoice::Copies(copies)),
             WantedRegion::Unknown => Some(HistoryChoice::Both(copies)),
         }
@@ -146,7 +150,17 @@ impl CopiedHistory {
 
     /// Returns whether the current volumes were restored from these copies after `time`.
     pub(super) fn is_restored_since(&self, time: Timestamp) -> bool {
-        self.is_restored && self.restored_at > Some(time)
+        self.is_restored && self.failover.is_some_and(|(_, restored)| restored > time)
+    }
+
+    /// Returns whether the current volumes were restored from the best copy for this request.
+    pub(crate) fn is_restored_for(&self, request: &DataRequest) -> bool {
+        let best = self
+            .catalog
+            .recommend(request)
+            .and_then(|best| best.entry.point);
+        self.failover
+            .is_some_and(|(restored, _)| Some(restored) == best)
     }
 
     /// Says when each region's data last changed, in one sentence without a final period.
@@ -238,6 +252,7 @@ impl LocalHistory<'_> {
         now: Timestamp,
     ) -> Vec<CopiedHistory> {
         let (id, lineage) = (self.id, &self.catalog.lineage);
+        let live = || live_member_volumes(self.volumes, id).map(|(volume, _)| volume);
         let mut histories = Vec::new();
         for (region, originals) in copies_by_region(copies) {
             let snapshots: ClassifiedSnapshots = originals.into_iter().collect();
@@ -246,29 +261,32 @@ impl LocalHistory<'_> {
             // This region's volumes say nothing about what happened in the source.
             let mut catalog = DataCatalog::new(id, &points, &snapshots, &[], now);
             let failover = lineage.branch(None).failover_from(&region);
-            let restored_at = failover.map(|(_, time)| time);
-            let mut is_restored = false;
-            if let Some((restored, time)) = failover {
-                if lineage.wanted_region(&region, &catalog.lineage, None) == WantedRegion::This {
-                    catalog.lineage.add_failover(restored, time);
-                }
-                // The operator has chosen among the copies that existed at the time.
-                let last = catalog.lineage.branch(None).last_writes();
-                is_restored = last.is_none_or(|last| {
-                    last.slot == restored || has_copy_before(copies, last.slot, time)
-                });
+            if let Some((restored, time)) = failover
+                && lineage.wanted_region(&region, &catalog.lineage, None) == WantedRegion::This
+            {
+                catalog.lineage.add_failover(restored, time);
             }
+            let failover = failover.filter(|_| {
+                self.catalog.live_data != LiveData::Replaced
+                    && live().any(|volume| volume.snapshot.is_some())
+            });
+            // The operator has chosen among the copies that existed at the time. Until the nodes start,
+            // a later one is worth another restore.
+            let is_restored = failover.is_some_and(|(restored, time)| {
+                let last = catalog.lineage.branch(None).last_writes();
+                live().any(Volume::is_attached)
+                    || last.is_none_or(|last| {
+                        last.slot == restored || has_copy_before(copies, last.slot, time)
+                    })
+            });
             let oldest_copy = points.last().map_or(now, RecoveryPoint::started);
-            let live = || live_member_volumes(self.volumes, id).map(|(volume, _)| volume);
             histories.push(CopiedHistory {
                 region,
                 catalog,
-                is_restored: is_restored
-                    && self.catalog.live_data != LiveData::Replaced
-                    && live().any(|volume| volume.snapshot.is_some()),
+                is_restored,
                 has_only_blank_volumes: live().all(|volume| is_blank(volume, oldest_copy)),
                 blank_points: self.unverified_points_of_blank_volumes(oldest_copy),
-                restored_at,
+                failover,
                 local_writes: lineage.branch(None).last_writes(),
                 points,
             });

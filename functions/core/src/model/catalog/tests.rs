@@ -418,7 +418,7 @@ fn accepted_deletion_gives_way_only_to_copies_with_later_writes() {
     let mut last = after_failover("11-23T12:00", &copied[0]);
     last.snapshots[0].deletion_accepted = Some(time("11-23T13:00").into());
     let local = [last];
-    assert_eq!(history(&local, &copied[..2], &[], None), "local");
+    assert_eq!(history(&local, &copied[..2], &[], None), "both");
     assert_eq!(history(&local, &copied, &[], None), "copies");
 }
 
@@ -520,6 +520,19 @@ fn source_that_writes_after_a_failover_wins_unless_this_region_has_written_too()
     let never_started = running.clone().with_etcd_state("c1", 100);
     assert_eq!(history(&[running], &copied, &[], None), "both");
     assert_eq!(history(&[never_started], &copied, &[], None), "copies");
+}
+
+#[test]
+fn unverified_copies_after_a_failover_raise_the_question_only_if_the_source_was_restored() {
+    let restored = in_source("11-23T10:00");
+    let local = [after_failover("11-23T12:00", &restored)];
+    for (volumes, expected) in [("blank-source", "local"), ("back", "both")] {
+        let later = on_volumes(unverified("11-24T10:00"), volumes, &MEMBERS);
+        assert_eq!(
+            history(&local, &[restored.clone(), later], &[], None),
+            expected
+        );
+    }
 }
 
 #[test]

@@ -136,6 +136,9 @@ pub(crate) struct PruneProtections<'a> {
     pub lineage: LineageSources<'a>,
     /// Further points that the caller needs, with the reason.
     pub needed: BTreeMap<Slot, KeepReason>,
+    /// The newest point with a usable quorum, if partial points expire behind it as they do behind
+    /// a complete one. A region's own do not, because its alarms report the missing member.
+    pub newest_quorum: Option<Slot>,
     /// Locked snapshots. Their points are kept in full.
     pub locked: BTreeSet<&'a SnapshotId>,
 }
@@ -209,10 +212,11 @@ fn keep_reasons(
     let decisions = apply_retention(&complete_points(points), policy).into_iter();
     let mut kept: BTreeMap<_, _> = decisions.map(|it| (it.slot, it.reasons)).collect();
     let for_history = history_slots(points);
+    let newest_usable = newest_complete.max(protections.newest_quorum);
     for point in points {
         let reasons = kept
             .entry(point.slot)
-            .or_insert_with(|| BTreeSet::from_iter(incomplete_keep_reason(point, newest_complete)));
+            .or_insert_with(|| BTreeSet::from_iter(incomplete_keep_reason(point, newest_usable)));
         if records_recent_deletion(point, newest_complete) {
             reasons.insert(KeepReason::AcceptsDeletion);
         }

@@ -58,6 +58,8 @@ pub(crate) struct RestoredCopy {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WantedRegion {
     This,
+    /// Only unverified copies could show that the source has written since the failover.
+    ProbablyThis,
     Source,
     /// Both may have written since a failover, or nothing links them.
     Unknown,
@@ -83,28 +85,39 @@ impl Lineage {
         as_of: Option<Timestamp>,
     ) -> WantedRegion {
         let local = self.branch(as_of);
-        let (own, source) = (local.last_writes(), copies.branch(as_of).last_writes());
-        if let Some((_, restored_at)) = local.failover_from(region) {
-            let is_wiped = local.ends_in_new_etcd();
-            if own.is_none() && !self.is_attached && !is_wiped {
-                // No etcd has run here, so the failover has discarded nothing.
-                return WantedRegion::Source;
-            }
-            if source.is_none_or(|source| source.until <= restored_at) {
-                return WantedRegion::This;
-            }
-            if own.is_none() && is_wiped {
-                return WantedRegion::Source;
-            }
-        }
-        let has_moved_on = own.zip(source).is_some_and(|(own, source)| {
+        let own = local.last_writes();
+        let (proven, unproven) = copies.branch(as_of).proven_and_unproven_writes();
+        let is_deleted = own.is_some_and(|own| {
             let mut later = self.points.range(own.slot..);
-            source.after > own.until && later.any(|(_, point)| point.ends_cluster)
+            later.any(|(slot, point)| point.ends_cluster && local.is_by_then(*slot))
         });
-        if has_moved_on {
+        if is_deleted {
+            // A failback and a failover that was called off both end with a deletion here.
+            let has_moved_on = own
+                .zip(proven)
+                .is_some_and(|(own, source)| source.after > own.until);
+            return if has_moved_on {
+                WantedRegion::Source
+            } else {
+                WantedRegion::Unknown
+            };
+        }
+        let Some((_, restored_at)) = local.failover_from(region) else {
+            return WantedRegion::Unknown;
+        };
+        let is_later = |writes: Option<LastWrites>| writes.is_some_and(|it| it.until > restored_at);
+        let is_wiped = local.ends_in_new_etcd();
+        if own.is_none() && !self.is_attached && !is_wiped {
+            // Nothing shows that etcd has run here, so the failover may have discarded nothing.
             WantedRegion::Source
-        } else {
+        } else if !is_later(proven) && !is_later(unproven) {
+            WantedRegion::This
+        } else if own.is_none() && is_wiped {
+            WantedRegion::Source
+        } else if is_later(proven) {
             WantedRegion::Unknown
+        } else {
+            WantedRegion::ProbablyThis
         }
     }
 
@@ -137,45 +150,51 @@ impl<'a> Branch<'a> {
     /// Returns `None` if no point has more than the copy that the branch descends from. The writes of
     /// a new etcd that nobody has accepted do not count.
     pub(crate) fn last_writes(&self) -> Option<LastWrites> {
+        let (proven, unproven) = self.proven_and_unproven_writes();
+        unproven.or(proven)
+    }
+
+    /// Returns the last writes that a verdict or a restore shows, and any unverified point since.
+    fn proven_and_unproven_writes(&self) -> (Option<LastWrites>, Option<LastWrites>) {
         let progress = |position: &RaftPosition| (position.revision, position.commit);
         let restored = self.restored_copy().and_then(|copy| copy.position.as_ref());
         let mut known = restored.map(progress);
-        let mut previous = None;
-        let (mut verified, mut unverified) = (None, None);
+        let (mut last_line, mut last_verified) = (None, None);
+        let (mut proven, mut unproven) = (None::<LastWrites>, None);
         for (&slot, point) in &self.lineage.points {
             let is_unwanted = matches!(
                 self.continuity(slot),
                 Continuity::Replaced | Continuity::Discarded
             );
-            let is_later = self.as_of.is_some_and(|as_of| slot.time() > as_of);
-            if !point.has_quorum || is_unwanted || is_later {
+            if !point.has_quorum || is_unwanted || !self.is_by_then(slot) {
                 continue;
             }
-            let mut writes = LastWrites {
+            let position = point.position.as_deref();
+            let is_restored = last_line
+                .replace(point.line)
+                .is_some_and(|line| line != point.line)
+                && position.is_none_or(|position| Some(progress(position)) != known);
+            if is_restored {
+                (known, last_verified) = (None, None);
+            }
+            let revision = position.and_then(|it| Some((it.revision?, slot)));
+            let writes = LastWrites {
                 slot,
-                revision: verified.and_then(|earlier: LastWrites| earlier.revision),
-                after: point.started,
+                revision: revision.or(proven.and_then(|earlier| earlier.revision)),
+                after: last_verified.unwrap_or(point.started),
                 until: point.started,
             };
-            let Some(position) = point.position.as_deref() else {
-                unverified = Some(writes);
-                continue;
-            };
-            writes.revision = position.revision.map(|revision| (revision, slot));
-            match previous.replace((point.line, point.started)) {
-                // A restore has come between the two points, and may have gone back.
-                Some((line, _)) if line != point.line => {
-                    known = known.filter(|known| *known == progress(position));
-                }
-                Some((_, started)) => writes.after = started,
-                None => {}
+            if is_restored || position.map(progress) > known {
+                (known, proven) = (position.map(progress), Some(writes));
             }
-            if Some(progress(position)) > known {
-                (known, verified) = (Some(progress(position)), Some(writes));
-            }
-            unverified = None;
+            unproven = position.is_none().then_some(writes);
+            last_verified = position.map(|_| point.started).or(last_verified);
         }
-        unverified.or(verified)
+        (proven, unproven)
+    }
+
+    fn is_by_then(&self, slot: Slot) -> bool {
+        self.as_of.is_none_or(|as_of| slot.time() <= as_of)
     }
 
     pub(crate) fn restored_copy(&self) -> Option<&'a RestoredCopy> {

@@ -154,6 +154,10 @@ impl Snapshot {
             copied_from: Some(description.region.clone()),
             ..self.clone()
         };
+        // Only the description can say what was confirmed in the source.
+        for key in [tags::DATA_ACCEPTED, tags::DELETION_ACCEPTED] {
+            snapshot.tags.remove(key);
+        }
         let recorded = self.tags.get(tags::VOLUME);
         if let Some(recorded) = recorded.and_then(|value| RecordedVolume::parse(value)) {
             snapshot.volume = recorded.id;

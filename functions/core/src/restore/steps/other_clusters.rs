@@ -62,8 +62,8 @@ impl OtherEtcdClusters {
                 ..DataRequest::default()
             };
             let history = history(other, situation, &wanted);
-            if other.needs_restore(history.copies()) || (others.is_copied && other.has_never_run())
-            {
+            let copies = history.copies().filter(|it| !it.is_restored_for(&wanted));
+            if other.needs_restore(copies) || (others.is_copied && other.has_never_run()) {
                 let offer = offer(other, situation, history, &wanted);
                 others.lost.push((id.name.clone(), offer));
             }

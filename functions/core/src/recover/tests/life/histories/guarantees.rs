@@ -234,7 +234,11 @@ impl History {
         let copies = self.usable_copies();
         let has_all = own.is_some_and(|own| copies.iter().all(|it| own.contains(&it.last_write)));
         let has_run = self.life.etcds().last_writes.contains_key("main");
-        if !has_run || (has_all && limit.is_none()) {
+        // Calling off a failover discards this region's writes, and ends with the same deletion.
+        let is_deleted = self
+            .own_snapshots()
+            .any(|it| it.tags.contains_key(tags::DELETION_ACCEPTED));
+        if !has_run || (has_all && limit.is_none() && !is_deleted) {
             return vec![Fault::NeedlessQuestion];
         }
         let faults = answers
