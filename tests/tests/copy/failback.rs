@@ -141,3 +141,27 @@ async fn failback_with_stopped_nodes_asks_and_then_leads_to_every_etcd_cluster()
     assert_eq!(next["apply"]["etcd_cluster"], "events", "{next:#}");
     assert_eq!(next["apply"]["source_region"], STANDBY_REGION);
 }
+
+#[tokio::test]
+async fn choice_for_events_does_not_decide_for_main_if_its_source_was_wiped() {
+    let original = LocalAws::account();
+    let standby = original.in_region(STANDBY_REGION);
+    fail_over_and_copy_back(&original, &standby).await;
+    clock::skip(Duration::from_hours(1));
+    back_up(&standby, -3).await;
+    run_copy(&standby, &original, json!({"etcd_cluster": "main"})).await;
+    // The new copy has a lower revision than the one before it.
+    mark_verified(&original, 0).await;
+    destroy_volumes(&original).await;
+    let operator = Operator::start(&original).await;
+    let from_standby = json!({"source_region": STANDBY_REGION});
+    let events = events::for_etcd_cluster(CLUSTER, "events", from_standby);
+    let events = operator.follow_to_plan(events).await;
+
+    let applied = operator.send("restore", &events["apply"]).await;
+
+    for first in [applied["plan"].clone(), json!({})] {
+        let main = operator.follow_to_plan(first).await;
+        assert_eq!(main["refusals"][0]["type"], "AmbiguousHistory", "{main:#}");
+    }
+}

@@ -93,7 +93,8 @@ impl BackupModel<'_> {
             let is_spared = decision == ExpectedRetention::Delete
                 && after.contains_key(&slot)
                 && (quorums.contains(&slot) || may_be_kept_for_corruption(after, slot));
-            let decision = if is_spared && points[&slot].is_defective() {
+            let is_whole = points[&slot].is_complete() && !points[&slot].is_defective();
+            let decision = if is_spared && !is_whole {
                 ExpectedRetention::Keep("its point has a quorum, or shows where damage began")
             } else if is_spared {
                 ExpectedRetention::Deduplicate(

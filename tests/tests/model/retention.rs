@@ -193,7 +193,8 @@ fn kept_slots(
 }
 
 /// Returns the slots that the rules keep among the points with a quorum of completed snapshots: among
-/// all of them, those without conflicting volumes, and those whose quorum is also intact.
+/// all of them, those without conflicting volumes, and those whose quorum is also intact. The latest
+/// verified quorum is kept too.
 pub(super) fn kept_quorums(points: &PointsBySlot, rules: &ModelRetentionRules) -> BTreeSet<i64> {
     let passes: [fn(&BackupModelPoint) -> bool; 3] = [
         |point| point.has_quorum(|_| true),
@@ -212,6 +213,12 @@ pub(super) fn kept_quorums(points: &PointsBySlot, rules: &ModelRetentionRules) -
             kept.extend(rules.keep(&counted.map(|(slot, _)| *slot).collect::<Vec<_>>()));
         }
     }
+    let mut newest_first = points.iter().rev();
+    let verified = newest_first.find(|(_, point)| {
+        point.has_quorum(|snapshot| snapshot.verdict == RetentionVerdict::Ok)
+            && !point.has_conflicting_volumes()
+    });
+    kept.extend(verified.map(|(slot, _)| *slot));
     kept
 }
 

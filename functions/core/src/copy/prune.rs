@@ -71,16 +71,22 @@ fn needed_points(
     ];
     let wanted: Vec<Slot> = wanted.into_iter().flatten().map(|it| it.slot).collect();
     let last = points.first().map(|point| point.slot);
+    let mut attempts: Vec<Slot> = wanted.iter().chain(&last).copied().collect();
+    if replication.source.has_unwanted_points() {
+        attempts.extend(replication.begun_in_this_interval().map(|point| point.slot));
+    }
+    for slot in attempts {
+        needed.entry(slot).or_insert(KeepReason::MayBeLastGood);
+    }
+    // Failed and surplus snapshots stay only for this reason. A surplus one may record an acceptance.
+    let has_acceptance = history.has_ended() || replication.source.accepted_data.is_some();
     for point in points {
         let mut open = wanted.iter().chain(&last);
         let is_open_failure =
             !point.is_valid() && open.any(|open| replication.shares_interval(*open, point.slot));
-        if is_open_failure || wanted.contains(&point.slot) || Some(point.slot) == last {
+        if is_open_failure || (has_acceptance && Some(point.slot) == last) {
             needed.insert(point.slot, KeepReason::ThisRun);
         }
-    }
-    for point in replication.begun_in_this_interval() {
-        needed.insert(point.slot, KeepReason::ThisRun);
     }
     needed
 }

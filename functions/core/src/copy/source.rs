@@ -73,6 +73,11 @@ impl SourceEtcdCluster {
         })
     }
 
+    /// Returns whether any point holds an empty etcd, or would not start.
+    pub(super) fn has_unwanted_points(&self) -> bool {
+        !self.usable.iter().all(UsablePoint::is_recommendable)
+    }
+
     pub(super) fn usable(&self, slot: Slot) -> Option<&UsablePoint> {
         self.usable.iter().find(|point| point.slot == slot)
     }

@@ -48,9 +48,8 @@ pub fn suggest_restore(
         Some(region) if here.region == Some(region.as_str()) => HistoryChoice::Local,
         Some(region) => HistoryChoice::Copies(catalog.copies_from(region)?),
         None => match &standby {
-            Some(standby) if standby.is_undecided() => HistoryChoice::Both(&standby.copies),
-            Some(standby) => HistoryChoice::Copies(&standby.copies),
-            None => catalog.choose_history(&wanted),
+            Some(standby) if !standby.is_undecided() => HistoryChoice::Copies(&standby.copies),
+            _ => catalog.choose_history(&wanted),
         },
     };
     let options = Event {
@@ -79,10 +78,11 @@ pub fn suggest_restore(
     if history.copies().is_some_and(|copies| copies.is_restored) && !is_lost {
         return None;
     }
+    // After a failback, the cluster that was deleted in the source lives on here.
+    let is_over =
+        list.source_region.is_none() && catalog.lineage.branch(None).restored_copy().is_none();
     match history {
-        HistoryChoice::Copies(copies) if copies.is_deleted() && list.source_region.is_none() => {
-            None
-        }
+        HistoryChoice::Copies(copies) if copies.is_deleted() && is_over => None,
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise(),
         HistoryChoice::Both(copies) => Some(text![
             "Two regions have usable data: ",

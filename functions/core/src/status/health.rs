@@ -306,14 +306,14 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
         let mut standby = standby.iter();
         standby.find(|standby| standby.id.cluster == id.cluster)
     };
+    let has_volumes = report.members.iter().any(|member| member.volume.is_some());
     if let Some(own) = own.filter(|own| own.is_failing_over) {
-        let has_volumes = report.members.iter().any(|member| member.volume.is_some());
         report.need = Need::Restore;
         report.urgency.need = Need::Restore;
         report.finding = has_volumes.then_some(FindingKind::CopiesNotRestored);
         report.steps = vec![Step::new(own.advice())];
     } else if let Some(first) = own.or_else(sibling) {
-        if own.is_some() && !report.need.is_urgent() {
+        if own.is_some() && has_volumes && !report.need.is_urgent() {
             // No node has any of its volumes, or it would not be a standby etcd cluster.
             report.need = Need::Attach;
         }

@@ -143,6 +143,12 @@ impl DataCatalog {
 }
 
 impl CopiedHistory {
+    /// Returns whether the source's etcd has lost its data. The last good copy may then be from
+    /// before a failback, whatever was chosen for another etcd cluster.
+    pub(crate) fn is_wiped(&self) -> bool {
+        self.catalog.live_data == LiveData::Replaced
+    }
+
     /// Returns whether an operator has confirmed that the cluster was deleted in the source.
     pub(crate) fn is_deleted(&self) -> bool {
         self.points.first().and_then(accepted_at).is_some()

@@ -105,9 +105,10 @@ pub(crate) fn standby_etcd_clusters(
             let same_cluster = catalogs
                 .iter()
                 .filter(|(other, _)| other.cluster == id.cluster);
-            same_cluster
-                .filter_map(|(_, other)| other.copies_from(&copies.region))
-                .any(|other| other.is_restored_since(now - MAX_FAILBACK_TIME))
+            !copies.is_wiped()
+                && same_cluster
+                    .filter_map(|(_, other)| other.copies_from(&copies.region))
+                    .any(|other| other.is_restored_since(now - MAX_FAILBACK_TIME))
         } else {
             let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
             with_volumes.any(|other| other.cluster == id.cluster)

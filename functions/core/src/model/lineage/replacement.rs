@@ -7,7 +7,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
 use super::{Branch, Continuity, Lineage, Origin};
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{accept_data, accept_deletion, verify_event};
 use crate::model::point::retention::REPLACEMENT_RETENTION;
@@ -18,6 +18,8 @@ use crate::model::raft::RaftPosition;
 pub struct DataReplacement {
     /// The last verified point with the wanted data.
     pub before: Slot,
+    /// The region from which `before` was copied, if it is the copy that a failover restored.
+    copied_from: Option<Region>,
     /// The first verified point with the new data.
     pub after: Slot,
     /// The unverified points between `before` and `after` that may have either, newest first.
@@ -27,8 +29,7 @@ pub struct DataReplacement {
     pub(crate) is_accepted: bool,
     /// Whether the new data is on different volumes, as in a recreated cluster.
     is_on_new_volumes: bool,
-    /// Whether the operator may want other data than `before`: an earlier new etcd's or, if `before`
-    /// is the copy that a failover restored, a later copy.
+    /// Whether the operator must choose between `before` and an earlier new etcd.
     has_rival: bool,
     /// A description of how the new data differs from the old.
     difference: String,
@@ -55,12 +56,13 @@ impl Lineage {
 
         let earlier = Branch::new(self, parent, None);
         let copy = earlier.restored_copy();
-        let mut before = copy.and_then(|it| Some((it.slot, it.position.as_ref()?, true)));
+        let mut before =
+            copy.and_then(|it| Some((it.slot, it.position.as_ref()?, Some(&it.region))));
         let mut unverified = Vec::new();
         for (slot, point) in earlier.points_before(after) {
             let is_wanted = earlier.continuity(slot) != Continuity::Replaced;
             if let Some(old) = point.position.as_deref().filter(|_| is_wanted) {
-                before = Some((slot, old, false));
+                before = Some((slot, old, None));
                 break;
             }
             let is_in_doubt = matches!(point.link, Continuity::Unproven(_));
@@ -68,14 +70,15 @@ impl Lineage {
                 unverified.push(slot);
             }
         }
-        let (before, old, is_copy) = before?;
+        let (before, old, copied_from) = before?;
         Some(DataReplacement {
             before,
+            copied_from: copied_from.cloned(),
             after,
             unverified,
             is_accepted: self.lines[line].is_accepted,
             is_on_new_volumes,
-            has_rival: is_copy || earlier.rival().is_some(),
+            has_rival: earlier.rival().is_some(),
             difference: describe_differences(old, new),
         })
     }
@@ -139,8 +142,11 @@ impl DataReplacement {
                 Remedy::send(verify_event(etcd_cluster, unverified))
             ];
         }
+        // The source of a failover may have gone on, and so have a better copy.
+        let is_certain = !self.has_rival && self.copied_from.is_none();
         let plan = Event {
-            recovery_point: (!self.has_rival).then(|| before.to_string()),
+            recovery_point: is_certain.then(|| before.to_string()),
+            source_region: self.copied_from.as_ref().map(Region::to_string),
             replace: Some(true),
             ..etcd_cluster.event(Mode::Plan)
         };

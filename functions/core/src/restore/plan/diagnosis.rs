@@ -15,6 +15,7 @@ use super::{other_history, skipped};
 use crate::model::catalog::{DataNeed, LiveData};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::VolumeId;
+use crate::model::lineage::Branch;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
 use crate::model::members::untagged::retag_advice;
 use crate::model::raft::quorum;
@@ -205,7 +206,10 @@ fn retired_volumes(
     let last = newest_first.find(|point| !point.source_volumes().is_disjoint(&old))?;
     let is_intact = own.catalog.point(last.slot)?.need != DataNeed::Corrupt;
     let branch = own.catalog.lineage.branch(Some(last.slot.time()));
+    // The volumes that a failback has replaced are stale, however late they were retired.
+    let copy = |branch: &Branch<'_>| branch.restored_copy().map(|copy| copy.slot);
     if old.len() < quorum(own.health.names().len())
+        || copy(&branch) != copy(&own.catalog.lineage.branch(None))
         || !is_intact
         || !branch.continuity(last.slot).is_wanted()
     {

@@ -147,7 +147,9 @@ fn lost_restore_warning(situation: &Situation<'_>) -> Option<Warning> {
     let best = *situation.catalog().best_of_today(None).first()?;
     let is_unknown = |new: &str| {
         let records = situation.evidence.snapshots.recoveries.iter();
+        let backups = own.points.iter().flat_map(|point| &point.snapshots);
         let known = volumes.iter().map(|volume| &volume.id);
+        let known = known.chain(backups.map(|snapshot| &snapshot.volume.id));
         let mut known = known.chain(records.flat_map(RecoveryRecord::new_volumes));
         known.all(|id| id.as_str() != new)
     };

@@ -197,6 +197,7 @@ fn history<'a>(
         };
     };
     match other.catalog.copies_from(&chosen.region) {
+        Some(copies) if copies.is_wiped() => recommended,
         Some(copies) if !copies.is_restored => HistoryChoice::Copies(copies),
         _ => recommended,
     }

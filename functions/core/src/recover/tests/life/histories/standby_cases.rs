@@ -147,3 +147,19 @@ fn deleted_cluster_is_quiet_in_the_standby() {
     history(3, &[DeleteCluster]);
     history(3, &[BACK_UP, DeleteCluster, BACK_UP]);
 }
+
+#[test]
+fn wipe_after_a_failback_leads_to_the_copy_of_the_deleted_cluster() {
+    let back = history(
+        1,
+        &[
+            FailOver(Outage::Planned),
+            Wait(2),
+            FailBack {
+                accepts_deletion: true,
+            },
+        ],
+    );
+    let restored = back.then(&[Wipe(Ids::New), BACK_UP, Restore(Way::Empty), BACK_UP]);
+    assert_eq!(restored.need(), Need::Nothing);
+}
