@@ -1,6 +1,6 @@
 //! Validates restore events and converts them into requests.
 //!
-//! `fields` defines the fields of each mode, and `accepted` defines the request types. The other
+//! `fields` defines the fields of each mode, and `validated` defines the request types. The other
 //! modules validate the fields, starting with `parse`.
 
 mod fields;

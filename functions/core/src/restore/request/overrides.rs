@@ -3,8 +3,8 @@
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::restore::Event;
 
-use super::fields::PlanFields;
 use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 
@@ -13,8 +13,8 @@ const VOLUME_TYPES: [&str; 9] = [
     "gp3", "gp2", "gp3a", "io1", "io2", "io2a", "st1", "sc1", "standard",
 ];
 
-pub(super) fn parse_overrides(fields: &PlanFields) -> Result<VolumeOverrides, Text> {
-    if let Some(volume_type) = fields.volume_type.as_deref()
+pub(super) fn parse_overrides(event: &Event) -> Result<VolumeOverrides, Text> {
+    if let Some(volume_type) = event.volume_type.as_deref()
         && !VOLUME_TYPES.contains(&volume_type)
     {
         return Err(field_error(
@@ -22,9 +22,9 @@ pub(super) fn parse_overrides(fields: &PlanFields) -> Result<VolumeOverrides, Te
             format!("`{volume_type}` is not one of {}", VOLUME_TYPES.join(", ")),
         ));
     }
-    check_positive(field!(restore.iops), fields.iops)?;
-    check_positive(field!(restore.throughput), fields.throughput)?;
-    if let Some(rate) = fields.initialization_rate
+    check_positive(field!(restore.iops), event.iops)?;
+    check_positive(field!(restore.throughput), event.throughput)?;
+    if let Some(rate) = event.initialization_rate
         && !INITIALIZATION_RATES.contains(&rate)
     {
         let (min, max) = INITIALIZATION_RATES.into_inner();
@@ -33,19 +33,19 @@ pub(super) fn parse_overrides(fields: &PlanFields) -> Result<VolumeOverrides, Te
             format!("is not a whole number of MiB/s from {min} to {max}"),
         ));
     }
-    if fields.kms_key.as_deref() == Some("") {
+    if event.kms_key.as_deref() == Some("") {
         return Err(field_error(
             field!(restore.kms_key),
             "is empty; omit it to use the snapshot's own key",
         ));
     }
     Ok(VolumeOverrides {
-        volume_type: fields.volume_type.clone(),
-        size: fields.size,
-        iops: fields.iops,
-        throughput: fields.throughput,
-        kms_key: fields.kms_key.clone(),
-        initialization_rate: fields.initialization_rate,
+        volume_type: event.volume_type.clone(),
+        size: event.size,
+        iops: event.iops,
+        throughput: event.throughput,
+        kms_key: event.kms_key.clone(),
+        initialization_rate: event.initialization_rate,
     })
 }
 

@@ -5,10 +5,11 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Text, field_error, field_value};
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{defaults, field, text};
 use jiff::{SignedDuration, Timestamp};
 
-use super::fields::{ApplyFields, PinnedFields, PlanFields, first_present};
+use super::fields::{APPLY_ONLY_FIELDS, first_present};
 use super::overrides::parse_overrides;
 use super::selector::{parse_selector, parse_zones};
 use super::stages::{PLAN_FIRST_HINT, parse_apply_params};
@@ -24,100 +25,92 @@ use crate::model::restore_tags::id::RestoreId;
 /// The maximum clock skew allowed between two Lambda functions.
 const MAX_LAMBDA_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);
 
-/// Validates a plan event. `misplaced` holds any apply-only fields in it, and `fresh` is the ID to
-/// use if it has none.
+/// Validates a plan event. `fresh` is the ID to use if it has none.
 pub(super) fn plan_request(
-    fields: &PlanFields,
-    misplaced: &PinnedFields,
+    event: &Event,
     clusters: &ClusterSet,
     fresh: RestoreId,
 ) -> Result<RestoreRequest, Text> {
     let now = fresh.planned_at();
-    let id = match &fields.id {
+    let id = match &event.id {
         Some(id) => parse_restore_id(id, now)?,
         None => fresh,
     };
-    let selector = parse_selector(fields, misplaced, clusters, now)?;
-    let empty_others = parse_others(fields)?;
-    reject_apply_only_fields(fields, misplaced, &selector)?;
-    if !fields.should_cut_over() {
-        reject_retirement_fields(fields, no_cutover_text())?;
+    let selector = parse_selector(event, clusters, now)?;
+    let empty_others = parse_others(event)?;
+    reject_apply_only_fields(event, &selector)?;
+    if !should_cut_over(event) {
+        reject_retirement_fields(event, no_cutover_text())?;
     }
     Ok(RestoreRequest {
         id,
-        is_main_implied: fields.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
-        next_at: selector.time_limit().or(parse_next_at(fields, now)?),
+        is_main_implied: event.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
+        next_at: selector.time_limit().or(parse_next_at(event, now)?),
         selector,
-        source_region: parse_source_region(fields.source_region.as_deref())?,
-        zone: parse_optional_zone(fields)?,
-        zones: parse_zones(fields)?,
-        replace: fields.should_replace(),
-        cut_over: fields.should_cut_over(),
+        source_region: parse_source_region(event.source_region.as_deref())?,
+        zone: parse_optional_zone(event)?,
+        zones: parse_zones(event)?,
+        replace: should_replace(event),
+        cut_over: should_cut_over(event),
         empty_others,
         apply: None,
-        allowed: allowed_risks(fields),
-        overrides: parse_overrides(fields)?,
+        allowed: allowed_risks(event),
+        overrides: parse_overrides(event)?,
     })
 }
 
 /// Validates an apply event, which must specify everything that its plan decided.
 pub(super) fn apply_request(
-    fields: &ApplyFields,
+    event: &Event,
     clusters: &ClusterSet,
     now: Timestamp,
 ) -> Result<RestoreRequest, Text> {
-    let ApplyFields {
-        planned,
-        apply_only,
-    } = fields;
-    let Some(id) = &planned.id else {
+    let Some(id) = &event.id else {
         return Err(field_error(
             field!(restore.id),
             format!("is missing; {PLAN_FIRST_HINT}"),
         ));
     };
     let id = parse_restore_id(id, now)?;
-    let names_snapshots = planned.snapshot.is_some()
-        || (planned.snapshots.is_some() && planned.recovery_point.is_none());
+    let names_snapshots =
+        event.snapshot.is_some() || (event.snapshots.is_some() && event.recovery_point.is_none());
     if !names_snapshots {
         // Only a plan may leave the etcd cluster to a default.
         parse_etcd_cluster_id(
-            planned.cluster.as_deref(),
-            planned.etcd_cluster.as_deref(),
+            event.cluster.as_deref(),
+            event.etcd_cluster.as_deref(),
             clusters,
             PLAN_FIRST_HINT,
         )?;
     }
-    let selector = parse_selector(planned, apply_only, clusters, now)?;
+    let selector = parse_selector(event, clusters, now)?;
     reject_latest(&selector)?;
-    let empty_others = parse_others(planned)?;
-    let apply = parse_apply_params(fields)?;
-    reject_inapplicable_fields(fields, &apply)?;
+    let empty_others = parse_others(event)?;
+    let apply = parse_apply_params(event)?;
+    reject_inapplicable_fields(event, &apply)?;
     Ok(RestoreRequest {
         id,
         selector,
         is_main_implied: false,
-        next_at: parse_next_at(planned, now)?,
-        source_region: parse_source_region(planned.source_region.as_deref())?,
-        zone: parse_optional_zone(planned)?,
-        zones: parse_zones(planned)?,
-        replace: planned.should_replace(),
-        cut_over: planned.should_cut_over(),
+        next_at: parse_next_at(event, now)?,
+        source_region: parse_source_region(event.source_region.as_deref())?,
+        zone: parse_optional_zone(event)?,
+        zones: parse_zones(event)?,
+        replace: should_replace(event),
+        cut_over: should_cut_over(event),
         empty_others,
         apply: Some(apply),
-        allowed: allowed_risks(planned),
-        overrides: parse_overrides(planned)?,
+        allowed: allowed_risks(event),
+        overrides: parse_overrides(event)?,
     })
 }
 
-impl PlanFields {
-    fn should_cut_over(&self) -> bool {
-        self.cut_over.unwrap_or(defaults::CUT_OVER)
-    }
+fn should_cut_over(event: &Event) -> bool {
+    event.cut_over.unwrap_or(defaults::CUT_OVER)
+}
 
-    fn should_replace(&self) -> bool {
-        self.replace.unwrap_or(false)
-    }
+fn should_replace(event: &Event) -> bool {
+    event.replace.unwrap_or(false)
 }
 
 /// Parses `id`, which must come from an earlier plan.
@@ -146,8 +139,8 @@ fn reject_latest(selector: &SourceSelector) -> Result<(), Text> {
 }
 
 /// Parses `others`, and returns whether the members that are not restored should rejoin empty.
-fn parse_others(fields: &PlanFields) -> Result<bool, Text> {
-    let Some(others) = &fields.others else {
+fn parse_others(event: &Event) -> Result<bool, Text> {
+    let Some(others) = &event.others else {
         return Ok(false);
     };
     if others != "empty" {
@@ -161,7 +154,7 @@ fn parse_others(fields: &PlanFields) -> Result<bool, Text> {
             ],
         ));
     }
-    if fields.members.is_none() && fields.snapshots.is_none() {
+    if event.members.is_none() && event.snapshots.is_none() {
         return Err(field_error(
             field!(restore.others),
             text![
@@ -176,21 +169,12 @@ fn parse_others(fields: &PlanFields) -> Result<bool, Text> {
 
 /// Rejects a plan event that contains an apply-only field. `snapshots` is apply-only unless the
 /// event uses it to select what to restore.
-fn reject_apply_only_fields(
-    fields: &PlanFields,
-    misplaced: &PinnedFields,
-    selector: &SourceSelector,
-) -> Result<(), Text> {
-    let invalid_field = if fields.snapshots.is_some() && !matches!(selector, SourceSelector::Set(_))
+fn reject_apply_only_fields(event: &Event, selector: &SourceSelector) -> Result<(), Text> {
+    let invalid_field = if event.snapshots.is_some() && !matches!(selector, SourceSelector::Set(_))
     {
         Some(field!(restore.snapshots))
     } else {
-        first_present!(
-            misplaced.retire,
-            misplaced.stages,
-            misplaced.stage,
-            misplaced.plan
-        )
+        first_present(event, &APPLY_ONLY_FIELDS)
     };
     match invalid_field {
         Some(invalid_field) => Err(field_error(
@@ -203,13 +187,11 @@ fn reject_apply_only_fields(
 
 /// Rejects fields that have no effect in this apply: the stage fields if there is no cutover, and
 /// the fields that retire volumes if there is no cutover or this is a later stage.
-fn reject_inapplicable_fields(fields: &ApplyFields, apply: &ApplyParams) -> Result<(), Text> {
-    let ApplyFields {
-        planned,
-        apply_only,
-    } = fields;
-    if !planned.should_cut_over() {
-        if let Some(invalid_field) = first_present!(apply_only.stages, apply_only.stage) {
+fn reject_inapplicable_fields(event: &Event, apply: &ApplyParams) -> Result<(), Text> {
+    if !should_cut_over(event) {
+        if let Some(invalid_field) =
+            first_present(event, &[field!(restore.stages), field!(restore.stage)])
+        {
             return Err(field_error(
                 invalid_field,
                 text![
@@ -219,20 +201,20 @@ fn reject_inapplicable_fields(fields: &ApplyFields, apply: &ApplyParams) -> Resu
                 ],
             ));
         }
-        return reject_retirement_fields(planned, no_cutover_text());
+        return reject_retirement_fields(event, no_cutover_text());
     }
     if apply.is_later_stage() {
-        return reject_retirement_fields(planned, Text::from("the second stage"));
+        return reject_retirement_fields(event, Text::from("the second stage"));
     }
     Ok(())
 }
 
 /// Rejects the fields that retire volumes. `reason` names the part of the event that they conflict
 /// with.
-fn reject_retirement_fields(fields: &PlanFields, reason: Text) -> Result<(), Text> {
-    let invalid_field = if fields.should_replace() {
+fn reject_retirement_fields(event: &Event, reason: Text) -> Result<(), Text> {
+    let invalid_field = if should_replace(event) {
         field!(restore.replace)
-    } else if fields.others.is_some() {
+    } else if event.others.is_some() {
         field!(restore.others)
     } else {
         return Ok(());
@@ -252,26 +234,26 @@ fn no_cutover_text() -> Text {
     field_value(field!(restore.cut_over), false).into()
 }
 
-fn parse_next_at(fields: &PlanFields, now: Timestamp) -> Result<Option<Timestamp>, Text> {
-    parse_time_field(field!(restore.next_at), fields.next_at.as_deref(), now)
+fn parse_next_at(event: &Event, now: Timestamp) -> Result<Option<Timestamp>, Text> {
+    parse_time_field(field!(restore.next_at), event.next_at.as_deref(), now)
 }
 
-fn parse_optional_zone(fields: &PlanFields) -> Result<Option<Zone>, Text> {
-    match &fields.zone {
+fn parse_optional_zone(event: &Event) -> Result<Option<Zone>, Text> {
+    match &event.zone {
         Some(zone) => parse_zone(field!(restore.zone), zone).map(Some),
         None => Ok(None),
     }
 }
 
-fn allowed_risks(fields: &PlanFields) -> BTreeSet<AllowedRisk> {
+fn allowed_risks(event: &Event) -> BTreeSet<AllowedRisk> {
     let switches = [
-        (AllowedRisk::Partial, fields.allow_partial),
-        (AllowedRisk::Attached, fields.allow_attached),
-        (AllowedRisk::Rollback, fields.allow_rollback),
-        (AllowedRisk::Corrupt, fields.allow_corrupt),
-        (AllowedRisk::Unordered, fields.allow_unordered),
-        (AllowedRisk::Unattached, fields.allow_unattached),
-        (AllowedRisk::Foreign, fields.allow_foreign),
+        (AllowedRisk::Partial, event.allow_partial),
+        (AllowedRisk::Attached, event.allow_attached),
+        (AllowedRisk::Rollback, event.allow_rollback),
+        (AllowedRisk::Corrupt, event.allow_corrupt),
+        (AllowedRisk::Unordered, event.allow_unordered),
+        (AllowedRisk::Unattached, event.allow_unattached),
+        (AllowedRisk::Foreign, event.allow_foreign),
     ];
     let mut allowed = BTreeSet::new();
     for (risk, switch) in switches {

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Text, field_error};
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use super::fields::{PinnedFields, PlanFields, first_present};
+use super::fields::first_present;
 use super::validated::{ExplicitSnapshots, RestorePointSelector, SnapshotIdentity, SourceSelector};
 use super::values::{parse_members, parse_snapshots};
 use crate::model::ec2::fields::{
@@ -21,31 +22,29 @@ use crate::model::point::time_limit::parse_time_limit;
 /// Parses the event's snapshot selection. When combined with `snapshot` or `recovery_point`, the
 /// `snapshots` field is part of the confirmed plan and selects nothing.
 pub(super) fn parse_selector(
-    fields: &PlanFields,
-    apply_only: &PinnedFields,
+    event: &Event,
     clusters: &ClusterSet,
     now: Timestamp,
 ) -> Result<SourceSelector, Text> {
-    if let Some(listed) = &fields.snapshots
-        && fields.snapshot.is_none()
-        && fields.recovery_point.is_none()
+    if let Some(listed) = &event.snapshots
+        && event.snapshot.is_none()
+        && event.recovery_point.is_none()
     {
-        return parse_explicit_snapshots(fields, listed, clusters).map(SourceSelector::Set);
+        return parse_explicit_snapshots(event, listed, clusters).map(SourceSelector::Set);
     }
-    match &fields.snapshot {
-        Some(id) => parse_single_snapshot(fields, apply_only, id, clusters),
-        None => parse_point_selector(fields, apply_only, clusters, now),
+    match &event.snapshot {
+        Some(id) => parse_single_snapshot(event, id, clusters),
+        None => parse_point_selector(event, clusters, now),
     }
 }
 
 /// Parses a selection of all or some members of a recovery point.
 fn parse_point_selector(
-    fields: &PlanFields,
-    apply_only: &PinnedFields,
+    event: &Event,
     clusters: &ClusterSet,
     now: Timestamp,
 ) -> Result<SourceSelector, Text> {
-    if fields.member.is_some() {
+    if event.member.is_some() {
         return Err(field_error(
             field!(restore.member),
             text![
@@ -57,13 +56,13 @@ fn parse_point_selector(
         ));
     }
     let etcd_cluster = parse_etcd_cluster_or_default(
-        fields.cluster.as_deref(),
-        fields.etcd_cluster.as_deref(),
+        event.cluster.as_deref(),
+        event.etcd_cluster.as_deref(),
         clusters,
     )?;
-    let verified = fields.verified.unwrap_or(false);
-    let named = parse_recovery_point(fields.recovery_point.as_deref())?;
-    let at = parse_time_limit(fields.at.as_deref(), named, now)?;
+    let verified = event.verified.unwrap_or(false);
+    let named = parse_recovery_point(event.recovery_point.as_deref())?;
+    let at = parse_time_limit(event.at.as_deref(), named, now)?;
     let point = match named {
         NamedPoint::Latest => RestorePointSelector::Latest { verified, at },
         NamedPoint::Slot(_) if verified => {
@@ -77,16 +76,13 @@ fn parse_point_selector(
     Ok(SourceSelector::Point {
         etcd_cluster,
         point,
-        members: parse_point_members(fields, apply_only)?,
+        members: parse_point_members(event)?,
     })
 }
 
 /// Parses the members to restore. `None` means all members of the point.
-fn parse_point_members(
-    fields: &PlanFields,
-    apply_only: &PinnedFields,
-) -> Result<Option<BTreeSet<Member>>, Text> {
-    if let Some(names) = &fields.members {
+fn parse_point_members(event: &Event) -> Result<Option<BTreeSet<Member>>, Text> {
+    if let Some(names) = &event.members {
         if names.is_empty() {
             return Err(field_error(
                 field!(restore.members),
@@ -98,8 +94,8 @@ fn parse_point_members(
 
     // In a later stage, take the members from `stages`, which lists those whose volumes have
     // already been created.
-    let is_later_stage = apply_only.stage.is_some_and(|stage| stage > 1);
-    let staged = apply_only.stages.as_deref().unwrap_or_default().concat();
+    let is_later_stage = event.stage.is_some_and(|stage| stage > 1);
+    let staged = event.stages.as_deref().unwrap_or_default().concat();
     if is_later_stage && !staged.is_empty() {
         return parse_members(field!(restore.members), &staged).map(Some);
     }
@@ -109,16 +105,19 @@ fn parse_point_members(
 /// Parses snapshots that are listed without a recovery point, because they are copies or come from
 /// other tools.
 fn parse_explicit_snapshots(
-    fields: &PlanFields,
+    event: &Event,
     listed: &BTreeMap<String, String>,
     clusters: &ClusterSet,
 ) -> Result<ExplicitSnapshots, Text> {
-    let excluded = first_present!(
-        fields.at,
-        fields.verified,
-        fields.members,
-        fields.zone,
-        fields.allow_partial
+    let excluded = first_present(
+        event,
+        &[
+            field!(restore.at),
+            field!(restore.verified),
+            field!(restore.members),
+            field!(restore.zone),
+            field!(restore.allow_partial),
+        ],
     );
     if let Some(invalid_field) = excluded {
         return Err(field_error(
@@ -138,10 +137,10 @@ fn parse_explicit_snapshots(
         ));
     }
     let set = ExplicitSnapshots {
-        identity: parse_cluster_names(fields, clusters)?,
+        identity: parse_cluster_names(event, clusters)?,
         snapshots: parse_snapshots(listed)?,
     };
-    let zones = parse_zones(fields)?;
+    let zones = parse_zones(event)?;
     if let Some(member) = zones
         .keys()
         .find(|member| !set.snapshots.contains_key(member))
@@ -154,15 +153,15 @@ fn parse_explicit_snapshots(
     Ok(set)
 }
 
-pub(super) fn parse_zones(fields: &PlanFields) -> Result<BTreeMap<Member, Zone>, Text> {
-    if fields.zone.is_some() && fields.zones.is_some() {
+pub(super) fn parse_zones(event: &Event) -> Result<BTreeMap<Member, Zone>, Text> {
+    if event.zone.is_some() && event.zones.is_some() {
         return Err(field_error(
             field!(restore.zones),
             text!["cannot be combined with ", field!(restore.zone)],
         ));
     }
     let mut zones = BTreeMap::new();
-    for (member, zone) in fields.zones.iter().flatten() {
+    for (member, zone) in event.zones.iter().flatten() {
         let member = with_field_name(field!(restore.zones), Member::parse(member))?;
         zones.insert(member, parse_zone(field!(restore.zones), zone)?);
     }
@@ -171,22 +170,24 @@ pub(super) fn parse_zones(fields: &PlanFields) -> Result<BTreeMap<Member, Zone>,
 
 /// Parses the selection of a single snapshot, which any tool may have taken.
 fn parse_single_snapshot(
-    fields: &PlanFields,
-    apply_only: &PinnedFields,
+    event: &Event,
     id: &str,
     clusters: &ClusterSet,
 ) -> Result<SourceSelector, Text> {
-    let multi_member_field = first_present!(
-        fields.recovery_point,
-        fields.at,
-        fields.verified,
-        fields.members,
-        fields.others,
-        fields.allow_partial,
-        fields.allow_unattached,
-        fields.zones,
-        apply_only.stages,
-        apply_only.stage,
+    let multi_member_field = first_present(
+        event,
+        &[
+            field!(restore.recovery_point),
+            field!(restore.at),
+            field!(restore.verified),
+            field!(restore.members),
+            field!(restore.others),
+            field!(restore.allow_partial),
+            field!(restore.allow_unattached),
+            field!(restore.zones),
+            field!(restore.stages),
+            field!(restore.stage),
+        ],
     );
     if let Some(invalid_field) = multi_member_field {
         return Err(field_error(
@@ -201,15 +202,15 @@ fn parse_single_snapshot(
     let snapshot = with_field_name(field!(restore.snapshot), SnapshotId::parse(id))?;
     Ok(SourceSelector::Snapshot(
         snapshot,
-        parse_identity(fields, clusters)?,
+        parse_identity(event, clusters)?,
     ))
 }
 
 /// Parses the identity that the event gives for a single snapshot. Every field is optional, because
 /// the snapshot's tags may supply it.
-fn parse_identity(fields: &PlanFields, clusters: &ClusterSet) -> Result<SnapshotIdentity, Text> {
-    let mut identity = parse_cluster_names(fields, clusters)?;
-    if let Some(value) = &fields.member {
+fn parse_identity(event: &Event, clusters: &ClusterSet) -> Result<SnapshotIdentity, Text> {
+    let mut identity = parse_cluster_names(event, clusters)?;
+    if let Some(value) = &event.member {
         identity.membership = Some(with_field_name(
             field!(restore.member),
             Membership::parse(value),
@@ -219,15 +220,12 @@ fn parse_identity(fields: &PlanFields, clusters: &ClusterSet) -> Result<Snapshot
 }
 
 /// Parses the part of the identity that all of the event's snapshots share.
-fn parse_cluster_names(
-    fields: &PlanFields,
-    clusters: &ClusterSet,
-) -> Result<SnapshotIdentity, Text> {
+fn parse_cluster_names(event: &Event, clusters: &ClusterSet) -> Result<SnapshotIdentity, Text> {
     let mut identity = SnapshotIdentity::default();
-    if let Some(name) = &fields.cluster {
+    if let Some(name) = &event.cluster {
         identity.cluster = Some(clusters.resolve(name)?);
     }
-    if let Some(name) = &fields.etcd_cluster {
+    if let Some(name) = &event.etcd_cluster {
         identity.etcd_cluster = Some(with_field_name(
             field!(restore.etcd_cluster),
             EtcdCluster::parse(name),

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::fields::FieldName;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{defaults, field};
 
-use super::fields::{ApplyFields, PinnedFields};
 use super::validated::{ApplyParams, ConfirmedPlan};
 use super::values::{parse_members, parse_snapshots, parse_volume_ids};
 use crate::model::ec2::ids::Member;
@@ -18,11 +18,11 @@ pub(crate) const PLAN_FIRST_HINT: &str = "plan first, and apply what the plan re
 const MAX_STAGES: usize = 2;
 
 /// Parses the list of stages, the stage to apply and the confirmed plan.
-pub(super) fn parse_apply_params(fields: &ApplyFields) -> Result<ApplyParams, Text> {
-    let stages = parse_stages(&fields.apply_only)?;
+pub(super) fn parse_apply_params(event: &Event) -> Result<ApplyParams, Text> {
+    let stages = parse_stages(event)?;
     // An event without `stages` has a single stage.
     let last_stage = stages.len().max(FIRST_STAGE);
-    let stage = fields.apply_only.stage.unwrap_or(defaults::STAGE) as usize;
+    let stage = event.stage.unwrap_or(defaults::STAGE) as usize;
     if !(FIRST_STAGE..=last_stage).contains(&stage) {
         return Err(field_error(
             field!(restore.stage),
@@ -32,14 +32,14 @@ pub(super) fn parse_apply_params(fields: &ApplyFields) -> Result<ApplyParams, Te
     Ok(ApplyParams {
         stages,
         stage,
-        confirmed: parse_confirmed_plan(fields, stage)?,
+        confirmed: parse_confirmed_plan(event, stage)?,
     })
 }
 
 /// Parses the members of each stage.
-fn parse_stages(apply_only: &PinnedFields) -> Result<Vec<BTreeSet<Member>>, Text> {
+fn parse_stages(event: &Event) -> Result<Vec<BTreeSet<Member>>, Text> {
     let mut stages = Vec::new();
-    for names in apply_only.stages.iter().flatten() {
+    for names in event.stages.iter().flatten() {
         stages.push(parse_members(field!(restore.stages), names)?);
     }
     let mentions: usize = stages.iter().map(BTreeSet::len).sum();
@@ -55,17 +55,12 @@ fn parse_stages(apply_only: &PinnedFields) -> Result<Vec<BTreeSet<Member>>, Text
 }
 
 /// Parses the confirmed plan, which keeps the apply from deviating from what the operator saw.
-fn parse_confirmed_plan(fields: &ApplyFields, stage: usize) -> Result<ConfirmedPlan, Text> {
-    let ApplyFields {
-        planned,
-        apply_only,
-    } = fields;
+fn parse_confirmed_plan(event: &Event, stage: usize) -> Result<ConfirmedPlan, Text> {
     let is_first_stage = stage == FIRST_STAGE;
 
     // Version 0.1 events have none of these fields. The planner lets such an event resume a
     // restore, but not start one.
-    let all_absent =
-        planned.snapshots.is_none() && apply_only.retire.is_none() && apply_only.plan.is_none();
+    let all_absent = event.snapshots.is_none() && event.retire.is_none() && event.plan.is_none();
     if is_first_stage && all_absent {
         return Ok(ConfirmedPlan {
             is_legacy: true,
@@ -73,20 +68,20 @@ fn parse_confirmed_plan(fields: &ApplyFields, stage: usize) -> Result<ConfirmedP
         });
     }
 
-    let Some(snapshots) = &planned.snapshots else {
+    let Some(snapshots) = &event.snapshots else {
         return Err(missing_field_error(field!(restore.snapshots), stage));
     };
     let snapshots = parse_snapshots(snapshots)?;
 
-    let Some(retire) = &apply_only.retire else {
+    let Some(retire) = &event.retire else {
         return Err(missing_field_error(field!(restore.retire), stage));
     };
     let retire = parse_volume_ids(field!(restore.retire), retire)?;
 
-    if is_first_stage && apply_only.plan.is_none() {
+    if is_first_stage && event.plan.is_none() {
         return Err(missing_field_error(field!(restore.plan), stage));
     }
-    if !is_first_stage && apply_only.plan.is_some() {
+    if !is_first_stage && event.plan.is_some() {
         return Err(field_error(
             field!(restore.plan),
             "cannot be combined with `stage` 2, which does not create or retire volumes",
@@ -95,7 +90,7 @@ fn parse_confirmed_plan(fields: &ApplyFields, stage: usize) -> Result<ConfirmedP
     Ok(ConfirmedPlan {
         snapshots,
         retire,
-        digest: apply_only.plan.clone(),
+        digest: event.plan.clone(),
         is_legacy: false,
     })
 }
