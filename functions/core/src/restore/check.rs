@@ -9,8 +9,8 @@ use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
+use super::advice::offer::Advisor;
 use super::observed::RestoreObservation;
-use super::offer::Advisor;
 use super::plan::planner::plan;
 use super::plan::restore_plan::RestorePlan;
 use super::request::validated::RestoreOperation;

@@ -7,30 +7,28 @@
 //! - `request` validates the event.
 //! - `selection` finds the snapshots to restore.
 //! - `evidence` prepares the diagnosis of the cluster.
-//! - `offer` builds the event for the data that `model::catalog` recommends.
-//! - `situation` normalizes the request, and `list` gives the advice where there is none.
-//! - `steps` describes the operator's manual steps.
+//! - `situation` normalizes the request.
+//! - `advice` explains a plan or a list: the diagnosis, the manual steps, and the next event.
 //! - `plan` makes all decisions, using [`crate::model::volume_plan`].
 //! - `apply` turns the plan into tag changes, and `undo` plans their reversal.
 //! - `response` builds the response.
 //! - `check` plans a rollback only to find what would block it.
 
+mod advice;
 mod apply;
 pub mod check;
 mod evidence;
-mod list;
 mod observed;
-mod offer;
 mod plan;
 mod request;
 mod response;
 mod selection;
 mod situation;
-mod steps;
 #[cfg(test)]
 mod tests;
 mod undo;
 
+pub use advice::list::suggest_restore;
 pub use apply::availability::UnlistedVolumePolicy;
 pub use apply::progress::ApplyProgress;
 pub use apply::step_check::{ApplyPhase, StepDecision};
@@ -40,7 +38,6 @@ pub use etcd_backup_contract::restore::{
     MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings,
 };
 pub use evidence::lost_volumes;
-pub use list::suggest_restore;
 pub use observed::{ControlPlaneNode, RestoreObservation};
 pub use plan::planner::plan;
 pub use plan::restore_plan::RestorePlan;

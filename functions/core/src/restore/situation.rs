@@ -9,12 +9,10 @@ use jiff::Timestamp;
 
 use super::evidence::ClusterEvidence;
 use super::observed::RestoreObservation;
-use super::offer::Advisor;
 use super::request::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
 };
 use super::selection::selected::RestoreSelection;
-use super::selection::zones::ZoneGuesser;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{Member, Zone};
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
@@ -41,7 +39,7 @@ pub(crate) struct Situation<'a> {
     /// The diagnoses of `evidence.others`.
     pub others: Vec<EtcdClusterDiagnosis<'a>>,
     /// The zones to which the request moves members.
-    zones: BTreeMap<Member, Zone>,
+    pub zones: BTreeMap<Member, Zone>,
     pub settings: &'a RestoreSettings,
     pub now: Timestamp,
 }
@@ -117,20 +115,6 @@ impl<'a> Situation<'a> {
 
     pub(crate) fn needs_restore(&self) -> bool {
         self.evidence.own.needs_restore(self.history().copies())
-    }
-
-    pub(super) fn advisor(&self) -> Advisor<'_> {
-        Advisor {
-            etcd_cluster: &self.evidence.own.health.etcd_cluster,
-            catalog: self.catalog(),
-            copied_from: self.copies.map(|copies| &copies.region),
-            wanted: &self.wanted,
-            request: &self.resolved,
-            zones: &self.zones,
-            zone_guesser: ZoneGuesser::new(self.observed),
-            foreign: self.settings.foreign,
-            now: self.now,
-        }
     }
 
     /// Returns whether the request names data, although newer data was recommended when it was

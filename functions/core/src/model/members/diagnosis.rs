@@ -9,7 +9,7 @@ use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
 
 use super::assessment::MembershipHealth;
-use super::shared_nodes::SharedNodes;
+use super::remedy::shared_nodes::SharedNodes;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::point::symptom::MemberSymptom;
 

@@ -22,20 +22,16 @@ mod quorum_state;
 
 // Remedies chosen by the assessment.
 pub(crate) mod diagnosis;
-mod finding;
-mod offer;
-mod outage;
-mod shared_nodes;
-mod steps;
+mod remedy;
 pub(crate) mod untagged;
 
 pub(crate) use assessment::MembershipHealth;
 pub use fault::HealthFault;
 pub(crate) use fault::HealthSignals;
-pub(crate) use finding::unverified_volumes_advice;
 pub(crate) use member_list::{MemberList, TagCorrections};
-pub(crate) use offer::replace_member_offer;
-pub(crate) use outage::abandon_members_advice;
 pub(crate) use quorum_state::QuorumState;
+pub(crate) use remedy::finding::unverified_volumes_advice;
+pub(crate) use remedy::offer::replace_member_offer;
+pub(crate) use remedy::outage::abandon_members_advice;
+pub(crate) use remedy::shared_nodes::{SharedNodes, would_not_survive_restart};
 pub(crate) use repair::confirm_fix_step;
-pub(crate) use shared_nodes::{SharedNodes, would_not_survive_restart};

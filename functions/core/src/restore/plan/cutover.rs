@@ -22,8 +22,8 @@ use crate::model::volume_plan::source::RestoreSources;
 use crate::model::volume_plan::warnings::{
     changed_settings_warnings, encryption_warnings, volume_difference_warnings,
 };
+use crate::restore::advice::steps::stranded::StrandedVolumes;
 use crate::restore::request::validated::AllowedRisk;
-use crate::restore::steps::stranded::StrandedVolumes;
 
 /// Returns refusals if the restored members would conflict with volumes that stay live.
 pub(super) fn refusals(context: &RestoreContext<'_>) -> Vec<Refusal> {

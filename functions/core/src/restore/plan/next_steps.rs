@@ -5,7 +5,7 @@ use etcd_backup_contract::text;
 
 use super::restore_plan::RestorePlan;
 use crate::model::volume_plan::member_plan::NewVolumeIds;
-use crate::restore::steps::planned::PlannedStep;
+use crate::restore::advice::steps::planned::PlannedStep;
 
 impl RestorePlan {
     /// Returns the operator's steps before and after the apply. They are omitted if the plan is
@@ -13,18 +13,24 @@ impl RestorePlan {
     /// restoring always comes first.
     pub(crate) fn next_steps(&self) -> Steps {
         if !self.can_apply_once_detached() {
-            return self.repair_steps.iter().map(Step::new).collect();
+            return self.advice.repair_steps.iter().map(Step::new).collect();
         }
         let mut steps = Vec::new();
-        if !self.repair_steps.is_empty() {
+        if !self.advice.repair_steps.is_empty() {
             let step = Step::new("Follow the next steps only if you need to roll etcd back");
             steps.push(step.with_details(text![
                 "Otherwise: ",
-                Text::from_steps(self.repair_steps.clone())
+                Text::from_steps(self.advice.repair_steps.clone())
             ]));
         }
         let created = self.created_volumes();
-        for step in self.steps_before.iter().chain(&self.outline) {
+        for step in self
+            .advice
+            .steps
+            .before
+            .iter()
+            .chain(&self.advice.steps.outline)
+        {
             steps.push(step.render(&self.refusals, &created));
         }
         steps.into_iter().collect()
@@ -32,7 +38,9 @@ impl RestorePlan {
 
     /// Returns the operator's steps after an apply that created these volumes.
     pub(crate) fn steps_after(&self, created: &NewVolumeIds) -> Steps {
-        self.steps_after
+        self.advice
+            .steps
+            .after
             .iter()
             .map(|step| step.render(&self.refusals, created))
             .collect()
@@ -48,7 +56,10 @@ impl RestorePlan {
         .with_details(
             "This check changes nothing, and warns you before you stop the control-plane nodes",
         );
-        self.steps_before.insert(0, PlannedStep::Rendered(check));
+        self.advice
+            .steps
+            .before
+            .insert(0, PlannedStep::Rendered(check));
     }
 }
 
@@ -58,7 +69,9 @@ impl RestorePlan {
     pub(crate) fn render_steps_before(&self) -> Vec<String> {
         let created = self.created_volumes();
         let steps = self
-            .steps_before
+            .advice
+            .steps
+            .before
             .iter()
             .map(|step| step.render(&self.refusals, &created));
         steps.collect::<Steps>().to_strings()

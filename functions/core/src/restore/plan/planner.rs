@@ -11,14 +11,11 @@ use super::confirmation::{confirmed_plan, enforce_confirmed_plan};
 use super::context::RestoreContext;
 use super::events::{apply_event, next_stage_event, with_confirmed_plan};
 use super::members::{plan_restored_members, plan_retire_only_members};
-use crate::restore::situation::Situation;
-
 use super::phase::RestorePhase;
 use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
 use super::stages::{StagePlan, plan_stages};
-use super::suggestion::{suggest, suggest_without_plan};
-use super::{cutover, diagnosis, later_stage, other_history, skipped, zones};
+use super::{cutover, later_stage, zones};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
@@ -31,14 +28,15 @@ use crate::model::volume_plan::stages::Stages;
 use crate::model::volume_plan::warnings::{
     custom_tag_warnings, discovery_warning, predict_discovery,
 };
+use crate::restore::advice::explanation::{PlanAdvice, selection_warnings, with_advice};
+use crate::restore::advice::other_history;
 use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
 use crate::restore::selection::history::SelectedHistory;
 use crate::restore::selection::select::{select, target_etcd_cluster};
 use crate::restore::selection::selected::RestoreSelection;
-use crate::restore::steps::other_clusters::OtherEtcdClusters;
-use crate::restore::steps::sequence::operator_steps;
+use crate::restore::situation::Situation;
 
 /// Plans a restore. Returns an error only if nothing can be planned: the request is invalid, the
 /// recovery point does not exist, or the snapshot's member cannot be identified.
@@ -51,8 +49,9 @@ pub fn plan(
     check_legacy_apply_started(request, &observed.volumes)?;
     let etcd_cluster = target_etcd_cluster(request, observed, settings)?;
     let evidence = ClusterEvidence::collect(observed, &etcd_cluster, now);
-    let history = SelectedHistory::new(request, observed, &etcd_cluster)
-        .map_err(|refusal| with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster))?;
+    // The recovery point may have been pruned after the restore started.
+    let with_undo = |refusal| with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster);
+    let history = SelectedHistory::new(request, observed, &etcd_cluster).map_err(with_undo)?;
     let (request, observed) = (&*history.request, &*history.observed);
     let selection = select(request, observed, settings, now);
     let situation = Situation::new(
@@ -65,7 +64,7 @@ pub fn plan(
     );
     match selection {
         Ok(selection) => plan_selection(&situation, &selection),
-        Err(refusal) => Err(with_advice(refusal, &situation)),
+        Err(refusal) => Err(with_undo(with_advice(refusal, &situation))),
     }
 }
 
@@ -127,19 +126,6 @@ fn plan_selection(
         warnings.extend(discovery_warning(&sources.etcd_cluster, &forecast));
     }
 
-    let others = OtherEtcdClusters::find(situation, Some(selection));
-    let steps = operator_steps(
-        observed,
-        &request,
-        selection,
-        &plans,
-        &staging.stages,
-        situation
-            .diagnosis
-            .as_ref()
-            .map(|diagnosis| &diagnosis.nodes),
-        &others,
-    );
     let mut plan = RestorePlan {
         id: request.id.clone(),
         etcd_cluster: sources.etcd_cluster.clone(),
@@ -152,22 +138,17 @@ fn plan_selection(
         apply: apply_event(&request, selection, &staging.stages),
         next_stage: None,
         retire: volumes_to_retire(&request, &plans),
-        members: plans.restored,
+        members: plans.restored.clone(),
         expected_members: sources.expected.clone(),
-        retire_only: plans.retire_only,
-        stages: staging.stages.0,
+        retire_only: plans.retire_only.clone(),
+        stages: staging.stages.0.clone(),
         stage: request.apply.as_ref().map_or(1, |apply| apply.stage),
         start_order: selection.start_order.clone(),
         lost: situation.lost(),
-        diagnosis: diagnosis::describe(situation, selection),
-        repair_steps: situation.repair_steps(),
         refusals,
         warnings,
         forecast,
-        steps_before: steps.before,
-        steps_after: steps.after,
-        outline: steps.outline,
-        suggestion: None,
+        advice: PlanAdvice::default(),
         is_unconfirmed: false,
     };
 
@@ -178,32 +159,14 @@ fn plan_selection(
     plan.apply = with_confirmed_plan(plan.apply, &confirmed);
     plan.next_stage = next_stage_event(&plan, &confirmed);
     plan.carry_options(&situation.resolved);
-    plan.suggestion = suggest(&plan, situation, selection, &others);
+    plan.advice = PlanAdvice::new(
+        situation,
+        selection,
+        &plans,
+        &staging.stages,
+        &plan.refusals,
+    );
     Ok(plan)
-}
-
-/// Returns the warnings about the members' current state and the selected snapshots.
-fn selection_warnings(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Vec<Warning> {
-    let mut warnings = diagnosis::warnings(situation, selection);
-    warnings.extend(other_history::warning(situation));
-    warnings.extend_from_slice(&situation.observed.warnings);
-    warnings.extend(skipped::warnings(situation, selection));
-    warnings.extend_from_slice(&selection.warnings);
-    warnings
-}
-
-/// Adds the next step to a failed selection. That includes undo instructions, because the recovery
-/// point may have been pruned after the restore started.
-fn with_advice(mut refusal: Refusal, situation: &Situation<'_>) -> Refusal {
-    let request = situation.request;
-    refusal.message = situation.resolved.carry_into(&refusal.message);
-    if refusal.kind == RefusalKind::NoSuchRecoveryPoint
-        && request.selector.snapshot_ids().is_empty()
-    {
-        refusal = refusal.and(suggest_without_plan(situation));
-    }
-    let id = &situation.evidence.own.health.etcd_cluster;
-    with_undo_advice(refusal, &situation.observed.volumes, request, id)
 }
 
 /// Adds a larger `size` to the request if `verify` found a volume full and the event gives no size.

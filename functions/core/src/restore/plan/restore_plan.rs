@@ -2,14 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Acceptance, Event, ResolvedRequest};
 use etcd_backup_contract::warning::Warning;
 use jiff::SignedDuration;
 use jiff::Timestamp;
 
-use super::diagnosis::PlanDiagnosis;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::kops::acceptance::ExpectedVolume;
@@ -19,7 +17,7 @@ use crate::model::restore_tags::id::RestoreId;
 use crate::model::volume_plan::member_plan::{
     MemberRestorePlan, MemberRestoreState, NewVolumeIds, RetireOnlyPlan,
 };
-use crate::restore::steps::planned::PlannedStep;
+use crate::restore::advice::explanation::PlanAdvice;
 
 /// The complete plan for a manual restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,10 +56,6 @@ pub struct RestorePlan {
     pub start_order: Option<StartupAssessment>,
     /// The members that have lost their data, which shows whether the restore is needed at all.
     pub lost: Option<MemberLoss>,
-    /// The etcd cluster's current state, as the plan reports it.
-    pub(crate) diagnosis: PlanDiagnosis,
-    /// The steps that would repair the etcd cluster without a restore, if any.
-    pub(crate) repair_steps: Vec<Text>,
     /// All refusals that block the restore.
     pub refusals: Vec<Refusal>,
     /// Whether the only refusal may be due to a failed lookup, so that a retry could succeed.
@@ -70,15 +64,8 @@ pub struct RestorePlan {
     pub warnings: Vec<Warning>,
     /// Whether protokube, etcd-manager and kops would accept the volumes after the restore.
     pub forecast: Acceptance,
-    /// The operator's steps before the apply, in order.
-    pub(crate) steps_before: Vec<PlannedStep>,
-    /// The operator's steps after the apply, in order. For a plan request, these are the steps that
-    /// follow the restore's last stage.
-    pub(crate) steps_after: Vec<PlannedStep>,
-    /// The short form of `steps_after` that a plan shows.
-    pub(crate) outline: Vec<PlannedStep>,
-    /// What the operator should do before or instead of following the steps.
-    pub(crate) suggestion: Option<Text>,
+    /// The diagnosis, steps and suggestion for the operator.
+    pub(crate) advice: PlanAdvice,
     /// The event that applies this plan.
     pub apply: Event,
     /// The event for the next stage, if there is one.

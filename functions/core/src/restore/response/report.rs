@@ -35,10 +35,12 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
         add_details(step, plan, volumes);
     }
     result.next_steps = plan.next_steps();
-    result.diagnosis = plan.diagnosis.render();
-    result.highlights.clone_from(&plan.diagnosis.highlights);
+    result.diagnosis = plan.advice.diagnosis.render();
+    result
+        .highlights
+        .clone_from(&plan.advice.diagnosis.highlights);
     result.refusals.clone_from(&plan.refusals);
-    result.suggestion.clone_from(&plan.suggestion);
+    result.suggestion.clone_from(&plan.advice.suggestion);
     if plan.refusals.is_empty() {
         result.apply = Some(event_to_apply(plan).clone());
     }
@@ -89,7 +91,7 @@ fn event_to_apply(plan: &RestorePlan) -> &Event {
 pub fn report_applied(plan: &RestorePlan, progress: &ApplyProgress) -> RestoreResult {
     let mut result = report_apply(plan, progress, Outcome::Applied);
     result.next_steps = plan.steps_after(&progress.created);
-    result.suggestion.clone_from(&plan.suggestion);
+    result.suggestion.clone_from(&plan.advice.suggestion);
     let has_waiting_member = plan
         .members
         .iter()

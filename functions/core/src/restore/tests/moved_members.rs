@@ -136,7 +136,7 @@ fn move_back_is_warned_about_and_stays_in_suggestions() {
     request.zone = Zone::parse(OLD_ZONE).ok();
     let plan = plan_restore(&request, volumes_after_move(), snapshots());
     assert!(warns_of_difference(&plan));
-    let suggestion = plan.suggestion.unwrap();
+    let suggestion = plan.advice.suggestion.unwrap();
     let Some(Request::Restore(event)) = suggestion.requests().next() else {
         panic!("{suggestion:?}")
     };

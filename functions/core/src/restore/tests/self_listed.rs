@@ -30,7 +30,10 @@ fn one_snapshot_leads_to_whole_point_if_quorum_is_lost() {
         let refused = plan_restore(&request_for_b(), volumes(survivors), backup(SLOT));
         assert_eq!(refusal_kinds(&refused), ["MemberRollback"]);
 
-        let suggestion = refused.suggestion.expect("the point should be offered");
+        let suggestion = refused
+            .advice
+            .suggestion
+            .expect("the point should be offered");
         let Some(Request::Restore(event)) = suggestion.requests().next() else {
             panic!("expected a plan event: {suggestion:?}");
         };
@@ -54,8 +57,15 @@ fn one_lost_member_is_replaced_even_after_a_backup_without_it() {
 
         let lost = plan.lost.expect("the member should count as lost");
         assert_eq!(lost.members.len(), 1);
-        assert!(!plan.repair_steps.is_empty());
-        assert_eq!(plan.suggestion.iter().flat_map(Text::requests).count(), 0);
+        assert!(!plan.advice.repair_steps.is_empty());
+        assert_eq!(
+            plan.advice
+                .suggestion
+                .iter()
+                .flat_map(Text::requests)
+                .count(),
+            0
+        );
     }
 }
 

@@ -127,7 +127,9 @@ fn with_deletion_accepted(snapshots: Vec<Snapshot>) -> Vec<Snapshot> {
 fn offered_after_main(main: Vec<Snapshot>, events: Vec<Snapshot>) -> Option<String> {
     let snapshots = [main, events].concat();
     let plan = plan_restore(&RestoreRequest::for_latest(), Vec::new(), snapshots.clone());
-    let suggestion = plan_restore(&parse_apply_event(&plan), Vec::new(), snapshots).suggestion?;
+    let suggestion = plan_restore(&parse_apply_event(&plan), Vec::new(), snapshots)
+        .advice
+        .suggestion?;
     let Some(Request::Restore(event)) = suggestion.requests().next() else {
         panic!("no plan is offered: {suggestion:?}")
     };

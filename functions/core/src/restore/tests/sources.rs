@@ -104,7 +104,12 @@ fn latest_skips_unusable_points_with_reason() {
     ] {
         let plan = plan_latest_with(&unusable);
         if reason == unverified {
-            let suggested = plan.suggestion.iter().flat_map(Text::requests).next();
+            let suggested = plan
+                .advice
+                .suggestion
+                .iter()
+                .flat_map(Text::requests)
+                .next();
             assert!(
                 matches!(suggested, Some(Request::Verify(event)) if event.recovery_point.as_deref() == Some(NEWEST_SLOT))
             );
@@ -125,7 +130,7 @@ fn latest_skips_unusable_points_with_reason() {
     .concat();
     let explicit = plan_restore(&RestoreRequest::for_slot(SLOT), Vec::new(), all);
     assert!(
-        explicit.suggestion.is_none(),
+        explicit.advice.suggestion.is_none(),
         "a newer point should be suggested only for `latest`"
     );
 }

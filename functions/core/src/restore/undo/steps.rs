@@ -15,9 +15,9 @@ use crate::model::members::data::is_blank;
 use crate::model::raft::quorum;
 use crate::model::snapshot::Snapshot;
 use crate::model::volume_plan::point::RecoveryPoints;
+use crate::restore::advice::steps::common::{check_store_step, resume_kops_step};
+use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
-use crate::restore::steps::common::{check_store_step, resume_kops_step};
-use crate::restore::steps::nodes::AffectedNodes;
 
 /// Returns the operator's steps after an undo, assuming that the control-plane nodes were stopped
 /// for it.

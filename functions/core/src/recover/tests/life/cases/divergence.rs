@@ -79,7 +79,13 @@ fn hide_divergence(disk: &mut Findings) {
 }
 
 fn suggested_plan(plan: &RestorePlan) -> &Event {
-    match plan.suggestion.iter().flat_map(Text::requests).next() {
+    match plan
+        .advice
+        .suggestion
+        .iter()
+        .flat_map(Text::requests)
+        .next()
+    {
         Some(Request::Restore(event)) => event,
         other => panic!("expected a plan event: {other:?}"),
     }

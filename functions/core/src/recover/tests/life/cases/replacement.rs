@@ -59,7 +59,7 @@ fn slow_offered_replacement_repairs_lost_or_damaged_member() {
         let plan = lifecycle
             .plan(main_etcd_cluster().event(Mode::Plan))
             .unwrap();
-        assert_eq!(offered_member(&plan.suggestion.unwrap()), Some("b"));
+        assert_eq!(offered_member(&plan.advice.suggestion.unwrap()), Some("b"));
 
         lifecycle.follow_steps(&status).unwrap();
         let volume = lifecycle.member_volume("main", "b").unwrap();

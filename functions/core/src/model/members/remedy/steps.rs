@@ -6,17 +6,17 @@ use etcd_backup_contract::advice::{Precondition, Shell, Text, Tool};
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{humanize, links, text};
 
-use super::assessment::MembershipHealth;
-use super::fault::{FaultCause, HealthFault};
-use super::lost::MemberLoss;
-use super::repair::{Repair, confirm_fix_step};
-use super::replacement::{ManualReplacement, MemberResources};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::ec2::node_state::{InactiveNode, InactiveState};
 use crate::model::ec2::status_checks::{Impairment, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::ScalingGroup;
+use crate::model::members::assessment::MembershipHealth;
+use crate::model::members::fault::{FaultCause, HealthFault};
+use crate::model::members::lost::MemberLoss;
+use crate::model::members::repair::{Repair, confirm_fix_step};
+use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::point::symptom::MemberSymptom;
 use crate::model::raft::etcdctl;
 

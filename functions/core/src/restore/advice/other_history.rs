@@ -10,7 +10,7 @@ use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice};
 use crate::restore::situation::Situation;
 
 /// Asks which history to restore, if both are usable and the request names no data.
-pub(super) fn refusal(situation: &Situation<'_>) -> Option<Refusal> {
+pub(crate) fn refusal(situation: &Situation<'_>) -> Option<Refusal> {
     let HistoryChoice::Both(copies) = situation.history() else {
         return None;
     };

@@ -7,16 +7,16 @@ use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 
-use super::assessment::MembershipHealth;
-use super::quorum_state::QuorumState;
-use super::repair::Repair;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, Zone};
+use crate::model::members::assessment::MembershipHealth;
+use crate::model::members::quorum_state::QuorumState;
+use crate::model::members::repair::Repair;
 use crate::model::point::advice::back_up_and_verify;
 
 /// The etcd cluster to repair, and the others on the same nodes.
 pub(crate) struct SharedNodes<'a> {
-    pub(super) target: &'a MembershipHealth<'a>,
+    pub(crate) target: &'a MembershipHealth<'a>,
     /// All etcd clusters on the nodes, including `target`.
     pub(super) etcd_clusters: Vec<&'a MembershipHealth<'a>>,
 }

@@ -7,15 +7,15 @@ use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{humanize, links, text};
 
-use super::assessment::MembershipHealth;
-use super::fault::HealthFault;
-use super::quorum_state::QuorumState;
-use super::repair::{Repair, confirm_fix_step};
-use super::replacement::TaggedVolume;
 use super::steps::{describe_faults, impairment_remedies, is_unstartable, repair_files_step};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, Member};
 use crate::model::ec2::volume::Volume;
+use crate::model::members::assessment::MembershipHealth;
+use crate::model::members::fault::HealthFault;
+use crate::model::members::quorum_state::QuorumState;
+use crate::model::members::repair::{Repair, confirm_fix_step};
+use crate::model::members::replacement::TaggedVolume;
 
 impl MembershipHealth<'_> {
     pub(super) fn outage_steps(&self) -> Repair {

@@ -11,12 +11,12 @@ use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
 
-use super::assessment::MembershipHealth;
-use super::fault::HealthFault;
-use super::quorum_state::QuorumState;
 use super::shared_nodes::{SharedNodes, loses_quorum};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, Member};
+use crate::model::members::assessment::MembershipHealth;
+use crate::model::members::fault::HealthFault;
+use crate::model::members::quorum_state::QuorumState;
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::quorum;
 use crate::model::trial;

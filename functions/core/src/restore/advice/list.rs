@@ -10,8 +10,6 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::offer::Advisor;
-use super::request::validated::ListRequest;
-use super::selection::zones::{RegionZones, ZoneGuesser};
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
@@ -20,6 +18,8 @@ use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
 use crate::model::settings::RestoreSettings;
+use crate::restore::request::validated::ListRequest;
+use crate::restore::selection::zones::{RegionZones, ZoneGuesser};
 
 /// Returns how to start a manual restore of the most urgent etcd cluster in a list, unless it needs
 /// a repair instead.

@@ -10,7 +10,6 @@ use super::clients::client_refresh_steps;
 use super::common::{check_store_step, resume_kops_step};
 use super::failover;
 use super::nodes::AffectedNodes;
-use super::other_clusters::OtherEtcdClusters;
 use super::planned::PlannedStep;
 use super::resize::ResizedMembers;
 use super::stranded::StrandedVolumes;
@@ -18,7 +17,6 @@ use super::terraform::TerraformStateUpdate;
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId, Zone};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::volume_etcd_cluster;
-use crate::model::members::SharedNodes;
 use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::ManagedSnapshot;
@@ -27,11 +25,14 @@ use crate::model::volume_plan::member_plan::MemberRestorePlans;
 use crate::model::volume_plan::point::RecoveryPoints;
 use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
 use crate::model::volume_plan::stages::Stages;
+use crate::restore::advice::other_clusters::OtherEtcdClusters;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest};
 use crate::restore::selection::selected::RestoreSelection;
+use crate::restore::situation::Situation;
 
 /// The operator's steps around an apply, each list in order.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct OperatorSteps {
     /// The steps up to and including the apply.
     pub before: Vec<PlannedStep>,
@@ -42,14 +43,13 @@ pub(crate) struct OperatorSteps {
 
 /// Builds the operator's steps for a restore of these members.
 pub(crate) fn operator_steps(
-    observed: &RestoreObservation,
-    request: &RestoreRequest,
+    situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
     plans: &MemberRestorePlans,
     stages: &Stages,
-    shared_nodes: Option<&SharedNodes<'_>>,
     others: &OtherEtcdClusters,
 ) -> OperatorSteps {
+    let (observed, request) = (situation.observed, situation.request);
     let zones: BTreeSet<&Zone> = plans
         .restored
         .iter()
@@ -85,8 +85,10 @@ pub(crate) fn operator_steps(
         stages,
         attached,
         nodes,
-        shared_node_steps: shared_nodes
-            .map(|shared| shared.steps_before_restore(only_zones))
+        shared_node_steps: situation
+            .diagnosis
+            .as_ref()
+            .map(|diagnosis| diagnosis.nodes.steps_before_restore(only_zones))
             .unwrap_or_default(),
         others,
         layout: cluster_layout(observed, sources),

@@ -7,18 +7,19 @@ use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, foreign_snapsh
 use etcd_backup_contract::{field, humanize, text, verify};
 use jiff::Timestamp;
 
-use super::request::to_event::to_string_map;
-use super::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::Continuity;
 use crate::model::point::advice::verify_event;
 use crate::model::settings::ForeignSnapshots;
+use crate::restore::request::to_event::to_string_map;
+use crate::restore::selection::zones::{ZoneGuesser, guessed_zone_caution};
+use crate::restore::situation::Situation;
 
 /// A plan event, with a sentence for each decision in it.
 #[derive(Debug)]
-pub(super) struct Offer {
+pub(crate) struct Offer {
     pub event: Event,
     pub explanations: Vec<Text>,
     /// The point to verify before the event is sent.
@@ -26,7 +27,7 @@ pub(super) struct Offer {
 }
 
 /// Makes offers for one etcd cluster that keep the operator's choices.
-pub(super) struct Advisor<'a> {
+pub(crate) struct Advisor<'a> {
     pub etcd_cluster: &'a EtcdClusterId,
     /// The data of the history to restore.
     pub catalog: &'a DataCatalog,
@@ -41,9 +42,25 @@ pub(super) struct Advisor<'a> {
     pub now: Timestamp,
 }
 
+impl Situation<'_> {
+    pub(super) fn advisor(&self) -> Advisor<'_> {
+        Advisor {
+            etcd_cluster: &self.evidence.own.health.etcd_cluster,
+            catalog: self.catalog(),
+            copied_from: self.copies.map(|copies| &copies.region),
+            wanted: &self.wanted,
+            request: &self.resolved,
+            zones: &self.zones,
+            zone_guesser: ZoneGuesser::new(self.observed),
+            foreign: self.settings.foreign,
+            now: self.now,
+        }
+    }
+}
+
 impl<'a> Advisor<'a> {
     /// Makes the offers from these copies instead.
-    pub(super) fn with_copies(self, copies: &'a CopiedHistory) -> Self {
+    pub(crate) fn with_copies(self, copies: &'a CopiedHistory) -> Self {
         Self {
             catalog: &copies.catalog,
             copied_from: Some(&copies.region),
@@ -52,7 +69,7 @@ impl<'a> Advisor<'a> {
     }
 
     /// Returns the advice to restore the recommended data, which also names any that it skips.
-    pub(super) fn advise(&self) -> Option<Text> {
+    pub(crate) fn advise(&self) -> Option<Text> {
         let best = self.catalog.recommend(self.wanted)?;
         if let Some(question) = self.question(&best) {
             return Some(question);
@@ -72,7 +89,7 @@ impl<'a> Advisor<'a> {
 
     /// Asks which data the operator wants, if nothing shows that. The first step has both times, and
     /// the second both events.
-    pub(super) fn question(&self, best: &Recommendation<'_>) -> Option<Text> {
+    pub(crate) fn question(&self, best: &Recommendation<'_>) -> Option<Text> {
         let (old, new) = (Slot::at(best.entry.time), Slot::at(best.rival?));
         let plan_at = |slot: Slot| {
             Remedy::send(Event {
@@ -97,7 +114,7 @@ impl<'a> Advisor<'a> {
         ]))
     }
 
-    pub(super) fn offer(&self, best: &Recommendation<'_>) -> Offer {
+    pub(crate) fn offer(&self, best: &Recommendation<'_>) -> Offer {
         let entry = best.entry;
         let mut offer = Offer::new(self.request.plan_point(&Slot::at(entry.time).to_string()));
         offer.verify = best.verify;
@@ -194,7 +211,7 @@ impl<'a> Advisor<'a> {
 }
 
 /// Names the recommended data.
-pub(super) fn describe(best: &Recommendation<'_>) -> Text {
+pub(crate) fn describe(best: &Recommendation<'_>) -> Text {
     let time = Slot::at(best.entry.time);
     let data = if best.entry.point.is_some() {
         text!["The best recovery point is {time}"]
@@ -212,7 +229,7 @@ pub(super) fn describe(best: &Recommendation<'_>) -> Text {
 }
 
 impl Offer {
-    pub(super) fn new(event: Event) -> Self {
+    pub(crate) fn new(event: Event) -> Self {
         Self {
             event,
             explanations: Vec::new(),
@@ -220,14 +237,14 @@ impl Offer {
         }
     }
 
-    pub(super) fn allow_foreign(&mut self) {
+    pub(crate) fn allow_foreign(&mut self) {
         if self.event.allow_foreign.replace(true).is_none() {
             self.explanations.push(foreign_snapshot_caution());
         }
     }
 
     /// Adds `replace`, with a further caution unless the etcd cluster `needs_restore`.
-    pub(super) fn replace(&mut self, needs_restore: bool) {
+    pub(crate) fn replace(&mut self, needs_restore: bool) {
         if self.event.replace.replace(true).is_some() {
             return;
         }
@@ -249,7 +266,7 @@ impl Offer {
             });
     }
 
-    pub(super) fn into_advice(self, id: &EtcdClusterId) -> Text {
+    pub(crate) fn into_advice(self, id: &EtcdClusterId) -> Text {
         let explanation = Text::join(self.explanations, ". ");
         let Some(slot) = self.verify else {
             return text![explanation, ". To plan that, ", Remedy::send(self.event)];

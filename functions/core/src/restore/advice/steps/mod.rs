@@ -4,7 +4,6 @@ mod clients;
 pub(crate) mod common;
 mod failover;
 pub(crate) mod nodes;
-pub(crate) mod other_clusters;
 mod placeholder;
 pub(crate) mod planned;
 mod resize;

@@ -4,12 +4,12 @@ use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
-use super::assessment::MembershipHealth;
-use super::evidence::WriteStall;
-use super::quorum_state::{ClusterFinding, QuorumState};
 use super::steps::{describe_faults, is_unstartable, repair_files_step};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{Member, MemberRef};
+use crate::model::members::assessment::MembershipHealth;
+use crate::model::members::evidence::WriteStall;
+use crate::model::members::quorum_state::{ClusterFinding, QuorumState};
 use crate::model::point::advice::back_up_and_verify;
 use crate::model::point::divergence;
 use crate::model::point::symptom::MemberSymptom;

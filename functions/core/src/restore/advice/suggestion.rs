@@ -4,39 +4,41 @@
 //! decisions to the event, or moves on to another etcd cluster.
 
 use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
-use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, text};
 
 use super::diagnosis::untagged_volumes;
+use super::offer::{self, Offer};
+use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
-use super::restore_plan::RestorePlan;
 use crate::model::catalog::{DataNeed, HistoryChoice, Recommendation};
 use crate::model::kops::discovery::live_member_volumes;
-use crate::restore::offer::{self, Offer};
+use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::validated::AllowedRisk;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::selection::zones::ZoneGuesser;
 use crate::restore::situation::Situation;
-use crate::restore::steps::other_clusters::OtherEtcdClusters;
 
 pub(super) fn suggest(
-    plan: &RestorePlan,
     situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
+    stages: &Stages,
+    refusals: &[Refusal],
     others: &OtherEtcdClusters,
 ) -> Option<Text> {
-    if situation.request.apply.is_some() {
-        return after_apply(plan, others);
+    let (request, id) = (situation.request, &selection.sources.etcd_cluster);
+    if let Some(apply) = &request.apply {
+        return after_apply(apply.stage, stages, others).filter(|_| request.cut_over);
     }
-    if plan.cut_over && is_refused(plan, RefusalKind::RestoreInProgress) {
+    if request.cut_over && is_refused(refusals, RefusalKind::RestoreInProgress) {
         return Some(text![
             "To see how to finish or undo that restore, ",
-            Remedy::send(plan.etcd_cluster.event(Mode::List))
+            Remedy::send(id.event(Mode::List))
         ]);
     }
     // A repair would also start etcd on what may be stale data.
-    if is_refused(plan, RefusalKind::AmbiguousHistory) {
+    if is_refused(refusals, RefusalKind::AmbiguousHistory) {
         return None;
     }
     if let Some(advice) = instead_of_restore(situation, others) {
@@ -45,7 +47,7 @@ pub(super) fn suggest(
     if let Some(advice) = use_copies(situation) {
         return Some(advice);
     }
-    let offer = match better_data(plan, situation, selection) {
+    let offer = match better_data(refusals, situation, selection) {
         Some(best) if best.rival.is_some() => return situation.advisor().question(&best),
         Some(best) => offer_better_data(&best, situation, selection),
         None if is_discarded(situation, selection) => {
@@ -55,9 +57,9 @@ pub(super) fn suggest(
                 field!(restore.recovery_point)
             ]);
         }
-        None => resolve_refusals(plan, situation, selection)?,
+        None => resolve_refusals(refusals, situation, selection)?,
     };
-    Some(offer.into_advice(&plan.etcd_cluster))
+    Some(offer.into_advice(id))
 }
 
 /// Returns the same advice for a request that selects no snapshots.
@@ -100,15 +102,12 @@ fn is_discarded(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> 
         && selection.slot.is_some_and(is_discarded)
 }
 
-fn is_refused(plan: &RestorePlan, kind: RefusalKind) -> bool {
-    plan.refusals.iter().any(|refusal| refusal.kind == kind)
+fn is_refused(refusals: &[Refusal], kind: RefusalKind) -> bool {
+    refusals.iter().any(|refusal| refusal.kind == kind)
 }
 
-fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
-    if !plan.cut_over {
-        return None;
-    }
-    if plan.stage == 1
+fn after_apply(stage: usize, stages: &Stages, others: &OtherEtcdClusters) -> Option<Text> {
+    if stage == 1
         && let Some(advice) = others.next_plan()
     {
         let (names, reason) = (others.lost_names(), others.reason());
@@ -117,12 +116,12 @@ fn after_apply(plan: &RestorePlan, others: &OtherEtcdClusters) -> Option<Text> {
             advice
         ]);
     }
-    if plan.stage == 1
+    if stage == 1
         && let Some(advice) = others.finish_interrupted()
     {
         return Some(advice);
     }
-    if plan.next_stage.is_some() {
+    if stage < stages.0.len() {
         return None;
     }
     others.next_stage()
@@ -184,15 +183,14 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
 
 /// Returns the recommendation, unless the plan already follows it or the operator has overruled it.
 fn better_data<'a>(
-    plan: &RestorePlan,
+    refusals: &[Refusal],
     situation: &'a Situation<'_>,
     selection: &RestoreSelection<'_>,
 ) -> Option<Recommendation<'a>> {
     situation.diagnosis.as_ref()?;
     let (request, sources) = (situation.request, &selection.sources);
     let selected = selection.entry(situation.catalog())?;
-    let is_ruled_out = plan
-        .refusals
+    let is_ruled_out = refusals
         .iter()
         .any(|refusal| refusal.kind.rules_out_point());
     if situation.wanted.named.is_some() && !is_ruled_out {
@@ -210,12 +208,12 @@ fn better_data<'a>(
     let is_planned = std::ptr::eq(best.entry, selected)
         && best.members.iter().eq(sources.restored_members())
         && (sources.covers_all_members() || situation.wanted.members.is_some())
-        && !(needs_override && is_refused(plan, RefusalKind::PositionUnknown));
+        && !(needs_override && is_refused(refusals, RefusalKind::PositionUnknown));
     if !is_planned || best.verify.is_some() || best.rival.is_some() {
         return Some(best);
     }
     // This last check comes after the plan's own decisions.
-    let is_decided = resolve_refusals(plan, situation, selection).is_none();
+    let is_decided = resolve_refusals(refusals, situation, selection).is_none();
     Some(Recommendation {
         verify: Some(best.earlier.filter(|_| is_decided)?),
         ..best
@@ -270,13 +268,13 @@ fn offer_better_data(
 /// Makes all of a plan's routine decisions in one event. Returns `None` if there are none, or if
 /// that event would still be refused once the nodes are stopped.
 fn resolve_refusals(
-    plan: &RestorePlan,
+    refusals: &[Refusal],
     situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
 ) -> Option<Offer> {
     let mut offer = Offer::new(situation.resolved.plan());
     let mut kinds: Vec<RefusalKind> = Vec::new();
-    for refusal in &plan.refusals {
+    for refusal in refusals {
         if refusal.message.requires_setting() {
             return None;
         }
@@ -303,7 +301,7 @@ fn resolve_refusals(
                 let zones = sources.map(|source| (source.member(), Some(&source.zone)));
                 let caution = ZoneGuesser::new(situation.observed).complete(
                     &mut offer.event,
-                    &plan.etcd_cluster,
+                    &selection.sources.etcd_cluster,
                     zones,
                 )?;
                 offer.explanations.push(caution);

@@ -11,8 +11,8 @@ use crate::model::catalog::{DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::in_progress::restores_in_progress;
+use crate::restore::advice::offer::{Advisor, Offer};
 use crate::restore::evidence::EtcdClusterEvidence;
-use crate::restore::offer::{Advisor, Offer};
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
 
@@ -85,7 +85,7 @@ impl OtherEtcdClusters {
     }
 
     /// Returns the condition for starting the nodes.
-    pub(super) fn before_start(&self) -> Text {
+    pub(crate) fn before_start(&self) -> Text {
         if let Some(EtcdClusterId { name, .. }) = self.interrupted.first() {
             return text!["First finish the interrupted restore of etcd {name}"];
         }
@@ -97,7 +97,7 @@ impl OtherEtcdClusters {
     }
 
     /// Returns the step that holds back kops while another restore waits for its second stage.
-    pub(super) fn finish_step(&self) -> Option<Step> {
+    pub(crate) fn finish_step(&self) -> Option<Step> {
         if self.waiting.is_empty() {
             return None;
         }

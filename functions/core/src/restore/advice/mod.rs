@@ -1,0 +1,12 @@
+//! Explains a plan to the operator: the diagnosis, the steps, and what to send next. Nothing here
+//! changes what an apply does.
+
+mod diagnosis;
+pub(super) mod explanation;
+pub(super) mod list;
+pub(super) mod offer;
+mod other_clusters;
+pub(super) mod other_history;
+mod skipped;
+pub(super) mod steps;
+mod suggestion;
