@@ -56,6 +56,7 @@ async fn keeps_every_point_that_released_version_keeps() {
     let released = TestShell::new(&account).with_binary(released_program());
     let mut rng = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
     let mut pruned = 0;
+    let mut pruned_earlier = Vec::new();
     for _ in 0..ITERATIONS {
         let mut verdicts = Vec::new();
         for snapshot in &snapshots {
@@ -72,8 +73,11 @@ async fn keeps_every_point_that_released_version_keeps() {
             points_to_prune(&current).await,
             points_to_prune(&released).await,
         );
-        assert!(now.is_subset(&before), "{now:?}, {before:?}: {verdicts:#?}");
+        if !now.is_subset(&before) {
+            pruned_earlier.push((&now - &before, verdicts));
+        }
         pruned += now.len();
     }
+    assert!(pruned_earlier.is_empty(), "{pruned_earlier:#?}");
     assert!(pruned > ITERATIONS);
 }

@@ -233,13 +233,6 @@ pub(super) fn own_copies(id: &EtcdClusterId, copies: &[Snapshot]) -> Vec<Snapsho
     own.cloned().collect()
 }
 
-fn has_copy_before(copies: &[Snapshot], slot: Slot, time: Timestamp) -> bool {
-    let slot = slot.to_string();
-    copies.iter().any(|copy| {
-        copy.started <= time && tags::has_value(&copy.tags, tags::RECOVERY_POINT, &slot)
-    })
-}
-
 /// What this region has of an etcd cluster.
 pub(super) struct LocalHistory<'a> {
     pub id: &'a EtcdClusterId,
@@ -266,6 +259,7 @@ impl LocalHistory<'_> {
             let points = points.remove(id).unwrap_or_default();
             // This region's volumes say nothing about what happened in the source.
             let mut catalog = DataCatalog::new(id, &points, &snapshots, &[], now);
+            catalog.lineage.add_copy_times(copies);
             let failover = lineage.branch(None).failover_from(&region);
             if let Some((restored, time)) = failover
                 && lineage.wanted_region(&region, &catalog.lineage, None) == WantedRegion::This
@@ -279,10 +273,12 @@ impl LocalHistory<'_> {
             // The operator has chosen among the copies that existed at the time. Until the nodes start,
             // a later one is worth another restore.
             let is_restored = failover.is_some_and(|(restored, time)| {
-                let last = catalog.lineage.branch(None).last_writes();
+                let wanted = catalog.lineage.branch(None);
+                let candidates = [wanted.rival(), Some(wanted)].into_iter().flatten();
+                let mut last_writes = candidates.filter_map(|branch| branch.last_writes());
                 live().any(Volume::is_attached)
-                    || last.is_none_or(|last| {
-                        last.slot == restored || has_copy_before(copies, last.slot, time)
+                    || !last_writes.any(|last| {
+                        last.slot != restored && catalog.lineage.is_copied_after(last.slot, time)
                     })
             });
             let oldest_copy = points.last().map_or(now, RecoveryPoint::started);

@@ -40,6 +40,8 @@ pub(crate) struct Lineage {
     is_intact: bool,
     /// Whether a node has one of those volumes.
     is_attached: bool,
+    /// When each point reached the standby, if this is the lineage of copies.
+    copy_times: BTreeMap<Slot, Timestamp>,
 }
 
 /// An index into [`Lineage::lines`].

@@ -105,9 +105,18 @@ impl Lineage {
         let Some((_, restored_at)) = local.failover_from(region) else {
             return WantedRegion::Unknown;
         };
-        let is_later = |writes: Option<LastWrites>| writes.is_some_and(|it| it.until > restored_at);
+        // Until etcd runs on them, restored volumes only show a choice among the copies of that time.
+        let is_in_use = self.is_attached || own.is_some_and(|own| own.until > restored_at);
+        let is_later = |writes: Option<LastWrites>| {
+            writes.is_some_and(|it| {
+                it.until > restored_at
+                    || (!is_in_use && copies.is_copied_after(it.slot, restored_at))
+            })
+        };
         let is_wiped = local.ends_in_new_etcd();
-        if own.is_none() && !self.is_attached && !is_wiped {
+        let is_built_upon = as_of.is_none_or(|time| self.has_writes_from(time))
+            && self.branch(None).goes_beyond_failover();
+        if own.is_none() && !self.is_attached && !is_built_upon && !is_wiped {
             // Nothing shows that etcd has run here, so the failover may have discarded nothing.
             WantedRegion::Source
         } else if !is_later(proven) && !is_later(unproven) {
@@ -119,6 +128,23 @@ impl Lineage {
         } else {
             WantedRegion::ProbablyThis
         }
+    }
+
+    /// Records when each point of this lineage was first copied to the standby. `copies` are as EC2
+    /// lists them.
+    pub(crate) fn add_copy_times(&mut self, copies: &[Snapshot]) {
+        for copy in copies {
+            if let Some(original) = copy.to_managed_or_copy() {
+                let first = self.copy_times.entry(original.slot).or_insert(copy.started);
+                *first = copy.started.min(*first);
+            }
+        }
+    }
+
+    pub(crate) fn is_copied_after(&self, slot: Slot, time: Timestamp) -> bool {
+        self.copy_times
+            .get(&slot)
+            .is_some_and(|first| *first > time)
     }
 
     /// Records a failover in the lineage of its copies. Like any restore, it discards the writes
@@ -159,7 +185,7 @@ impl<'a> Branch<'a> {
         let progress = |position: &RaftPosition| (position.revision, position.commit);
         let restored = self.restored_copy().and_then(|copy| copy.position.as_ref());
         let mut known = restored.map(progress);
-        let (mut last_line, mut last_verified) = (None, None);
+        let (mut last_line, mut last_verified, mut last_position) = (None, None, restored);
         let (mut proven, mut unproven) = (None::<LastWrites>, None);
         for (&slot, point) in &self.lineage.points {
             let is_unwanted = matches!(
@@ -173,7 +199,7 @@ impl<'a> Branch<'a> {
             let is_restored = last_line
                 .replace(point.line)
                 .is_some_and(|line| line != point.line)
-                && position.is_none_or(|position| Some(progress(position)) != known);
+                && position.is_none_or(|position| Some(position) != last_position);
             if is_restored {
                 (known, last_verified) = (None, None);
             }
@@ -187,10 +213,17 @@ impl<'a> Branch<'a> {
             if is_restored || position.map(progress) > known {
                 (known, proven) = (position.map(progress), Some(writes));
             }
+            last_position = position.or(last_position);
             unproven = position.is_none().then_some(writes);
             last_verified = position.map(|_| point.started).or(last_verified);
         }
         (proven, unproven)
+    }
+
+    /// Returns whether etcd has written since the failover, or one of its points was restored.
+    fn goes_beyond_failover(&self) -> bool {
+        let mut slots = self.lineage.points.keys();
+        self.last_writes().is_some() || slots.any(|slot| self.is_before_restore(*slot))
     }
 
     fn is_by_then(&self, slot: Slot) -> bool {

@@ -18,8 +18,7 @@ impl TracedPoint {
     /// Returns whether the verdicts would show a loss, if nothing else explained it.
     fn is_setback_from(&self, earlier: &Self) -> bool {
         let positions = self.position.as_ref().zip(earlier.position.as_ref());
-        self.line != earlier.line
-            && positions.is_some_and(|(new, old)| new.has_lost_data_since(old))
+        positions.is_some_and(|(new, old)| new.has_lost_data_since(old))
     }
 }
 
@@ -116,12 +115,12 @@ impl Lineage {
     /// Returns the points with a verified quorum, and those of them that are valid as a whole.
     fn verified_series(&self, points: &[RecoveryPoint]) -> [Series<'_>; 2] {
         let (mut verified, mut whole) = (Series::new(), Series::new());
-        // Most etcd clusters have never moved.
-        if self
-            .points
-            .values()
-            .all(|it| it.line == self.current_line())
-        {
+        // Most etcd clusters have never moved. Positions with and without a revision cannot be
+        // compared, so a line that has both may hide a setback.
+        let traced = || self.points.values();
+        let positions = traced().filter_map(|it| it.position.as_ref());
+        let kinds: BTreeSet<bool> = positions.map(|it| it.revision.is_some()).collect();
+        if kinds.len() < 2 && traced().all(|it| it.line == self.current_line()) {
             return [verified, whole];
         }
         for point in points.iter().rev() {

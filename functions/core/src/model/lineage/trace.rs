@@ -147,6 +147,7 @@ impl<'a> Tracer<'a> {
                 moves: Vec::new(),
                 is_intact: false,
                 is_attached: false,
+                copy_times: BTreeMap::new(),
             },
             points,
             sources,

@@ -11,9 +11,9 @@ use super::operator::Way;
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Step::{
     AbandonFailover, Accept, BackUp, CallOffFailover, Corrupt, DeleteCluster, EndOutage, FailBack,
-    FailOver, Lose, Restore, Wait, Wipe,
+    FailOver, Lose, Recover, Restore, Wait, Wipe,
 };
-use super::steps::{Cleanup, Ids, Members, Outage, Step};
+use super::steps::{Cleanup, Ids, Members, Outage, Recovery, Step};
 
 fn history(size: usize, steps: &[Step]) -> History {
     History::new(size, Verified).with_standby().then(steps)
@@ -162,4 +162,36 @@ fn wipe_after_a_failback_leads_to_the_copy_of_the_deleted_cluster() {
     );
     let restored = back.then(&[Wipe(Ids::New), BACK_UP, Restore(Way::Empty), BACK_UP]);
     assert_eq!(restored.need(), Need::Nothing);
+}
+
+#[test]
+fn restore_on_which_no_node_ran_does_not_settle_against_a_later_copy() {
+    let fail_back = FailBack {
+        accepts_deletion: false,
+    };
+    let abandon = AbandonFailover(Cleanup::Nothing);
+    for steps in [
+        [FailOver(Outage::Dark), BACK_UP, fail_back, BACK_UP, abandon],
+        [Wipe(Ids::New), BACK_UP, abandon, BACK_UP, Wait(2)],
+    ] {
+        history(1, &steps);
+    }
+}
+
+#[test]
+fn abandoned_failover_follows_a_rollback_in_the_source() {
+    let rollback = Recover(Recovery::ToOldestPoint);
+    let abandon = AbandonFailover(Cleanup::Nothing);
+    let mut history = history(1, &[Wait(2), BACK_UP]);
+    // The standby cannot see a restore before the source's next backup.
+    history.take(rollback);
+    history.then(&[BACK_UP, abandon]);
+}
+
+#[test]
+fn point_of_an_abandoned_failover_stays_recommended_once_etcd_has_run_on_it() {
+    let abandon = AbandonFailover(Cleanup::Nothing);
+    let fail_over = FailOver(Outage::Planned);
+    let rollback = Restore(Way::OldestSnapshot);
+    history(1, &[abandon, BACK_UP, fail_over, BACK_UP, rollback]);
 }

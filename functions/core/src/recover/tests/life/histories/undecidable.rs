@@ -38,6 +38,9 @@ pub(super) enum Undecidable {
     /// No usable point shows that etcd ran after a failover, and the source has more writes than the
     /// restored copy. That is how a failover looks that was called off.
     UnrecordedFailover,
+    /// The point from which the members' volumes were restored has been pruned, and only it linked
+    /// them to the copies.
+    PrunedParent,
 }
 
 impl Undecidable {
@@ -67,6 +70,7 @@ impl Undecidable {
                     && violation.is_before_backup
             }
             Self::UnrecordedFailover => violation.kind == DiscardedWrites,
+            Self::PrunedParent => violation.kind == NeedlessQuestion,
             Self::CompleteStoreBackup => is_false_report,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
             Self::UnrecordedSwitch => is_other_data,
@@ -94,6 +98,9 @@ impl History {
         if self.is_failover_unrecorded() {
             self.note(Undecidable::UnrecordedFailover);
         }
+        if self.other.is_some() && self.has_pruned_parent() {
+            self.note(Undecidable::PrunedParent);
+        }
         let switches = self.leftovers.switches.clone();
         for switch in &switches {
             let reasons = self.reasons_for(switch);
@@ -106,6 +113,15 @@ impl History {
             }
             self.undecidable.extend(reasons);
         }
+    }
+
+    fn has_pruned_parent(&self) -> bool {
+        let aws = &self.life.sim.aws;
+        let members = self.member_volumes();
+        let mut parents = members
+            .iter()
+            .filter_map(|id| aws.volume(id)?.snapshot.as_ref());
+        parents.any(|parent| aws.snapshots.iter().all(|it| it.id != *parent))
     }
 
     fn is_failover_unrecorded(&self) -> bool {
