@@ -26,8 +26,8 @@ pub(super) enum Undecidable {
     /// No volume is left to show at what time between two backups such a step was taken, or the
     /// volumes are in the other region.
     UndatedSwitch,
-    /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify`, they
-    /// look like blank volumes on which protokube has started an empty etcd.
+    /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify` and
+    /// the standby, they look like blank volumes on which protokube has started an empty etcd.
     ForgottenVolumes,
     /// An etcd started on blank volumes a week or more after the last usable point. Once the
     /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
@@ -79,7 +79,10 @@ impl Undecidable {
             // The other data is still named, as the newest that is skipped.
             Self::ForgottenVolumes => {
                 is_false_report
-                    || matches!(violation.kind, TwoAnswers | WrongPoint | DiscardedWrites)
+                    || matches!(
+                        violation.kind,
+                        TwoAnswers | WrongPoint | DiscardedWrites | Fault::StandbyBehind
+                    )
             }
         }
     }
