@@ -645,6 +645,7 @@ Resources:
           VOLUME_TAGS: !Ref VolumeTags
           COPY_LABELS: !Ref CopyLabels
           MODES: all
+          RECOVER_FUNCTION: !If [IsRecoverEnabled, !Ref RecoverFunction, ""]
       EventInvokeConfig:
         # A restore resumes only when an operator resends its event, never automatically or after a delay.
         MaximumRetryAttempts: 0
@@ -814,6 +815,7 @@ Resources:
           VOLUME_TAGS: !Ref VolumeTags
           COPY_LABELS: !Ref CopyLabels
           MODES: look
+          RECOVER_FUNCTION: !If [IsRecoverEnabled, !Ref RecoverFunction, ""]
           EVENT_BUS: ""
       EventInvokeConfig:
         MaximumRetryAttempts: 0

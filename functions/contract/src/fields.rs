@@ -123,6 +123,8 @@ pub enum FieldKind {
     Number(u64),
     /// Another event, with these fields.
     Event(&'static [EventField]),
+    /// A list of more events with the same fields.
+    Parts,
     /// A list of strings.
     List,
     /// A string for each member.
@@ -150,6 +152,10 @@ impl FieldType for u64 {
 
 impl FieldType for Box<restore::Event> {
     const KIND: FieldKind = FieldKind::Event(restore::Event::FIELDS);
+}
+
+impl FieldType for Vec<restore::Event> {
+    const KIND: FieldKind = FieldKind::Parts;
 }
 
 impl FieldType for Vec<String> {

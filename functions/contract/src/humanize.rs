@@ -14,6 +14,16 @@ pub fn count(number: usize, singular: &str) -> String {
     format!("{number} {singular}{suffix}")
 }
 
+/// Formats a list, as in `a, b and c`.
+pub fn format_list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
+    let mut items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    match items.pop() {
+        Some(last) if items.is_empty() => last,
+        Some(last) => format!("{} and {last}", items.join(", ")),
+        None => String::new(),
+    }
+}
+
 /// Formats a list of members, as in `member a` or `members a, b`.
 pub fn members<T: Display>(names: impl IntoIterator<Item = T>) -> String {
     let names = Vec::from_iter(names);

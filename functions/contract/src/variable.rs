@@ -102,11 +102,12 @@ pub const DOCS: EnvVariable = EnvVariable {
             errors and notifications begin with this URL",
 };
 
-/// The `recover` function. The dashboard offers recovery only if this is set.
+/// The `recover` function, or empty if the stack has none.
 pub const RECOVER_FUNCTION: EnvVariable = EnvVariable {
     name: "RECOVER_FUNCTION",
     default: DefaultValue::Described("none"),
-    about: "The stack's `recover` function. If empty, the dashboard does not offer recovery",
+    about: "The stack's `recover` function. If empty, the dashboard does not offer recovery, and \
+            the status offers a manual restore first",
 };
 
 /// Tags that the account requires on snapshots.

@@ -80,6 +80,7 @@ impl ConsoleService {
             tokio::join!(observe(ec2, auto_scaling, config.locks, run), executions);
         let mut listing = listing?;
         listing.executions = executions;
+        listing.is_recover_off = !self.has_recover;
         Ok(assess(&listing, scope, &config.settings, ec2.now()))
     }
 

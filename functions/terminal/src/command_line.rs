@@ -84,21 +84,25 @@ impl CommandLine {
                     return Self::with_json(mode.name(), &flags);
                 }
                 Some(restore::Mode::List) => Self::new("list"),
-                Some(restore::Mode::Plan) | None => Self {
-                    is_plan: true,
-                    ..Self::new("plan")
-                },
+                Some(restore::Mode::Plan) | None => {
+                    flags = plan_flags(event);
+                    Self {
+                        is_plan: true,
+                        ..Self::new("plan")
+                    }
+                }
             },
             Request::Verify(event) => {
                 if let Some(plan) = &event.plan {
-                    // The other flags already name the point.
-                    let options = restore::Event {
-                        mode: None,
-                        cluster: None,
-                        etcd_cluster: None,
-                        recovery_point: None,
-                        ..(**plan).clone()
-                    };
+                    // The other flags already name the verified point.
+                    let mut options = (**plan).clone();
+                    options.mode = None;
+                    if options.also.is_none() {
+                        (options.cluster, options.etcd_cluster) = (None, None);
+                        options
+                            .recovery_point
+                            .take_if(|point| Some(&*point) == event.recovery_point.as_ref());
+                    }
                     flags.0[field!(verify.plan).as_str()] = json!(options).to_string().into();
                 }
                 Self {
@@ -210,7 +214,7 @@ impl CommandLine {
         let mut parts = vec!["plan"];
         parts.extend(self.value(field!(restore.etcd_cluster)));
         parts.extend(self.value(field!(restore.cluster)));
-        Some(format!("{}.json", parts.join("-").replace('/', "-")))
+        Some(format!("{}.json", parts.join("-").replace(['/', ','], "-")))
     }
 
     /// Whether both commands plan the same kind of restore for the same etcd cluster, and so can
@@ -233,6 +237,26 @@ impl CommandLine {
     pub(super) fn value(&self, name: FieldName) -> Option<&str> {
         self.flags.0.get(name.as_str())?.as_str()
     }
+}
+
+/// Returns a plan's flags. Parts that differ only in their names become one list of names.
+fn plan_flags(event: &restore::Event) -> Fields {
+    let Some(also) = &event.also else {
+        return fields(event);
+    };
+    let parts = event.parts();
+    let names: Vec<&str> = parts.iter().map(restore::Event::part_name).collect();
+    let as_list = restore::Event {
+        etcd_cluster: Some(names.join(",")),
+        also: None,
+        ..event.clone()
+    };
+    if as_list.parts() == parts {
+        return fields(&as_list);
+    }
+    let mut flags = fields(event);
+    flags.0[field!(restore.also).as_str()] = json!(also).to_string().into();
+    flags
 }
 
 /// Whether this backup would delete old points.

@@ -12,7 +12,8 @@ event! {
         mode: Mode = Described("`plan`; `list` for `{}`, or with `limit`"),
         /// The kops cluster name.
         cluster: String = Described("required, unless in the snapshot's tags"),
-        /// The etcd cluster, such as `main`, `events` or `cilium`.
+        /// The etcd cluster, such as `main`, `events` or `cilium`. A plan takes several, as in
+        /// `main,events`, and applies the other fields to each.
         etcd_cluster: String = Described("`main`, or from the snapshot's tags; all in `list` mode"),
         /// Selects the [scheduled copies](../standby.md#fail-over) from this region. The function's
         /// own region selects its own recovery points.
@@ -111,6 +112,9 @@ event! {
         volumes: BTreeMap<String, String>,
         /// In `undo` mode: the retired volumes to put back in use.
         old_volumes: Vec<String>,
+        /// The events of the cluster's other etcd clusters, for a [joint
+        /// restore](#joint-restores).
+        also: Vec<Event>,
     }
 }
 
@@ -125,9 +129,10 @@ impl Event {
             limit: None,
             volumes: None,
             old_volumes: None,
+            also: self.also.clone(),
             ..self.to_plan()
         };
-        *self == as_plan
+        *self == as_plan && self.also.iter().flatten().all(Self::is_plan)
     }
 
     /// Converts an apply event into one that plans the same restore again.
@@ -150,6 +155,10 @@ impl Event {
             stage: None,
             plan: None,
             id: None,
+            also: self
+                .also
+                .as_ref()
+                .map(|parts| parts.iter().map(Self::to_plan).collect()),
             ..self.clone()
         }
     }

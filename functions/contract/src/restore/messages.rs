@@ -1,12 +1,14 @@
 //! A restore's headline and next action, shared by the Lambda summary, the CLI and the dashboard.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
-use super::{Acceptance, Outcome, RestoreResult, StepState};
+use super::{Acceptance, Event, Outcome, RestoreResult, StepState};
 use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
-use crate::humanize::{members, time_with_age};
+use crate::humanize::{format_list, members, time_with_age};
 use crate::{field, text};
 
 /// The state of a restore, in a sentence or two.
@@ -60,25 +62,35 @@ impl RestoreResult {
         }
     }
 
-    /// Returns whether the suggestion leads away from this plan's etcd cluster or recovery point.
+    /// Returns whether the suggestion leads away from any etcd cluster or recovery point of this
+    /// plan.
     #[must_use]
     pub fn suggests_other_data(&self) -> bool {
-        let (etcd_cluster, point) = match self.suggestion.iter().flat_map(Text::requests).next() {
-            Some(Request::Restore(event)) => (&event.etcd_cluster, &event.recovery_point),
+        self.parts().any(|part| self.advises_against(part))
+    }
+
+    /// Returns whether the suggestion leaves out this part's etcd cluster or recovery point.
+    #[must_use]
+    pub fn advises_against(&self, part: &Self) -> bool {
+        let suggested = match self.suggestion.iter().flat_map(Text::requests).next() {
+            Some(Request::Restore(event)) => event.parts(),
             Some(Request::Verify(event)) => match &event.plan {
-                // The point is verified only to compare it with that plan's.
-                Some(plan) => (&plan.etcd_cluster, &plan.recovery_point),
-                None => (&event.etcd_cluster, &event.recovery_point),
+                // The point may be verified only to compare it with that plan's.
+                Some(plan) => plan.parts(),
+                None => vec![Event {
+                    etcd_cluster: event.etcd_cluster.clone(),
+                    recovery_point: event.recovery_point.clone(),
+                    ..Event::default()
+                }],
             },
             _ => return false,
         };
-        let own = self.recovery_point.or(self.data_time);
-        etcd_cluster
-            .as_ref()
-            .is_some_and(|name| *name != self.etcd_cluster)
-            || point
-                .as_ref()
-                .is_some_and(|point| point.parse().ok() != own)
+        let own = part.recovery_point.or(part.data_time);
+        !suggested.iter().any(|event| {
+            let (name, point) = (event.etcd_cluster.as_ref(), event.recovery_point.as_ref());
+            name.is_none_or(|name| *name == part.etcd_cluster)
+                && point.is_none_or(|point| point.parse().ok() == own)
+        })
     }
 
     /// Returns whether the operator has yet to choose between this region's data and the copies.
@@ -95,7 +107,7 @@ impl RestoreResult {
             Some(Remedy::plan_again())
         } else if self.outcome == Outcome::Planned {
             Some(Remedy::Apply)
-        } else if self.then.is_some() && self.stage < self.of_stages {
+        } else if self.then.is_some() && self.unfinished_stages().is_some() {
             Some(Remedy::NextStage)
         } else {
             None
@@ -105,14 +117,8 @@ impl RestoreResult {
     /// Describes the state of the restore.
     #[must_use]
     pub fn headline(&self, now: Timestamp) -> Headline {
-        let etcd = format!("{} of {}", self.etcd_cluster, self.cluster);
-        let mut source = match self.recovery_point.or(self.data_time) {
-            Some(point) => time_with_age(point, now),
-            None => "the named snapshots".into(),
-        };
-        if let Some(region) = &self.source_region {
-            source.push(text![" from {region}"]);
-        }
+        let etcd = format!("{} of {}", self.etcd_cluster_names(), self.cluster);
+        let source = self.describe_sources(now);
         let (tone, text) = match self.outcome {
             Outcome::Interrupted => (
                 Tone::Bad,
@@ -129,7 +135,7 @@ impl RestoreResult {
             Outcome::Applied => self.describe_apply(&etcd, source),
             Outcome::Undone => self.describe_undo(&etcd),
         };
-        let is_accepted = self.acceptance.as_ref().is_none_or(Acceptance::is_ok);
+        let is_accepted = self.acceptances().all(Acceptance::is_ok);
         if is_accepted || tone == Tone::Bad {
             return Headline { tone, text };
         }
@@ -144,8 +150,54 @@ impl RestoreResult {
         }
     }
 
+    /// Names the etcd cluster of each part, as in `main and events`.
+    #[must_use]
+    pub fn etcd_cluster_names(&self) -> String {
+        format_list(self.parts().map(|part| &part.etcd_cluster))
+    }
+
+    /// Names the data once if all parts have the same, and otherwise each part's.
+    fn describe_sources(&self, now: Timestamp) -> Text {
+        let own = self.describe_source(now);
+        if self
+            .also
+            .iter()
+            .all(|part| part.describe_source(now) == own)
+        {
+            return own;
+        }
+        let sources = self.parts().map(|part| {
+            let name = &part.etcd_cluster;
+            text![part.describe_source(now), " for {name}"]
+        });
+        Text::join(sources, " and ")
+    }
+
+    fn describe_source(&self, now: Timestamp) -> Text {
+        let mut source = match self.recovery_point.or(self.data_time) {
+            Some(point) => time_with_age(point, now),
+            None => "the named snapshots".into(),
+        };
+        if let Some(region) = &self.source_region {
+            source.push(text![" from {region}"]);
+        }
+        source
+    }
+
+    /// Returns the last applied stage and the number of stages, if any part has another.
+    fn unfinished_stages(&self) -> Option<(usize, usize)> {
+        let mut stages = self
+            .parts()
+            .filter_map(|part| part.stage.zip(part.of_stages));
+        stages.find(|(stage, count)| stage < count)
+    }
+
+    fn acceptances(&self) -> impl Iterator<Item = &Acceptance> {
+        self.parts().filter_map(|part| part.acceptance.as_ref())
+    }
+
     fn starts_etcd(&self) -> bool {
-        self.acceptance.as_ref().is_none_or(Acceptance::starts_etcd)
+        self.acceptances().all(Acceptance::starts_etcd)
     }
 
     fn has_broken_volumes(&self) -> bool {
@@ -166,8 +218,11 @@ impl RestoreResult {
 
     fn describe_plan(&self, etcd: &str, source: Text) -> (Tone, Text) {
         if let Some(refusal) = self.main_refusal() {
+            let is_joint = !self.also.is_empty();
             let reason = match refusal.kind {
+                RefusalKind::VolumeAttached if is_joint => "while volumes are attached",
                 RefusalKind::VolumeAttached => "while its volumes are attached",
+                RefusalKind::MemberClaimed if is_joint => "while members have volumes",
                 RefusalKind::MemberClaimed => "while its members have volumes",
                 RefusalKind::RestoreInProgress => "while another restore is unfinished",
                 RefusalKind::PositionUnknown => "without a safe start order",
@@ -195,11 +250,8 @@ impl RestoreResult {
                 ", which loses all later writes"
             ]
         };
-        if self
-            .steps
-            .iter()
-            .any(|step| step.state == StepState::Already)
-        {
+        let mut steps = self.parts().flat_map(|part| &part.steps);
+        if steps.any(|step| step.state == StepState::Already) {
             return (
                 Tone::Good,
                 text![text, ". This restore has already started"],
@@ -210,15 +262,16 @@ impl RestoreResult {
 
     fn describe_apply(&self, etcd: &str, source: Text) -> (Tone, Text) {
         // Only a restore for inspection has no stages.
-        let (Some(stage), Some(stages)) = (self.stage, self.of_stages) else {
+        if self.stage.is_none() {
             return (
                 Tone::Good,
                 text!["The volumes for inspecting {etcd} are ready"],
             );
-        };
-        if stage < stages {
+        }
+        if let Some((stage, stages)) = self.unfinished_stages() {
+            let is = if self.also.is_empty() { "is" } else { "are" };
             let text = text![
-                "Stage {stage} of {stages} is done: {etcd} is being restored to ",
+                "Stage {stage} of {stages} is done: {etcd} {is} being restored to ",
                 source
             ];
             return (Tone::Attention, text);
@@ -230,21 +283,25 @@ impl RestoreResult {
     }
 
     fn describe_undo(&self, etcd: &str) -> (Tone, Text) {
-        let without_volume: Vec<&String> = self
-            .members
-            .iter()
+        let (is, has, its) = if self.also.is_empty() {
+            ("is as it was", "has", "its")
+        } else {
+            ("are as they were", "have", "their")
+        };
+        let without_volume: BTreeSet<&String> = self
+            .parts()
+            .flat_map(|part| &part.members)
             .filter(|member| member.old_volume.is_none())
             .map(|member| &member.member)
             .collect();
         if without_volume.is_empty() {
             return (
                 Tone::Good,
-                text!["Undone: {etcd} has its old volumes again"],
+                text!["Undone: {etcd} {has} {its} old volumes again"],
             );
         }
         let names = members(without_volume);
-        let text =
-            text!["Undone: {etcd} is as it was before the restore, with no volume for {names}"];
+        let text = text!["Undone: {etcd} {is} before the restore, with no volume for {names}"];
         (Tone::Attention, text)
     }
 }

@@ -1,6 +1,7 @@
 //! Event and response types of the `plan` and `restore` functions.
 
 mod event;
+mod joint;
 mod list;
 mod messages;
 mod resolved;

@@ -13,6 +13,8 @@ pub struct ResolvedRequest {
     cluster: String,
     etcd_cluster: String,
     point: Option<String>,
+    /// The plan events of a joint restore's other parts.
+    others: Vec<Event>,
 }
 
 impl ResolvedRequest {
@@ -27,27 +29,39 @@ impl ResolvedRequest {
             cluster: cluster.to_owned(),
             etcd_cluster: etcd_cluster.to_owned(),
             point: point.map(|point| point.to_string()),
+            others: Vec::new(),
         }
     }
 
     /// Resolves an event with the plan that it produced. A point that the plan advises against stays
     /// open.
     #[must_use]
-    pub fn from_plan(event: Event, result: &RestoreResult) -> Self {
-        let is_open = result.suggests_other_data() || result.has_ambiguous_history();
-        Self::new(
-            event,
-            &result.cluster,
-            &result.etcd_cluster,
-            result.recovery_point.filter(|_| !is_open),
-        )
+    pub fn from_plan(event: &Event, result: &RestoreResult) -> Self {
+        let resolve = |event: Event, part: &RestoreResult| {
+            let is_open = result.advises_against(part) || result.has_ambiguous_history();
+            let point = part.recovery_point.filter(|_| !is_open);
+            Self::new(event, &part.cluster, &part.etcd_cluster, point)
+        };
+        let mut parts = event.parts().into_iter();
+        let first = resolve(parts.next().unwrap_or_default(), result);
+        let others = parts.zip(&result.also);
+        Self {
+            others: others
+                .map(|(event, part)| resolve(event, part).plan())
+                .collect(),
+            ..first
+        }
     }
 
     /// Resolves the `plan` field of a `verify` event with the point that was verified, unless it
-    /// names another.
+    /// names another. A joint plan stays as it is, because any of its parts may have been verified.
     #[must_use]
     pub fn from_verification(plan: Option<&Event>, result: &VerifyResult) -> Self {
         let mut event = plan.cloned().unwrap_or_default();
+        if event.parts().len() > 1 {
+            event.cluster.get_or_insert_with(|| result.cluster.clone());
+            return Self::new(event, &result.cluster, &result.etcd_cluster, None);
+        }
         event.source_region = result.source_region.clone().or(event.source_region);
         let named = event
             .recovery_point
@@ -65,13 +79,14 @@ impl ResolvedRequest {
     #[must_use]
     pub fn plan(&self) -> Event {
         let names_snapshots = self.event.snapshot.is_some() || self.event.snapshots.is_some();
-        match &self.point {
+        let first = match &self.point {
             Some(point) if !names_snapshots => Event {
                 id: self.event.id.clone(),
                 ..self.plan_point(point)
             },
             _ => self.event.clone(),
-        }
+        };
+        first.with_parts(self.others.clone())
     }
 
     /// Returns the event that plans the restore of a recovery point with the same options.

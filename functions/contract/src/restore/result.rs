@@ -92,6 +92,17 @@ pub struct RestoreResult {
     /// The event that undoes the restore.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undo: Option<Event>,
+    /// In a [joint restore](#joint-restores): the results of the other etcd clusters. Their
+    /// refusals, warnings, operator's steps and events are in the fields above.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub also: Vec<RestoreResult>,
+}
+
+impl RestoreResult {
+    /// Returns the result of each etcd cluster, starting with this one.
+    pub fn parts(&self) -> impl Iterator<Item = &Self> + Clone {
+        std::iter::once(self).chain(&self.also)
+    }
 }
 
 /// The main sentences of a plan's diagnosis.

@@ -88,7 +88,9 @@ impl ViewContext {
             Request::Verify(_) => (ViewFunction::Verify, "Verify now"),
             Request::Restore(event) => match event.mode? {
                 Mode::Plan => (ViewFunction::Plan, "Plan a manual restore"),
-                Mode::Apply if event.stage > Some(1) => (ViewFunction::Restore, "Next stage"),
+                Mode::Apply if event.parts().iter().any(|part| part.stage > Some(1)) => {
+                    (ViewFunction::Restore, "Next stage")
+                }
                 Mode::Undo => (ViewFunction::Restore, "Undo"),
                 Mode::List => {
                     let view = navigation_event(

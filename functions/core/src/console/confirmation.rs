@@ -18,10 +18,7 @@ pub(crate) fn retry_prompt(called: ViewFunction, event: &Value) -> Option<String
     }
     let event: Event = serde_json::from_value(event.clone()).ok()?;
     let prompt = match event.mode {
-        Some(Mode::Apply) => match describe_later_stage(&event) {
-            Some(volumes) => next_stage_prompt(&volumes, &event),
-            None => apply_prompt(&event),
-        },
+        Some(Mode::Apply) => next_stage_prompt(&event).unwrap_or_else(|| apply_prompt(&event)),
         Some(Mode::Undo) => undo_prompt(&event),
         _ => return None,
     };
@@ -46,43 +43,67 @@ fn describe_later_stage(event: &Event) -> Option<String> {
 
 /// Returns the confirmation prompt for an apply, listing the affected volumes.
 pub(crate) fn apply_prompt(apply: &Event) -> String {
-    let members = format_list(apply.snapshots.iter().flatten().map(|(member, _)| member));
-    let etcd_cluster = describe_etcd_cluster(apply);
+    let parts = apply.parts();
+    let members = parts.iter().map(|part| {
+        let members = format_list(part.snapshots.iter().flatten().map(|(member, _)| member));
+        format!("{members} of {}", describe_etcd_cluster(part))
+    });
+    let members = members.collect::<Vec<_>>().join(", and for ");
     if apply.cut_over == Some(false) {
         return format!(
-            "This creates new volumes for {members} of {etcd_cluster} without retiring any. No \
-             member will use them. Delete them manually when you are done."
+            "This creates new volumes for {members} without retiring any. No member will use them. \
+             Delete them manually when you are done."
         );
     }
-    let retired = match apply.retire.as_deref() {
-        None | Some([]) => "no volumes".to_owned(),
-        Some(volumes) => format_list(volumes),
-    };
+    let mut retired = format_list(parts.iter().flat_map(|part| part.retire.iter().flatten()));
+    if retired.is_empty() {
+        "no volumes".clone_into(&mut retired);
+    }
     format!(
-        "This creates new volumes for {members} of {etcd_cluster}, and retires {retired}. Nothing is \
-         deleted, and it can be undone."
+        "This creates new volumes for {members}, and retires {retired}. Nothing is deleted, and it \
+         can be undone."
     )
 }
 
-/// Returns the confirmation prompt for the next stage. `waiting` describes its volumes.
-pub(crate) fn next_stage_prompt(waiting: &str, event: &Event) -> String {
-    format!(
-        "This gives {} its second-stage volumes: {waiting}. Only do this when the first-stage \
-         members are healthy.",
-        describe_etcd_cluster(event)
-    )
+/// Returns the confirmation prompt for a later stage, or `None` if the event applies the first.
+pub(crate) fn next_stage_prompt(event: &Event) -> Option<String> {
+    let mut sentences = Vec::new();
+    for part in event.parts() {
+        if let Some(volumes) = describe_later_stage(&part) {
+            let etcd_cluster = describe_etcd_cluster(&part);
+            sentences.push(format!(
+                "This gives {etcd_cluster} its second-stage volumes: {volumes}."
+            ));
+        }
+    }
+    if sentences.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "{} Only do this when the first-stage members are healthy.",
+        sentences.join(" ")
+    ))
 }
 
 /// Returns the confirmation prompt for an undo, listing the affected volumes.
 pub(crate) fn undo_prompt(undo: &Event) -> String {
-    let new = format_list(undo.volumes.iter().flatten().map(|(_, volume)| volume));
-    let reinstated = match undo.old_volumes.as_deref() {
-        None | Some([]) => "does not reinstate any old volumes".to_owned(),
-        Some(old) => format!("restores the kops tags on {}", format_list(old)),
+    let parts = undo.parts();
+    let new = parts.iter().flat_map(|part| part.volumes.iter().flatten());
+    let new = format_list(new.map(|(_, volume)| volume));
+    let old = format_list(
+        parts
+            .iter()
+            .flat_map(|part| part.old_volumes.iter().flatten()),
+    );
+    let reinstated = if old.is_empty() {
+        "does not reinstate any old volumes".to_owned()
+    } else {
+        format!("restores the kops tags on {old}")
     };
+    let names = format_list(parts.iter().map(Event::part_name));
     format!(
-        "This retires {new}, and {reinstated}. All etcd writes since the restore will be lost. \
-         The control-plane nodes must be stopped."
+        "This retires {new}, and {reinstated}. All writes to etcd {names} since the restore will be \
+         lost. The control-plane nodes must be stopped."
     )
 }
 

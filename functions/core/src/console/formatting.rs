@@ -1,9 +1,8 @@
 //! Formatting of times, lists and messages for all views.
 
-use std::fmt::Display;
-
 use etcd_backup_contract::advice::{CopyableCommand, MessageBlock, Part, Span, Text};
 pub(crate) use etcd_backup_contract::humanize::count;
+pub(crate) use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::point::SetReport;
 use etcd_backup_contract::{humanize, printable};
 use jiff::Timestamp;
@@ -31,16 +30,6 @@ pub(crate) fn format_age(slot: Option<Slot>, now: Timestamp) -> String {
         || "none".to_owned(),
         |slot| format_relative(slot.time(), now),
     )
-}
-
-/// Joins items as in a sentence: "a", "a and b", or "a, b and c".
-pub(crate) fn format_list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
-    let mut items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    match items.pop() {
-        Some(last) if items.is_empty() => last,
-        Some(last) => format!("{} and {last}", items.join(", ")),
-        None => String::new(),
-    }
 }
 
 /// Placeholder for the documentation base URL, inserted before each documentation path in a view.

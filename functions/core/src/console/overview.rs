@@ -131,7 +131,7 @@ fn render_row(viewer: &ViewContext, details: &EtcdClusterDetails) -> Markup {
             }
             div { p class="soft" { "Last 24 hours" } (render_last_day(&details.points, viewer.now)) }
             div class="actions" { (steps::button(viewer, &details.health).unwrap_or_default()) }
-            @if details.health.need.requires_action() { div class="advice" { (steps::render_first(viewer, &details.health)) } }
+            @if details.health.need.requires_action() || details.health.has_closing_steps { div class="advice" { (steps::render_first(viewer, &details.health)) } }
             // Hide the last recovery while there is a new urgent problem.
             @if !details.health.need.is_urgent() {
                 @if let Some(recovery) = &details.health.last_recovery { (recorded::render_if_recent(viewer, recovery)) }

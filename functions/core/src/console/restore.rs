@@ -4,16 +4,17 @@ use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::field;
 use etcd_backup_contract::restore::{
-    Acceptance, Event, Headline, MemberReport, NextAction, Outcome, ResolvedRequest, RestoreResult,
-    StepName, StepReport, StepState, Tone,
+    Acceptance, Event, Headline, NextAction, Outcome, ResolvedRequest, RestoreResult, StepName,
+    StepReport, StepState, Tone,
 };
 
 use maud::{Markup, html};
+use serde_json::Value;
 
 use super::action::{ButtonStyle, navigation_event, to_payload};
 use super::badge::Badge;
 use super::confirmation::{apply_prompt, next_stage_prompt, undo_prompt};
-use super::formatting::{count, format_list, format_time, render_text, render_text_with};
+use super::formatting::{count, format_time, render_text, render_text_with};
 use super::functions::ViewFunction;
 use super::notes::render_warnings;
 use super::page::{checklist, render_page, table};
@@ -29,7 +30,7 @@ pub fn render_restore(viewer: &ViewContext, result: &RestoreResult) -> String {
         && let Ok(event) = serde_json::from_value(viewer.event.clone())
     {
         let event = with_absolute_times(event, viewer.now);
-        viewer.event = to_payload(&ResolvedRequest::from_plan(event, result).plan());
+        viewer.event = to_payload(&ResolvedRequest::from_plan(&event, result).plan());
     }
     render_result(&viewer, result, &html! {})
 }
@@ -61,10 +62,15 @@ pub fn render_interrupted(viewer: &ViewContext, reason: &Text, result: &RestoreR
 
 fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) -> String {
     let view_event = navigation_event(&result.cluster, &result.etcd_cluster, None);
+    let has_one_source = result.parts().all(|part| {
+        (part.recovery_point, &part.source_region) == (result.recovery_point, &result.source_region)
+    });
     let title = html! {
-        (title(result)) " etcd " (result.etcd_cluster) " of " (result.cluster)
-        @if let Some(point) = result.recovery_point { " to " (format_time(point)) }
-        @if let Some(region) = &result.source_region { " from " (region) }
+        (title(result)) " etcd " (result.etcd_cluster_names()) " of " (result.cluster)
+        @if has_one_source {
+            @if let Some(point) = result.recovery_point { " to " (format_time(point)) }
+            @if let Some(region) = &result.source_region { " from " (region) }
+        }
     };
     // An etcd cluster that has only copies has no view of its own.
     let may_lack_view = result.source_region.is_some() && result.outcome == Outcome::Planned;
@@ -75,14 +81,14 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
     let body = html! {
         (banner)
         (render_state(viewer, result))
-        @if let Some(diagnosis) = &result.diagnosis { p { (diagnosis) } }
+        @for diagnosis in result.parts().filter_map(|part| part.diagnosis.as_ref()) { p { (diagnosis) } }
         // Show warnings above the buttons, since they may be a reason not to proceed.
         (render_warnings(viewer, &result.warnings))
         @if let NextAction::Suggestion(advice) = result.next_action() {
             div class="box" { (viewer.render_advice(advice)) }
         }
         @if !result.refusals.is_empty() { (render_refusals(viewer, result)) }
-        (render_members(&result.members, result.outcome))
+        @for part in result.parts() { (render_members(part, result.outcome)) }
         @if !result.next_steps.is_empty() {
             h3 { "Follow these steps in order" }
             @let buttons = buttons(viewer, result);
@@ -119,10 +125,15 @@ fn render_state(viewer: &ViewContext, result: &RestoreResult) -> Markup {
         Tone::Attention => Badge::Pending,
         Tone::Bad => Badge::Partial,
     };
+    let mut acceptances: Vec<_> = result
+        .parts()
+        .filter_map(|part| part.acceptance.as_ref())
+        .collect();
+    acceptances.dedup();
     html! {
         span class={ "state " (badge.css_class()) } { (badge.icon()) span { (text.as_str()) } }
         @if result.refusals.is_empty() {
-            @if let Some(acceptance) = &result.acceptance { (render_acceptance(acceptance, result.outcome)) }
+            @for acceptance in acceptances { (render_acceptance(acceptance, result.outcome)) }
         }
     }
 }
@@ -172,6 +183,10 @@ fn replace_button(viewer: &ViewContext, result: &RestoreResult) -> Markup {
     }
     let mut event = viewer.event.clone();
     event[replace] = true.into();
+    let also = event.get_mut(field!(restore.also).as_str());
+    for part in also.and_then(Value::as_array_mut).into_iter().flatten() {
+        part[replace] = true.into();
+    }
     let label = "Plan to replace the existing volumes";
     viewer.call_button(ViewFunction::Plan, &event, ButtonStyle::Normal, label)
 }
@@ -190,13 +205,6 @@ fn buttons(viewer: &ViewContext, result: &RestoreResult) -> ChecklistButtons {
             prompt,
         )
     };
-    let waiting = format_list(
-        result
-            .members
-            .iter()
-            .filter(|member| member.stage > result.stage)
-            .filter_map(|member| member.new_volume.as_ref()),
-    );
     let dry_run = viewer.call_button(
         ViewFunction::Restore,
         &viewer.event,
@@ -212,7 +220,7 @@ fn buttons(viewer: &ViewContext, result: &RestoreResult) -> ChecklistButtons {
         next_stage: result
             .then
             .as_ref()
-            .map(|then| send(then, "Next stage", &next_stage_prompt(&waiting, then))),
+            .and_then(|then| Some(send(then, "Next stage", &next_stage_prompt(then)?))),
     }
 }
 
@@ -239,7 +247,8 @@ fn undo_button(viewer: &ViewContext, result: &RestoreResult, style: ButtonStyle)
     }
 }
 
-fn render_members(members: &[MemberReport], outcome: Outcome) -> Markup {
+fn render_members(part: &RestoreResult, outcome: Outcome) -> Markup {
+    let members = &part.members;
     let planned = outcome == Outcome::Planned;
     let id = |id: &Option<String>, fallback: &str| html! { @match id { Some(id) => span class="id" { (id) }, None => (fallback) } };
     let rows = html! {
@@ -255,7 +264,7 @@ fn render_members(members: &[MemberReport], outcome: Outcome) -> Markup {
         }
     };
     html! {
-        h3 { (count(members.len(), "member")) }
+        h3 { (count(members.len(), "member")) " of " (part.etcd_cluster) }
         (table("Members", &["Member", "Source", "Zone", "Old volume", "New volume", "Stage"], &rows))
     }
 }
@@ -265,7 +274,10 @@ fn render_function_steps(result: &RestoreResult) -> Markup {
     html! {
         details {
             summary { "What the function does, step by step" }
-            ul class="notes" { @for step in &result.steps { li { (render_step_report(step)) } } }
+            @for part in result.parts() {
+                @if !result.also.is_empty() { p { "etcd " (part.etcd_cluster) } }
+                ul class="notes" { @for step in &part.steps { li { (render_step_report(step)) } } }
+            }
         }
     }
 }

@@ -27,7 +27,7 @@ use crate::model::volume_plan::point::RecoveryPoints;
 pub(crate) struct ClusterEvidence<'a> {
     pub own: EtcdClusterEvidence<'a>,
     pub others: Vec<EtcdClusterEvidence<'a>>,
-    pub snapshots: ClassifiedSnapshots,
+    pub snapshots: &'a ClassifiedSnapshots,
 }
 
 pub(crate) struct EtcdClusterEvidence<'a> {
@@ -41,15 +41,16 @@ pub(crate) struct EtcdClusterEvidence<'a> {
 
 impl<'a> ClusterEvidence<'a> {
     pub(crate) fn collect(
-        observed: &'a RestoreObservation,
+        volumes: &'a [Volume],
+        snapshots: &'a ClassifiedSnapshots,
         own: &EtcdClusterId,
         now: Timestamp,
     ) -> Self {
-        let volumes = &observed.volumes;
-        let snapshots: ClassifiedSnapshots = observed.snapshots.iter().collect();
         let recoveries = unfinished_recoveries(&snapshots.recoveries, volumes);
         let restores = restores_in_progress(volumes);
-        let mut all_points = group_points(snapshots.trusted.clone());
+        let trusted = snapshots.trusted.iter();
+        let in_cluster = trusted.filter(|it| it.member_ref.etcd_cluster.cluster == own.cluster);
+        let mut all_points = group_points(in_cluster.cloned().collect());
         let mut assess = |id: &EtcdClusterId| {
             let points = all_points.remove(id).unwrap_or_default();
             let has_restore = restores.iter().any(|restore| restore.etcd_cluster == *id);
@@ -61,7 +62,7 @@ impl<'a> ClusterEvidence<'a> {
                     Lifecycle::Running
                 },
                 has_unfinished_recovery: recoveries.contains_key(id),
-                catalog: DataCatalog::new(id, &points, &snapshots, volumes, now),
+                catalog: DataCatalog::new(id, &points, snapshots, volumes, now),
                 points,
             }
         };

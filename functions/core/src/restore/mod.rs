@@ -11,7 +11,7 @@
 //! - `advice` explains a plan or a list: the diagnosis, the manual steps, and the next event.
 //! - `plan` makes all decisions, using [`crate::model::volume_plan`].
 //! - `apply` turns the plan into tag changes, and `undo` plans their reversal.
-//! - `response` builds the response.
+//! - `response` builds the response, and joins those of several etcd clusters.
 //! - `check` plans a rollback only to find what would block it.
 
 mod advice;
@@ -39,13 +39,15 @@ pub use etcd_backup_contract::restore::{
 };
 pub use evidence::lost_volumes;
 pub use observed::{ControlPlaneNode, RestoreObservation};
-pub use plan::planner::plan;
+pub use plan::planner::{plan, plan_parts};
 pub use plan::restore_plan::RestorePlan;
+pub use request::joint::{EventPart, JointOperation};
 pub use request::parse::accepts_field;
 pub use request::validated::{
     AllowedRisk, ApplyParams, ConfirmedPlan, ExplicitSnapshots, ListRequest, RestoreOperation,
     RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector, UndoRequest,
 };
+pub use response::joint::{accept_all, accept_undos, join_applies, join_plans, join_undos};
 pub use response::report::{
     UndoOutcome, report_applied, report_interrupted, report_plan, report_undo,
 };

@@ -14,7 +14,7 @@ use super::request::validated::{
 };
 use super::selection::selected::RestoreSelection;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
-use crate::model::ec2::ids::{Member, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -27,6 +27,8 @@ pub(crate) struct Situation<'a> {
     pub observed: &'a RestoreObservation,
     pub evidence: &'a ClusterEvidence<'a>,
     pub request: &'a RestoreRequest,
+    /// All etcd clusters that the event restores, if it is a joint one.
+    pub parts: &'a [EtcdClusterId],
     /// The data that the request asks for, however it is spelled.
     pub wanted: DataRequest,
     /// The scheduled copies that the request selects, if any.
@@ -49,6 +51,7 @@ impl<'a> Situation<'a> {
         observed: &'a RestoreObservation,
         evidence: &'a ClusterEvidence<'a>,
         request: &'a RestoreRequest,
+        parts: &'a [EtcdClusterId],
         selection: Option<&RestoreSelection<'_>>,
         settings: &'a RestoreSettings,
         now: Timestamp,
@@ -64,6 +67,7 @@ impl<'a> Situation<'a> {
             observed,
             evidence,
             request,
+            parts,
             wanted: normalize(request, selection),
             copies: request
                 .source_region

@@ -9,11 +9,13 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::dedup_warnings;
 use jiff::{SignedDuration, Timestamp};
 
+use super::after_restore::closing_steps;
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
 use super::next_steps::next_steps;
-use super::restores::RestoreIndex;
+use super::restore_offer::RestoreOffer;
+use super::restores::{RestoreIndex, UnfinishedRestore};
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
@@ -117,14 +119,29 @@ impl<'a> HealthAssessor<'a> {
             out_of_scope.retain(|state| !self.scope.contains(&state.etcd_cluster));
         }
         let all_states = states.iter().chain(&out_of_scope);
-        let diagnoses = diagnose(all_states.map(|state| (&state.health, self.lifecycle(state))));
+        let diagnoses = diagnose(
+            all_states
+                .clone()
+                .map(|state| (&state.health, self.lifecycle(state))),
+        );
+        let all: Vec<_> = all_states.zip(&diagnoses).collect();
         let mut standby =
             standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
         standby.retain(|standby| standby.is_failing_over || standby.has_local_data);
         let mut reports = Vec::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
-            report.steps = next_steps(&report, diagnosis.wait.as_ref());
+            let offer = RestoreOffer::new(diagnosis, &all, self.listing.is_recover_off);
+            report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer);
+            let closing = closing_steps(&report, diagnosis, self.now);
+            report.has_closing_steps = !closing.is_empty();
+            // A backup can wait, and is of no use while the nodes are stopped.
+            let index = if report.need.is_urgent() {
+                report.steps.len()
+            } else {
+                0
+            };
+            report.steps.splice(index..index, closing);
             add_failover(&mut report, &standby);
             reports.push(report);
         }
@@ -185,8 +202,9 @@ impl<'a> HealthAssessor<'a> {
         diagnosis: &EtcdClusterDiagnosis<'_>,
     ) -> HealthReport {
         let faults: Vec<HealthFault> = state.health.faults().cloned().collect();
-        let (members, has_member_problem) = self.members(state, &faults);
+        let (mut members, has_member_problem) = self.members(state, &faults);
         let restores = self.restores.unfinished(state);
+        mark_waiting_members(&mut members, &restores);
         let last_recovery = self.last_recovery(state);
         let finished = self.restores.finished(state, last_recovery.as_ref());
         let migration = self.migrations.get(&state.etcd_cluster);
@@ -215,6 +233,7 @@ impl<'a> HealthAssessor<'a> {
             etcd_cluster: state.etcd_cluster.clone(),
             need,
             steps: Vec::new(),
+            has_closing_steps: false,
             finding: diagnosis.finding(),
             may_have_joined: state.health.may_have_joined(),
             newest: state.newest_complete(),
@@ -286,6 +305,24 @@ impl<'a> HealthAssessor<'a> {
             let age = self.now.duration_since(newest.slot.time());
             newest.state() == PointState::Pending && age < SNAPSHOT_COPY_TIMEOUT
         })
+    }
+}
+
+/// A member whose restored volume has no kops tags yet only looks lost.
+fn mark_waiting_members(members: &mut [MemberHealth], restores: &[UnfinishedRestore]) {
+    for member in members {
+        let waiting = restores
+            .iter()
+            .find_map(|it| it.waiting.get(member.member.as_ref()?));
+        if let Some(waiting) = waiting
+            && member
+                .volume
+                .as_ref()
+                .is_none_or(|volume| volume == waiting)
+        {
+            member.volume = Some(waiting.clone());
+            member.problem = Some("its restored volume waits for its stage of the restore".into());
+        }
     }
 }
 

@@ -29,6 +29,8 @@ pub struct HealthReport {
     pub finding: Option<FindingKind>,
     /// The operator's next steps, in order. Every front end shows these.
     pub steps: Vec<Step>,
+    /// Whether the steps include those that finish a recent manual restore.
+    pub has_closing_steps: bool,
     /// The newest complete and usable recovery point.
     pub newest: Option<Slot>,
     /// The newest recovery point that is verified and restorable.

@@ -4,10 +4,12 @@
 //! [inventory](crate::model::inventory), which `backup` and the list mode of `plan` also use.
 
 // Diagnosis of one etcd cluster.
+mod after_restore;
 mod alarm;
 mod health;
 mod health_report;
 mod need;
+mod restore_offer;
 mod restores;
 
 // Remedies for the operator.

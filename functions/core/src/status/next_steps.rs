@@ -1,24 +1,29 @@
 //! The operator's next steps for each need.
 
-use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
+use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::restore::Mode;
-use etcd_backup_contract::status::{FindingKind, Need};
-use etcd_backup_contract::{backup, humanize, links, printable, text};
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::{backup, humanize, printable, text};
 
 use super::health_report::HealthReport;
-use crate::model::ec2::commands;
+use super::restore_offer::RestoreOffer;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::members::{confirm_fix_step, unverified_volumes_advice};
+use crate::model::members::confirm_fix_step;
 use crate::model::point::advice::{
-    accept_members, back_up_and_verify, manual_restore_advice, verify_event, verify_newest,
+    accept_members, back_up_and_verify, verify_event, verify_newest,
 };
+use crate::model::store::before_start::check_store_step;
 
 /// Returns the operator's next steps. `wait` is the advice to deal with another etcd cluster first.
-pub(super) fn next_steps(health: &HealthReport, wait: Option<&Text>) -> Vec<Step> {
+pub(super) fn next_steps(
+    health: &HealthReport,
+    wait: Option<&Text>,
+    offer: &RestoreOffer,
+) -> Vec<Step> {
     if let Some(step) = health.verify_first.as_ref().or(wait) {
         return vec![Step::new(step)];
     }
-    let mut steps = steps_for_need(health);
+    let mut steps = steps_for_need(health, offer);
     if let Some(warning) = &health.replaced_before_repair {
         let decide = Step::new(
             "etcd's data was replaced. Unless that was intended, skip the other steps, and restore \
@@ -29,14 +34,14 @@ pub(super) fn next_steps(health: &HealthReport, wait: Option<&Text>) -> Vec<Step
     steps
 }
 
-fn steps_for_need(health: &HealthReport) -> Vec<Step> {
+fn steps_for_need(health: &HealthReport, offer: &RestoreOffer) -> Vec<Step> {
     let with_details = |summary: &str| {
         let explanation = health.explanation.clone().unwrap_or_default();
         vec![Step::new(summary).with_details(text!["Details: ", explanation])]
     };
     match health.need {
         Need::FinishRestore => finish_restores(health),
-        Need::Restore => vec![restore_step(health)],
+        Need::Restore => vec![offer.step(health)],
         Need::Rejoin => replace_lost_members(health),
         Need::Start
         | Need::Attach
@@ -97,10 +102,8 @@ fn finish_restores(health: &HealthReport) -> Vec<Step> {
                 .etcdctl
                 .health_instructions(&health.etcd_cluster.name);
             details = text![
-                "If the nodes are still stopped, check etcd-manager's store before you start them \
-                 (",
-                links::DESTRUCTIVE_ACTIONS,
-                "). Then check the members' health, ",
+                check_store_step().what,
+                ". Start any node that is stopped. Then check the members' health, ",
                 check,
                 ". ",
                 details
@@ -115,44 +118,6 @@ fn finish_restores(health: &HealthReport) -> Vec<Step> {
         }
     }
     steps
-}
-
-fn restore_step(health: &HealthReport) -> Step {
-    let mut plan = health.etcd_cluster.event(Mode::Plan);
-    if health.members.iter().any(|member| member.volume.is_some()) {
-        plan.replace = Some(true);
-    }
-    let mut summary = text![
-        "Do not run `kops update` or `kops reconcile`: they create blank volumes. To review and \
-         confirm a recovery plan, ",
-        commands::recover(&health.etcd_cluster.cluster),
-    ];
-    if health.finding == Some(FindingKind::UnreadVolumes) {
-        summary = text![
-            unverified_volumes_advice(&health.etcd_cluster),
-            ". ",
-            Precondition::ClusterIsLost,
-            ", recover it. ",
-            summary
-        ];
-    } else if !health.may_have_joined.is_empty() {
-        let members = humanize::members(&health.may_have_joined);
-        summary = text![
-            "The new volume of {members} is not counted, but may have the latest data, which a \
-             recovery keeps. ",
-            summary
-        ];
-    }
-    let step = Step::new(summary);
-    let manual = manual_restore_advice(plan.into());
-    let accept_deletion = health
-        .accept_deletion
-        .clone()
-        .map(|event| text![Precondition::DeletedOnPurpose, ", ", event]);
-    // Do not print the accept-deletion command last, because it silences the alarm.
-    step.with_details(Text::from_steps(
-        accept_deletion.into_iter().chain([manual]),
-    ))
 }
 
 fn replace_lost_members(health: &HealthReport) -> Vec<Step> {

@@ -1,10 +1,13 @@
 //! The restores of an etcd cluster that the operator can still continue or undo.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::ec2::ids::{Member, VolumeId};
+use etcd_backup_contract::restore::Event;
+
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::recovery::finished::FinishedRecovery;
@@ -55,7 +58,7 @@ impl<'a> RestoreIndex<'a> {
             .filter(|restore| {
                 restore.etcd_cluster == state.etcd_cluster && Some(&restore.id) != recovery
             })
-            .map(|restore| self.describe(restore))
+            .map(|restore| self.with_other_parts(restore))
             .collect()
     }
 
@@ -75,7 +78,58 @@ impl<'a> RestoreIndex<'a> {
             // manually.
             restores.retain(|restore| restore.id != recovery.id || restore.is_undo_started);
         }
+        for restore in &mut restores {
+            let others = self.other_undo_events(&state.etcd_cluster, &restore.id);
+            restore.undo = restore.undo.clone().with_parts(others);
+        }
         restores
+    }
+
+    /// Describes a restore with events that also cover the other etcd clusters of a joint one.
+    fn with_other_parts(&self, restore: &InProgressRestore) -> UnfinishedRestore {
+        let mut joint = self.describe(restore);
+        let others = self.other_parts_in_progress(&restore.etcd_cluster, &restore.id);
+        let second_stages = others.filter_map(|other| self.describe(other).next.second_stage);
+        joint.next = NextEvents {
+            second_stage: joint
+                .next
+                .second_stage
+                .map(|own| own.with_parts(second_stages)),
+            undo: joint
+                .next
+                .undo
+                .with_parts(self.other_undo_events(&restore.etcd_cluster, &restore.id)),
+        };
+        joint
+    }
+
+    fn other_parts_in_progress(
+        &self,
+        own: &EtcdClusterId,
+        id: &str,
+    ) -> impl Iterator<Item = &InProgressRestore> {
+        self.in_progress.iter().filter(move |other| {
+            other.id == id
+                && other.etcd_cluster.cluster == own.cluster
+                && other.etcd_cluster != *own
+        })
+    }
+
+    /// Returns the events that undo the restore with this ID in the cluster's other etcd clusters.
+    fn other_undo_events(&self, own: &EtcdClusterId, id: &str) -> Vec<Event> {
+        let mut events = BTreeMap::new();
+        let live = self.volumes.iter().filter_map(volume_etcd_cluster);
+        let others: BTreeSet<_> = live
+            .filter(|it| it.cluster == own.cluster && it != own)
+            .collect();
+        for other in others {
+            let mut finished = finished_restores(&other, &self.volumes).into_iter();
+            events.extend(finished.find(|it| it.id == id).map(|it| (other, it.undo)));
+        }
+        for other in self.other_parts_in_progress(own, id) {
+            events.insert(other.etcd_cluster.clone(), self.describe(other).next.undo);
+        }
+        events.into_values().collect()
     }
 
     fn describe(&self, restore: &InProgressRestore) -> UnfinishedRestore {

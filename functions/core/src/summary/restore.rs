@@ -73,7 +73,7 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
     if result.outcome == Outcome::Planned {
         let time_caution = yesterday_caution(event.at.as_deref(), now);
         let event = with_absolute_times(event.clone(), now);
-        summary.plan = plan_again(result, &ResolvedRequest::from_plan(event, result));
+        summary.plan = plan_again(result, &ResolvedRequest::from_plan(&event, result));
         return summarize_plan(summary, result, time_caution);
     }
     if result.undo.is_some() {
@@ -88,7 +88,11 @@ fn summarize_plan(
     result: &RestoreResult,
     time_caution: Option<String>,
 ) -> Summary {
-    summary.recover = single_suggested_recovery(losses(result)).cloned();
+    // One recovery covers all etcd clusters that have lost quorum.
+    let recovery = result
+        .parts()
+        .find_map(|part| single_suggested_recovery(losses(result, part)));
+    summary.recover = recovery.cloned();
     let words = |text: &str| text.split_whitespace().count();
     let limit = MAX_PLAN_WORDS - words(READ_WARNINGS);
     let is_too_long = words(&with_next_action(summary.clone(), result).sentences) > limit;
@@ -102,7 +106,9 @@ fn summarize_plan(
 
     let mut urgent = Vec::from_iter(time_caution);
     urgent.extend(gists(result, &URGENT_CAUTIONS));
-    urgent.extend(result.highlights.other_history.clone());
+    urgent.extend(of_each_part(result, |part| {
+        Vec::from_iter(part.highlights.other_history.clone())
+    }));
     let add_fitting = |shown: &mut Vec<String>, sentences: Vec<String>| {
         for sentence in sentences {
             if fits(shown, &sentence) {
@@ -112,21 +118,54 @@ fn summarize_plan(
     };
     let mut shown = Vec::new();
     add_fitting(&mut shown, urgent);
-    shown.extend(lost_data(result));
+    shown.extend(of_each_part(result, |part| {
+        Vec::from_iter(lost_data(result, part))
+    }));
     add_fitting(&mut shown, lesser_cautions(result));
-    let state = result.highlights.state.clone();
-    let state = state.filter(|state| fits(&shown, state));
+    let states = result
+        .parts()
+        .filter_map(|part| part.highlights.state.as_deref());
+    let state = Some(states.collect::<Vec<_>>().join(" "));
+    let state = state.filter(|state| !state.is_empty() && fits(&shown, state));
     for sentence in state.iter().chain(&shown) {
         summary = summary.with_sentence(sentence);
     }
     finish(summary, result)
 }
 
-/// Returns the messages about newer data on volumes that the restore would discard.
-fn losses(result: &RestoreResult) -> impl Iterator<Item = &Text> {
+/// Returns each part's sentences. In a joint plan, one that does not hold for all parts names its own.
+fn of_each_part(
+    result: &RestoreResult,
+    sentences_of: impl Fn(&RestoreResult) -> Vec<String>,
+) -> Vec<String> {
+    let all: Vec<Vec<String>> = result.parts().map(sentences_of).collect();
+    let mut distinct = Vec::new();
+    for (part, sentences) in result.parts().zip(&all) {
+        for sentence in sentences {
+            if !all.iter().all(|other| other.contains(sentence)) {
+                distinct.push(format!("For {}: {sentence}", part.etcd_cluster));
+            } else if !distinct.contains(sentence) {
+                distinct.push(sentence.clone());
+            }
+        }
+    }
+    distinct
+}
+
+/// Returns the messages about newer data on volumes that this part of the restore would discard.
+fn losses<'a>(
+    result: &'a RestoreResult,
+    part: &'a RestoreResult,
+) -> impl Iterator<Item = &'a Text> {
     let warnings = result.warnings.iter();
     warnings
         .filter(|warning| warning.kind == WarningType::WritesLost)
+        .filter(|warning| {
+            warning
+                .etcd_cluster
+                .as_ref()
+                .is_none_or(|name| *name == part.etcd_cluster)
+        })
         .map(|warning| &warning.message)
 }
 
@@ -141,34 +180,41 @@ fn gists(result: &RestoreResult, table: &[(WarningType, &str)]) -> Vec<String> {
     found.map(|(_, caution)| (*caution).to_owned()).collect()
 }
 
-/// Names the newest data that the plan would lose: on volumes, and in a snapshot.
-fn lost_data(result: &RestoreResult) -> Vec<String> {
-    let volume = losses(result).find(|loss| !offers_undo(loss)).map(quote);
+/// Names the newest data that this part would lose: on volumes, and in a snapshot.
+fn lost_data(result: &RestoreResult, part: &RestoreResult) -> Option<String> {
+    let volume = losses(result, part)
+        .find(|loss| !offers_undo(loss))
+        .map(quote);
     // A suggestion of other data says why.
-    let is_explained = result.suggests_other_data() || result.suggestion.iter().any(is_question);
-    let skipped = result.highlights.skipped.clone().filter(|_| !is_explained);
-    let unverified = result.highlights.unverified.clone();
-    [unverified, volume, skipped]
+    let is_explained = result.advises_against(part) || result.suggestion.iter().any(is_question);
+    let skipped = part.highlights.skipped.clone().filter(|_| !is_explained);
+    let unverified = part.highlights.unverified.clone();
+    let sentences: Vec<String> = [unverified, volume, skipped]
         .into_iter()
         .flatten()
-        .collect()
+        .collect();
+    (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
 /// Returns the other reasons not to apply a plan, most important first.
 fn lesser_cautions(result: &RestoreResult) -> Vec<String> {
-    let (undos, volumes): (Vec<&Text>, Vec<&Text>) =
-        losses(result).partition(|loss| offers_undo(loss));
     let mut cautions = Vec::new();
-    if result.highlights.skipped.is_none() {
+    if result.parts().all(|part| part.highlights.skipped.is_none()) {
         let skipped = (
             WarningType::NewerPointPassedOver,
             "Newer snapshots were skipped.",
         );
         cautions.extend(gists(result, &[skipped]));
     }
-    cautions.extend(undos.into_iter().map(quote));
+    cautions.extend(of_each_part(result, |part| {
+        let undos = losses(result, part).filter(|loss| offers_undo(loss));
+        undos.map(quote).collect()
+    }));
     cautions.extend(gists(result, &CAUTIONS));
-    cautions.extend(volumes.into_iter().skip(1).map(quote));
+    cautions.extend(of_each_part(result, |part| {
+        let volumes = losses(result, part).filter(|loss| !offers_undo(loss));
+        volumes.skip(1).map(quote).collect()
+    }));
     cautions
 }
 

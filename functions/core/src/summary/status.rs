@@ -1,5 +1,6 @@
 //! Summarizes etcd cluster status and recovery point listings.
 
+use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::copy;
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::point::PointState;
@@ -38,7 +39,7 @@ pub(super) fn summarize_list(list: &ListResult) -> Summary {
         let copies = copy::headline(&list.copies);
         return Summary::new(copies.unwrap_or_else(|| format!("Listed {points}.")));
     };
-    let summary = Summary::from_status(most_urgent, others);
+    let summary = summarize_states(most_urgent, others, list);
     let details = most_urgent.next_steps.iter().map(|step| &step.details);
     if let Some(next_stage) = suggested_restore(details, Mode::Apply) {
         let mut summary = summary.with_sentence(
@@ -54,6 +55,42 @@ pub(super) fn summarize_list(list: &ListResult) -> Summary {
         return summary;
     }
     with_restore_advice(summary, most_urgent, list)
+}
+
+/// Summarizes the statuses, without what the list's suggestion goes on to say.
+fn summarize_states(
+    most_urgent: &EtcdClusterStatus,
+    others: &[EtcdClusterStatus],
+    list: &ListResult,
+) -> Summary {
+    let Some(advice) = list
+        .suggestion
+        .as_ref()
+        .filter(|_| most_urgent.need == Need::Restore)
+    else {
+        return Summary::from_status(most_urgent, others);
+    };
+    let without_plan = most_urgent.next_steps.iter().map(|step| {
+        if suggested_restore([&step.what], Mode::Plan).is_some() {
+            return Step::new(step.what.first_step());
+        }
+        step.clone()
+    });
+    let most_urgent = EtcdClusterStatus {
+        next_steps: without_plan.collect(),
+        ..most_urgent.clone()
+    };
+    let planned = suggested_restore([advice], Mode::Plan)
+        .map(|plan| plan.parts())
+        .unwrap_or_default();
+    let mut others = others.to_vec();
+    others.retain(|other| {
+        other.cluster != most_urgent.cluster
+            || planned
+                .iter()
+                .all(|part| part.part_name() != other.etcd_cluster)
+    });
+    Summary::from_status(&most_urgent, &others)
 }
 
 fn with_restore_advice(

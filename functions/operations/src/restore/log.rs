@@ -8,6 +8,18 @@ pub(crate) fn result(result: &RestoreResult) {
     for warning in &result.warnings {
         warn!("{warning}");
     }
+    result.parts().for_each(progress);
+    // Also log the follow-up events, in case the caller has lost its connection.
+    if let Some(event) = &result.then {
+        info!("This event starts the next stage: {event}");
+    }
+    if let Some(event) = &result.undo {
+        info!("This event undoes it: {event}");
+    }
+}
+
+/// Logs how far one etcd cluster has come.
+fn progress(result: &RestoreResult) {
     let count = |state| {
         result
             .steps
@@ -33,11 +45,4 @@ pub(crate) fn result(result: &RestoreResult) {
         result.etcd_cluster,
         result.cluster
     );
-    // Also log the follow-up events, in case the caller has lost its connection.
-    if let Some(event) = &result.then {
-        info!("This event starts the next stage: {event}");
-    }
-    if let Some(event) = &result.undo {
-        info!("This event undoes it: {event}");
-    }
 }

@@ -13,15 +13,16 @@ use etcd_backup_core::model::inventory::list::{ListOptions, list_points};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::restore::{
-    self, Event, ListRequest, ListResult, Mode, Refusal, RefusalKind, RegionZones,
-    RestoreOperation, RestorePlan, RestoreRequest, RestoreResult, SourceSelector, UndoOutcome,
+    self, Event, EventPart, JointOperation, ListRequest, ListResult, Mode, Refusal, RegionZones,
+    RestoreObservation, RestorePlan, RestoreRequest, RestoreResult, SourceSelector, UndoOutcome,
     UndoPlan, UndoRequest,
 };
 use etcd_backup_core::status;
+use futures::future::{join_all, try_join_all};
 use tokio::time::{sleep, timeout_at};
 
 use super::error::{listing_error, not_started_error};
-use super::execute::{self, ExecutionOutcome, PollBackoff};
+use super::execute::{self, PollBackoff, describe_stops};
 use super::log;
 use super::observe::{self, ListObservation};
 use crate::aws::clients::SdkConfig;
@@ -47,7 +48,7 @@ pub struct RestoreService {
 impl Operation for RestoreService {
     type Config = RestoreConfig;
     type Event = Event;
-    type Request = RestoreOperation;
+    type Request = JointOperation;
     type Response = Response;
 
     fn new(config: RestoreConfig, sdk: &SdkConfig) -> Self {
@@ -60,7 +61,7 @@ impl Operation for RestoreService {
         }
     }
 
-    fn validate(&self, event: Event, _: RunContext<'_>) -> Result<RestoreOperation, Text> {
+    fn validate(&self, event: Event, _: RunContext<'_>) -> Result<JointOperation, Text> {
         let is_mutating = matches!(event.mode, Some(Mode::Apply | Mode::Undo));
         if is_mutating && self.config.modes == AllowedModes::ReadOnly {
             return Err(field_error(
@@ -69,23 +70,23 @@ impl Operation for RestoreService {
             ));
         }
         let fresh = RestoreId::new(time::now(), fastrand::u32(..));
-        RestoreOperation::from_event(event, &self.config.shared.clusters, fresh)
+        JointOperation::from_event(&event, &self.config.shared.clusters, &fresh)
     }
 
     async fn run(
         &self,
-        request: RestoreOperation,
+        request: JointOperation,
         run: RunContext<'_>,
     ) -> Result<Response, OperationError> {
         let runner = RestoreRunner { restore: self, run };
         run.sink.progress(ProgressUpdate::LISTING);
         let result = match &request {
-            RestoreOperation::List(request) => {
+            JointOperation::List(request) => {
                 return runner.list(request).await.map(Response::List);
             }
-            RestoreOperation::Plan(request) => runner.show_plan(request).await,
-            RestoreOperation::Apply(request) => runner.apply(request).await,
-            RestoreOperation::Undo(request) => runner.undo(request).await,
+            JointOperation::Plan(parts) => runner.show_plan(parts).await,
+            JointOperation::Apply(parts) => runner.apply(parts).await,
+            JointOperation::Undo(parts) => runner.undo(parts).await,
         };
         result.map(|result| Response::Restore(Box::new(result)))
     }
@@ -107,12 +108,13 @@ impl RestoreRunner<'_> {
     async fn list(&self, request: &ListRequest) -> Result<ListResult, OperationError> {
         let ListRequest { scope, limit, .. } = request;
         let ListObservation {
-            observed,
+            mut observed,
             has_volumes,
         } = self
             .with_deadline(Box::pin(observe::for_list(&self.restore.ec2)))
             .await?;
         let config = &self.restore.config;
+        observed.is_recover_off = config.is_recover_off;
         let now = time::now();
         let etcd_clusters = if has_volumes {
             status::list_statuses(&observed, scope, config.period, now)
@@ -150,45 +152,74 @@ impl RestoreRunner<'_> {
     }
 
     /// Builds and reports a plan, without changing anything.
-    async fn show_plan(&self, request: &RestoreRequest) -> Result<RestoreResult, OperationError> {
-        let PlanWithVolumes { mut plan, volumes } = self.plan(request).await?;
+    async fn show_plan(
+        &self,
+        parts: &[EventPart<RestoreRequest>],
+    ) -> Result<RestoreResult, OperationError> {
+        let mut planned = self.plan(parts).await?;
         // The operator stops the control-plane nodes next, and should know beforehand whether a
-        // policy would deny the apply. Only the function with write permissions can check that.
-        if plan.can_apply_once_detached() {
-            match self.restore.config.modes {
-                AllowedModes::ReadOnly => plan.add_permission_check_step(),
-                AllowedModes::All => {
-                    let denied = execute::dry_run_plan(
-                        &plan,
-                        &volumes,
-                        &self.restore.ec2,
-                        self.run.deadline,
-                    )
-                    .await;
-                    plan.warnings.extend(denied);
-                }
-            }
+        // policy would deny the apply.
+        if planned
+            .iter()
+            .all(|part| part.plan.can_apply_once_detached())
+        {
+            join_all(planned.iter_mut().map(|part| self.check_permissions(part))).await;
         }
-        Ok(restore::report_plan(&plan, &volumes))
+        let plans: Vec<&RestorePlan> = planned.iter().map(|part| &part.plan).collect();
+        let results = planned
+            .iter()
+            .map(|part| restore::report_plan(&part.plan, &part.volumes));
+        Ok(restore::join_plans(&plans, results.collect()))
     }
 
-    /// Observes AWS and builds a plan, which may contain refusals. Fails if no plan can be built.
+    /// Only the function with write permissions can ask EC2.
+    async fn check_permissions(&self, part: &mut PlanWithVolumes<RestorePlan>) {
+        let PlanWithVolumes { plan, volumes } = part;
+        match self.restore.config.modes {
+            AllowedModes::ReadOnly => plan.add_permission_check_step(),
+            AllowedModes::All => {
+                let (ec2, deadline) = (&self.restore.ec2, self.run.deadline);
+                let denied = execute::dry_run_plan(plan, volumes, ec2, deadline).await;
+                plan.warnings.extend(denied);
+            }
+        }
+    }
+
+    /// Observes AWS and builds each part's plan, which may contain refusals. Fails if one cannot be
+    /// built.
     async fn plan(
         &self,
-        request: &RestoreRequest,
-    ) -> Result<PlanWithVolumes<RestorePlan>, OperationError> {
+        parts: &[EventPart<RestoreRequest>],
+    ) -> Result<Vec<PlanWithVolumes<RestorePlan>>, OperationError> {
         let ec2 = &self.restore.ec2;
         let settings = &self.restore.config.settings;
+        let requests = || parts.iter().map(|part| &part.request);
+        let observe = |request| Box::pin(observe::for_restore(ec2, request, settings));
         let observed = self
-            .with_deadline(Box::pin(observe::for_restore(ec2, request, settings)))
+            .with_deadline(try_join_all(requests().map(observe)))
             .await?;
-        let mut refusal = match restore::plan(&observed, request, settings, time::now()) {
-            Ok(plan) => {
-                let volumes = observed.volumes;
-                return Ok(PlanWithVolumes { plan, volumes });
-            }
-            Err(refusal) => refusal,
-        };
+        let inputs: Vec<_> = observed.iter().zip(requests()).collect();
+        let plans = restore::plan_parts(&inputs, settings, time::now());
+        let mut outcomes = Vec::new();
+        for ((plan, observed), request) in plans.into_iter().zip(observed).zip(requests()) {
+            outcomes.push(match plan {
+                Ok(plan) => Ok(PlanWithVolumes {
+                    plan,
+                    volumes: observed.volumes,
+                }),
+                Err(refusal) => Err(self.with_alternatives(refusal, request, &observed).await),
+            });
+        }
+        Ok(restore::accept_all(parts, outcomes)?)
+    }
+
+    /// Looks for other snapshots to offer, unless the refusal or the request already has some.
+    async fn with_alternatives(
+        &self,
+        refusal: Refusal,
+        request: &RestoreRequest,
+        observed: &RestoreObservation,
+    ) -> Refusal {
         let offers_other_snapshots = refusal.message.requests().any(|request| match request {
             Request::Restore(event) => event.snapshots.is_some() || event.source_region.is_some(),
             Request::Verify(event) => event.source_region.is_some(),
@@ -205,34 +236,56 @@ impl RestoreRunner<'_> {
             && !offers_other_snapshots
             && !is_in_copies
         {
-            let until = self.run.deadline.stop_waiting;
+            let (ec2, until) = (&self.restore.ec2, self.run.deadline.stop_waiting);
             let limit = request.selector.time_limit();
-            refusal = Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, limit, until)).await;
+            return Box::pin(ec2.suggest_alternatives(refusal, etcd_cluster, limit, until)).await;
         }
-        Err(refusal.into())
+        refusal
     }
 
-    async fn apply(&self, request: &RestoreRequest) -> Result<RestoreResult, OperationError> {
-        let PlanWithVolumes { plan, volumes } = self.plan(request).await?;
-        if let Some(refusal) = Refusal::combine(&plan.refusals) {
-            if plan.is_unconfirmed {
-                return Err(not_started_error(refusal.message));
-            }
-            return Err(refusal.into());
+    async fn apply(
+        &self,
+        parts: &[EventPart<RestoreRequest>],
+    ) -> Result<RestoreResult, OperationError> {
+        let planned = self.plan(parts).await?;
+        let is_unconfirmed = planned
+            .iter()
+            .all(|it| it.plan.is_unconfirmed || it.plan.refusals.is_empty());
+        let checked = planned
+            .into_iter()
+            .map(|part| match Refusal::combine(&part.plan.refusals) {
+                Some(refusal) => Err(refusal),
+                None => Ok((part.plan, part.volumes)),
+            });
+        let (plans, volumes): (Vec<_>, Vec<_>) = match restore::accept_all(parts, checked.collect())
+        {
+            Ok(accepted) => accepted.into_iter().unzip(),
+            Err(refusal) if is_unconfirmed => return Err(not_started_error(refusal.message)),
+            Err(refusal) => return Err(refusal.into()),
+        };
+        let inputs = plans.iter().zip(volumes).collect();
+        let outcomes = execute::apply(inputs, &self.restore.ec2, self.run).await;
+
+        let stop_reason = describe_stops(plans.iter().map(|plan| &plan.etcd_cluster), &outcomes);
+        let progress: Vec<_> = plans
+            .iter()
+            .zip(outcomes.iter().map(|it| &it.progress))
+            .collect();
+        let mut results = Vec::new();
+        for (plan, progress) in &progress {
+            // The run that finishes the restore reports all of its parts.
+            results.push(if stop_reason.is_some() {
+                restore::report_interrupted(plan, progress)
+            } else {
+                let result = restore::report_applied(plan, progress);
+                self.notify(result, Metric::RestoresApplied, DetailType::RestoreApplied)
+                    .await
+            });
         }
-        let ExecutionOutcome {
-            progress,
+        self.finish(
+            restore::join_applies(parts, &progress, results),
             stop_reason,
-        } = execute::apply(&plan, volumes, &self.restore.ec2, self.run).await;
-        if let Some(reason) = stop_reason {
-            return Err(
-                self.report_interruption(restore::report_interrupted(&plan, &progress), reason)
-            );
-        }
-        let result = restore::report_applied(&plan, &progress);
-        Ok(self
-            .report_success(result, Metric::RestoresApplied, DetailType::RestoreApplied)
-            .await)
+        )
     }
 
     /// Plans an undo. If EC2 does not list a restored volume, waits for the propagation timeout
@@ -241,16 +294,15 @@ impl RestoreRunner<'_> {
     async fn plan_undo(
         &self,
         request: &UndoRequest,
-    ) -> Result<PlanWithVolumes<UndoPlan>, OperationError> {
+    ) -> Result<Result<PlanWithVolumes<UndoPlan>, Vec<Refusal>>, OperationError> {
         let mut backoff = PollBackoff::for_volumes();
         loop {
             let observed = observe::for_undo(&self.restore.ec2, request).await?;
-            let plan = restore::plan_undo(&observed, request)
-                .map_err(|refusals| combine_undo_refusals(&refusals))?;
+            let plan = restore::plan_undo(&observed, request);
             let volumes = observed.volumes;
             let is_listed = |id: &VolumeId| volumes.iter().any(|volume| volume.id == *id);
-            if request.volumes.values().all(is_listed) || backoff.is_expired() {
-                return Ok(PlanWithVolumes { plan, volumes });
+            if plan.is_err() || request.volumes.values().all(is_listed) || backoff.is_expired() {
+                return Ok(plan.map(|plan| PlanWithVolumes { plan, volumes }));
             }
             self.run.sink.progress(ProgressUpdate::Waiting(
                 "EC2 does not list all restored volumes",
@@ -259,27 +311,42 @@ impl RestoreRunner<'_> {
         }
     }
 
-    async fn undo(&self, request: &UndoRequest) -> Result<RestoreResult, OperationError> {
-        let PlanWithVolumes { plan, volumes } = self
-            .with_deadline(Box::pin(self.plan_undo(request)))
-            .await?;
-        let ExecutionOutcome {
-            progress,
-            stop_reason,
-        } = execute::undo(&plan, volumes, &self.restore.ec2, self.run).await;
-        if let Some(reason) = stop_reason {
-            let result = restore::report_undo(&plan, &progress, UndoOutcome::Interrupted);
-            return Err(self.report_interruption(result, reason));
+    async fn undo(
+        &self,
+        parts: &[EventPart<UndoRequest>],
+    ) -> Result<RestoreResult, OperationError> {
+        let planning = parts
+            .iter()
+            .map(|part| Box::pin(self.plan_undo(&part.request)));
+        let planned = self.with_deadline(try_join_all(planning)).await?;
+        let (planned, warnings) = restore::accept_undos(parts, planned)?;
+        let (plans, volumes): (Vec<_>, Vec<_>) =
+            planned.into_iter().map(|it| (it.plan, it.volumes)).unzip();
+        let undos = plans.iter().zip(volumes);
+        let undos =
+            undos.map(|(plan, volumes)| execute::undo(plan, volumes, &self.restore.ec2, self.run));
+        let outcomes = join_all(undos).await;
+
+        let mut results = Vec::new();
+        for (plan, outcome) in plans.iter().zip(&outcomes) {
+            // A later run skips a finished part, so it is reported now.
+            results.push(if outcome.stop_reason.is_some() {
+                restore::report_undo(plan, &outcome.progress, UndoOutcome::Interrupted)
+            } else {
+                let result = restore::report_undo(plan, &outcome.progress, UndoOutcome::Finished);
+                self.notify(result, Metric::RestoresUndone, DetailType::RestoreUndone)
+                    .await
+            });
         }
-        let result = restore::report_undo(&plan, &progress, UndoOutcome::Finished);
-        Ok(self
-            .report_success(result, Metric::RestoresUndone, DetailType::RestoreUndone)
-            .await)
+        let stop_reason = describe_stops(plans.iter().map(|plan| &plan.etcd_cluster), &outcomes);
+        let mut result = restore::join_undos(&Vec::from_iter(&plans), results);
+        result.warnings.extend(warnings);
+        self.finish(result, stop_reason)
     }
 
-    /// Reports a completed apply or undo: emits the metric, sends the notification and logs the
-    /// result. Failures to do so become warnings.
-    async fn report_success(
+    /// Emits the metric and sends the notification for one etcd cluster's completed apply or undo.
+    /// Failures to do so become warnings.
+    async fn notify(
         &self,
         mut result: RestoreResult,
         metric: Metric,
@@ -294,18 +361,27 @@ impl RestoreRunner<'_> {
             .await;
         result.warnings.extend(written.err());
         result.warnings.extend(published.err());
-        log::result(&result);
         result
     }
 
-    /// Reports an interrupted apply or undo: emits the metric and logs the result. The returned
-    /// error includes the result, which contains the undo event.
-    fn report_interruption(&self, mut result: RestoreResult, reason: Text) -> OperationError {
+    /// Logs the result of an apply or an undo. If it was interrupted, emits the metric, and returns
+    /// an error that includes the result with its undo event.
+    fn finish(
+        &self,
+        mut result: RestoreResult,
+        stop_reason: Option<Text>,
+    ) -> Result<RestoreResult, OperationError> {
+        let Some(reason) = stop_reason else {
+            log::result(&result);
+            return Ok(result);
+        };
         let written = self.run.sink.totals(&[(Metric::RestoresInterrupted, 1.0)]);
         result.warnings.extend(written.err());
         log::result(&result);
-        OperationError::failed(FailureKind::RestoreInterrupted, reason)
-            .with_partial_result(PartialResult::Restore(result))
+        Err(
+            OperationError::failed(FailureKind::RestoreInterrupted, reason)
+                .with_partial_result(PartialResult::Restore(result)),
+        )
     }
 
     /// Awaits a future until the deadline. Use only for read-only calls.
@@ -316,10 +392,4 @@ impl RestoreRunner<'_> {
         let result = timeout_at(self.run.deadline.stop_waiting, future).await;
         result.unwrap_or_else(|_| Err(listing_error(AwsError::no_response("EC2"))))
     }
-}
-
-/// Combines an undo's refusals into one.
-fn combine_undo_refusals(refusals: &[Refusal]) -> Refusal {
-    Refusal::combine(refusals)
-        .unwrap_or_else(|| Refusal::new(RefusalKind::NothingToUndo, "there is nothing to undo"))
 }

@@ -6,7 +6,8 @@ use clap::Args;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, Response};
-use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member, SnapshotId, Zone};
+use etcd_backup_core::model::event_input::parse_unambiguous_json;
 use etcd_backup_core::model::point::by_time::{is_contradictory, limit_plan, newest_at};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_operations::OperationError;
@@ -20,7 +21,7 @@ use super::restore_common::screens::{RefusalExitPolicy, render_response};
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::flags::{
-    ClusterFlags, EventFileFlag, RecoveryPointFlags, SourceRegionFlag, member_pair_parser,
+    EventFileFlag, RecoveryPointFlags, SourceRegionFlag, member_pair_parser, parse_etcd_cluster,
     parse_zone, string_parser, to_field, to_member_map, trimmed,
 };
 use crate::input_file::{InputJson, parse_event};
@@ -37,11 +38,20 @@ const PARTIAL_RESTORE_HEADING: &str = "Restoring only some members, or from othe
 #[command(after_help = "\
 Examples:
   etcd-backup plan --save plan.json                       # The volumes are lost
+  etcd-backup plan --etcd-cluster main,events             # Both, as one restore
   etcd-backup plan --at 19:00 --replace --save plan.json  # Roll back
   etcd-backup plan --members a --cut-over=false           # A volume to inspect")]
 pub(crate) struct PlanCommand {
-    #[command(flatten)]
-    which: ClusterFlags,
+    /// The kops cluster [default: `$KOPS_CLUSTER_NAME`, or the only cluster]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
+    cluster: Option<Cluster>,
+    /// The etcd clusters to restore together, such as main,events [default: main]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    #[arg(value_parser = trimmed(parse_etcd_cluster))]
+    etcd_cluster: Vec<EtcdCluster>,
+    /// The events of other etcd clusters to restore with this one, if their options differ
+    #[arg(long, value_name = "JSON", value_parser = string_parser(), hide_short_help = true)]
+    also: Option<String>,
     #[command(flatten)]
     when: RecoveryPointFlags,
     #[command(flatten)]
@@ -155,7 +165,7 @@ impl CliCommand for PlanCommand {
     async fn run(
         self,
         session: &mut CliSession,
-        saved: InputJson,
+        mut saved: InputJson,
     ) -> Result<CliOutput, OperationError> {
         session.needs_parsed_response = self.exit_code;
         let if_refused = if self.exit_code {
@@ -167,6 +177,11 @@ impl CliCommand for PlanCommand {
         let at = self.when.at.clone();
         let save = session.options.save.clone();
 
+        if let Some(also) = &self.also {
+            let parts = parse_unambiguous_json(also)
+                .map_err(|error| OperationError::invalid(format!("--also is not JSON: {error}")))?;
+            saved.insert(field!(restore.also).as_str().to_owned(), parts);
+        }
         let mut saved: Event = parse_event(saved, Event::FIELDS)?;
         saved.at = resolve_saved_time(saved.at.as_deref(), &self.when)?;
         // Every plan is a dry run, so suggested commands have no flag for it.
@@ -191,9 +206,12 @@ impl CliCommand for PlanCommand {
             ..Event::default()
         };
         if let Some(at) = &at {
-            let (listed, time) = session.list_up_to(&event, flag::AT, at).await?;
-            // Only the function can choose between this region's points and the copies.
-            let is_ambiguous = event.source_region.is_none() && !listed.copies.is_empty();
+            let parts = event.parts();
+            let (listed, time) = session.list_up_to(&parts[0], flag::AT, at).await?;
+            // Only the function can choose between this region's points and the copies, or a point
+            // for each of several etcd clusters.
+            let is_ambiguous =
+                parts.len() > 1 || (event.source_region.is_none() && !listed.copies.is_empty());
             let points = if is_ambiguous {
                 &[][..]
             } else {
@@ -226,7 +244,7 @@ impl CliCommand for PlanCommand {
             send(as_typed).await?
         };
         if let Response::Restore(result) = &response.response {
-            let pinned = ResolvedRequest::from_plan(event, result).plan();
+            let pinned = ResolvedRequest::from_plan(&event, result).plan();
             session.related = plan_follow_ups(CommandLine::from_request(pinned), save.as_deref());
         }
         render_response(response, session, if_refused)
@@ -236,10 +254,11 @@ impl CliCommand for PlanCommand {
 impl PlanCommand {
     /// Converts the flags into a `restore` event.
     fn into_event(self) -> Event {
+        let names: Vec<&str> = self.etcd_cluster.iter().map(EtcdCluster::as_str).collect();
         Event {
             mode: Some(Mode::Plan),
-            cluster: to_field(self.which.cluster),
-            etcd_cluster: to_field(self.which.etcd_cluster),
+            cluster: to_field(self.cluster),
+            etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
             source_region: to_field(self.source.source_region),
             recovery_point: self.when.recovery_point(),
             verified: self.verified,

@@ -136,10 +136,7 @@ fn runbook_steps_use_buttons_instead_of_events() {
     let (planned, view) = plan_and_render(&account(40).without_volumes(&["a", "b", "c"]));
     assert_eq!(planned.stages.map(|stages| stages.len()), Some(2));
     assert!(!view.to_lowercase().contains("send the event"), "{view}");
-    assert!(
-        view.contains("), apply the next stage") && view.contains("This is refused until"),
-        "{view}"
-    );
+    assert!(find_button(&view, "Apply this plan").is_some(), "{view}");
 }
 
 #[test]

@@ -40,10 +40,37 @@ pub fn normalize(
         if let (FieldKind::Event(fields), Value::Object(nested)) = (field.kind, &mut value) {
             normalize(nested, fields, region).map_err(in_field)?;
         }
+        if matches!(field.kind, FieldKind::Parts) {
+            normalize_parts(&mut value, name, fields, region).map_err(in_field)?;
+        }
         let previous = event.insert(name.to_owned(), value.clone());
         if previous.is_some_and(|previous| previous != value) {
             return Err(format!("{name}: is given twice, with different values").into());
         }
     }
+    Ok(())
+}
+
+/// Normalizes the events in the field `name`. A single one need not be in a list.
+fn normalize_parts(
+    value: &mut Value,
+    name: &str,
+    fields: &[EventField],
+    region: Option<&str>,
+) -> Result<(), InvalidInput> {
+    let mut parts = match value.take() {
+        Value::Array(parts) => parts,
+        part => vec![part],
+    };
+    for part in &mut parts {
+        let Value::Object(part) = part else {
+            return Err(r#"needs a list of events, such as [{"etcd_cluster": "events"}]"#.into());
+        };
+        if typed_field(part, name).is_some_and(|nested| !nested.is_null()) {
+            return Err("cannot be nested; list all parts in the first event".into());
+        }
+        normalize(part, fields, region)?;
+    }
+    *value = parts.into();
     Ok(())
 }

@@ -63,7 +63,7 @@ pub fn normalize_text(text: &str) -> &str {
 #[must_use]
 pub fn normalize_case(field: FieldName, text: &str) -> String {
     let lowercase = text.to_ascii_lowercase();
-    // `recover` takes several names.
+    // `recover` and `plan` take several names.
     let mut names = lowercase.split(',').map(str::trim);
     let names_kops_clusters = field == field!(restore.etcd_cluster)
         && names.all(|name| KOPS_ETCD_CLUSTERS.contains(&name));
@@ -79,7 +79,8 @@ pub(super) fn normalize_value(
     field: &EventField,
     region: Option<&str>,
 ) -> Result<(), InvalidInput> {
-    if VERBATIM_FIELDS.contains(&field.name) {
+    // The size limit applies to each field of a part.
+    if VERBATIM_FIELDS.contains(&field.name) || matches!(field.kind, FieldKind::Parts) {
         return Ok(());
     }
     if value.to_string().len() > MAX_FIELD_BYTES {
@@ -107,7 +108,7 @@ pub(super) fn normalize_value(
                 .into();
         }
         // The caller normalizes a nested event's fields.
-        FieldKind::Event(_) => {}
+        FieldKind::Event(_) | FieldKind::Parts => {}
         FieldKind::List if value.is_string() => {
             *value = typed.split(',').collect();
             normalize_texts(value, field.name, region)?;

@@ -39,6 +39,8 @@ pub struct Ec2Listing {
     pub groups_error: Option<String>,
     /// Each cluster's running Step Functions execution. `None` if the executions were not listed.
     pub executions: Option<BTreeMap<Cluster, Execution>>,
+    /// Whether the caller is a function of a stack that has no `recover` function.
+    pub is_recover_off: bool,
 }
 
 impl Ec2Listing {

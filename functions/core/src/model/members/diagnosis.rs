@@ -195,8 +195,14 @@ impl<'a> EtcdClusterDiagnosis<'a> {
             .siblings(all)
             .into_iter()
             .find(|other| other.awaits_restore())?;
-        let first = &first.health.etcd_cluster;
-        Some(text!["Do not start any node until {first} is restored"])
+        let id = &first.health.etcd_cluster;
+        if first.need == Some(Need::FinishRestore) {
+            // Its second stage needs running nodes.
+            return Some(text![
+                "Do not start any node until the steps for {id} say so"
+            ]);
+        }
+        Some(text!["Do not start any node until {id} is restored"])
     }
 
     /// Returns whether the repair runs kops, which creates blank volumes for all etcd clusters.

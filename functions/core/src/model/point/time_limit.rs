@@ -42,6 +42,9 @@ pub(crate) fn with_absolute_times(mut event: Event, now: Timestamp) -> Event {
             *field = Some(time.to_string());
         }
     }
+    for part in event.also.iter_mut().flatten() {
+        *part = with_absolute_times(part.clone(), now);
+    }
     event
 }
 

@@ -1,11 +1,13 @@
 //! Builds `etcdctl` commands for a cluster's etcd version.
 
+use std::fmt::Display;
+
 use etcd_backup_contract::advice::{Shell, Text, Tool};
 use etcd_backup_contract::findings::EtcdId;
 use etcd_backup_contract::{links, text};
 
 use super::verdict::VerdictTag;
-use crate::model::ec2::ids::{EtcdCluster, Member};
+use crate::model::ec2::ids::Member;
 
 /// Returns the version if it is 3.0 to 3.2, whose `etcdctl` lacks `--cluster` and
 /// `endpoint hashkv`.
@@ -43,7 +45,7 @@ impl EtcdctlVersion {
     }
 
     /// Returns instructions for checking member health, worded to continue a sentence.
-    pub(crate) fn health_instructions(self, etcd_cluster: &EtcdCluster) -> Text {
+    pub(crate) fn health_instructions(self, etcd_cluster: &impl Display) -> Text {
         let command = match self {
             Self::V2 => command(&["cluster-health"]),
             Self::EarlyV3 => command(&["endpoint", "health"]),
@@ -53,7 +55,7 @@ impl EtcdctlVersion {
     }
 
     /// Returns the step that checks the members after a restore.
-    pub(crate) fn consistency_check_step(self, etcd_cluster: &EtcdCluster) -> Text {
+    pub(crate) fn consistency_check_step(self, etcd_cluster: &impl Display) -> Text {
         if self != Self::Current {
             return text![
                 "Check that all members are healthy, ",
@@ -78,7 +80,7 @@ impl EtcdctlVersion {
     }
 
     /// Returns instructions for saving a running member's data, worded to continue a sentence.
-    pub(crate) fn save_instructions(self, etcd_cluster: &EtcdCluster) -> Text {
+    pub(crate) fn save_instructions(self, etcd_cluster: &impl Display) -> Text {
         // With etcd 2, `etcdctl backup` would only copy the damaged files.
         if self == Self::V2 {
             return "by exporting the objects with kubectl".into();
@@ -90,7 +92,7 @@ impl EtcdctlVersion {
         ]
     }
 
-    fn location_hint(self, etcd_cluster: &EtcdCluster) -> Text {
+    fn location_hint(self, etcd_cluster: &impl Display) -> Text {
         let which = if self == Self::EarlyV3 { "each" } else { "a" };
         text![
             "with etcdctl for {etcd_cluster} on {which} control-plane node (",

@@ -78,7 +78,9 @@ pub(super) fn describe(
     if !situation.repair_steps().is_empty() {
         sentences.push("A repair would keep its data.".to_owned());
     }
-    let lost = situation.others.iter().filter(|other| other.is_lost());
+    let others = situation.others.iter();
+    let lost =
+        others.filter(|it| it.is_lost() && !situation.parts.contains(&it.health.etcd_cluster));
     sentences.extend(lost.map(EtcdClusterDiagnosis::headline));
     diagnosis.highlights.state = Some(sentences.join(" "));
     let missing = own.health.missing_evidence().join(", ");

@@ -1,12 +1,17 @@
 //! Collects the advice for one etcd cluster's plan.
 
+use std::slice;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::warning::Warning;
 
 use super::diagnosis::{self, PlanDiagnosis};
-use super::other_clusters::OtherEtcdClusters;
-use super::steps::sequence::{OperatorSteps, operator_steps};
+use super::joint_offer::{Joining, describe_offers};
+use super::offer::{Offer, Suggestion};
+use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
+use super::steps::facts::CutoverFacts;
 use super::suggestion::{suggest, suggest_without_plan};
 use super::{other_history, skipped};
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
@@ -21,9 +26,16 @@ pub(crate) struct PlanAdvice {
     pub diagnosis: PlanDiagnosis,
     /// The steps that would repair the etcd cluster without a restore, if any.
     pub repair_steps: Vec<Text>,
-    pub steps: OperatorSteps,
+    /// `None` if the volumes are only for inspection.
+    pub cutover: Option<CutoverFacts>,
+    /// Whether the operator has yet to ask EC2 whether a policy would deny the restore.
+    pub lacks_permission_check: bool,
     /// What the operator should do before or instead of following the steps.
     pub suggestion: Option<Text>,
+    /// The plan that `suggestion` offers, if it offers one.
+    pub(super) offer: Option<(Offer, Joining)>,
+    /// The event that plans this restore again. It keeps the point, unless that is in doubt.
+    pub(super) plan_again: Event,
 }
 
 impl PlanAdvice {
@@ -35,12 +47,42 @@ impl PlanAdvice {
         stages: &Stages,
         refusals: &[Refusal],
     ) -> Self {
-        let others = OtherEtcdClusters::find(situation, Some(selection));
+        let choice = RestoreChoice::new(situation, Some(selection));
+        let others = OtherEtcdClusters::find(&choice);
+        let (suggestion, offer) = match suggest(situation, selection, stages, refusals, &others) {
+            Some(Suggestion::Plan(offer)) => {
+                let joining = choice.joining(&offer);
+                let advice = describe_offers(slice::from_ref(&offer), &joining);
+                (Some(advice), Some((*offer, joining)))
+            }
+            Some(Suggestion::Other(advice)) => (Some(advice), None),
+            None => (None, None),
+        };
+        let is_in_doubt = suggestion.is_some() || other_history::refusal(situation).is_some();
+        let cut_over = situation.request.cut_over;
         Self {
             diagnosis: diagnosis::describe(situation, selection),
             repair_steps: situation.repair_steps(),
-            steps: operator_steps(situation, selection, plans, stages, &others),
-            suggestion: suggest(situation, selection, stages, refusals, &others),
+            cutover: cut_over
+                .then(|| CutoverFacts::new(situation, selection, plans, stages, &others)),
+            lacks_permission_check: false,
+            suggestion,
+            offer,
+            plan_again: if is_in_doubt {
+                situation.request.plan_event()
+            } else {
+                situation.resolved.plan()
+            },
+        }
+    }
+}
+
+impl Suggestion {
+    /// Words the suggestion. A plan also covers the etcd clusters that can join it.
+    pub(super) fn describe(self, choice: RestoreChoice<'_>) -> Text {
+        match self {
+            Self::Plan(offer) => describe_offers(slice::from_ref(&offer), &choice.joining(&offer)),
+            Self::Other(advice) => advice,
         }
     }
 }
@@ -64,7 +106,9 @@ pub(crate) fn with_advice(mut refusal: Refusal, situation: &Situation<'_>) -> Re
     if refusal.kind == RefusalKind::NoSuchRecoveryPoint
         && situation.request.selector.snapshot_ids().is_empty()
     {
-        return refusal.and(suggest_without_plan(situation));
+        let choice = RestoreChoice::new(situation, None);
+        let suggestion = suggest_without_plan(situation, &OtherEtcdClusters::find(&choice));
+        return refusal.and(suggestion.map(|suggestion| suggestion.describe(choice)));
     }
     refusal
 }

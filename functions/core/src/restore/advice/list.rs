@@ -10,6 +10,7 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::offer::Advisor;
+use super::other_clusters::RestoreChoice;
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
@@ -18,6 +19,7 @@ use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::grouping::group_points;
 use crate::model::settings::RestoreSettings;
+use crate::restore::evidence::ClusterEvidence;
 use crate::restore::request::validated::ListRequest;
 use crate::restore::selection::zones::{RegionZones, ZoneGuesser};
 
@@ -81,25 +83,42 @@ pub fn suggest_restore(
     // After a failback, the cluster that was deleted in the source lives on here.
     let is_over =
         list.source_region.is_none() && catalog.lineage.branch(None).restored_copy().is_none();
-    match history {
-        HistoryChoice::Copies(copies) if copies.is_deleted() && is_over => None,
-        HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise(),
-        HistoryChoice::Both(copies) => Some(text![
-            "Two regions have usable data: ",
-            copies.describe_revisions(),
-            ". To choose one, ",
-            Remedy::send(id.event(Mode::Plan))
-        ]),
-        HistoryChoice::Local => advisor.advise().or_else(|| {
-            // The plan explains what is wrong with the point, and lists the options.
-            let newest = newest.filter(|time| !catalog.is_discarded(Slot::at(*time), None));
-            let newest = newest?.to_string();
-            Some(text![
-                "The newest recovery point is {newest}. To plan a manual restore, ",
-                Remedy::send(request.plan_point(&newest))
-            ])
-        }),
-    }
+    let suggestion = match history {
+        HistoryChoice::Copies(copies) if copies.is_deleted() && is_over => return None,
+        HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise()?,
+        HistoryChoice::Both(copies) => {
+            return Some(text![
+                "Two regions have usable data: ",
+                copies.describe_revisions(),
+                ". To choose one, ",
+                Remedy::send(id.event(Mode::Plan))
+            ]);
+        }
+        HistoryChoice::Local => match advisor.advise() {
+            Some(suggestion) => suggestion,
+            None => return suggest_unusable_point(newest, &advisor),
+        },
+    };
+    let evidence = ClusterEvidence::collect(&listing.volumes, &listing.snapshots, &id, now);
+    Some(suggestion.describe(RestoreChoice {
+        evidence: &evidence,
+        volumes: &listing.volumes,
+        advisor,
+        source_region: None,
+        limit: None,
+        is_applied: false,
+        parts: &[],
+    }))
+}
+
+/// The plan explains what is wrong with the point, and lists the options.
+fn suggest_unusable_point(newest: Option<Timestamp>, advisor: &Advisor<'_>) -> Option<Text> {
+    let newest = newest.filter(|time| !advisor.catalog.is_discarded(Slot::at(*time), None));
+    let newest = newest?.to_string();
+    Some(text![
+        "The newest recovery point is {newest}. To plan a manual restore, ",
+        Remedy::send(advisor.request.plan_point(&newest))
+    ])
 }
 
 impl ListRequest {

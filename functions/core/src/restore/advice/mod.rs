@@ -3,6 +3,8 @@
 
 mod diagnosis;
 pub(super) mod explanation;
+mod joint_offer;
+pub(super) mod joint_plan;
 pub(super) mod list;
 pub(super) mod offer;
 mod other_clusters;

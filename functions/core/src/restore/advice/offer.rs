@@ -3,30 +3,45 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, foreign_snapshot_caution};
-use etcd_backup_contract::{field, humanize, text, verify};
+use etcd_backup_contract::restore::{Event, ResolvedRequest, foreign_snapshot_caution};
+use etcd_backup_contract::{field, humanize, text};
 use jiff::Timestamp;
 
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::Continuity;
-use crate::model::point::advice::verify_event;
 use crate::model::settings::ForeignSnapshots;
 use crate::restore::request::to_event::to_string_map;
 use crate::restore::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::restore::situation::Situation;
 
 /// A plan event, with a sentence for each decision in it.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Offer {
+    pub etcd_cluster: EtcdClusterId,
     pub event: Event,
     pub explanations: Vec<Text>,
     /// The point to verify before the event is sent.
     pub verify: Option<Slot>,
 }
 
+/// What the operator should do about one etcd cluster, other than follow a plan's steps.
+pub(crate) enum Suggestion {
+    /// Plan it in this way. Other etcd clusters can join that plan.
+    Plan(Box<Offer>),
+    /// Answer a question, repair it, or turn to another etcd cluster.
+    Other(Text),
+}
+
+impl From<Offer> for Suggestion {
+    fn from(offer: Offer) -> Self {
+        Self::Plan(Box::new(offer))
+    }
+}
+
 /// Makes offers for one etcd cluster that keep the operator's choices.
+#[derive(Clone, Copy)]
 pub(crate) struct Advisor<'a> {
     pub etcd_cluster: &'a EtcdClusterId,
     /// The data of the history to restore.
@@ -69,10 +84,10 @@ impl<'a> Advisor<'a> {
     }
 
     /// Returns the advice to restore the recommended data, which also names any that it skips.
-    pub(crate) fn advise(&self) -> Option<Text> {
+    pub(crate) fn advise(&self) -> Option<Suggestion> {
         let best = self.catalog.recommend(self.wanted)?;
         if let Some(question) = self.question(&best) {
-            return Some(question);
+            return Some(Suggestion::Other(question));
         }
         let mut offer = self.offer(&best);
         let mut description = describe(&best);
@@ -84,7 +99,7 @@ impl<'a> Advisor<'a> {
         if let Some(skipped) = self.catalog.describe_skipped(best.entry.time, self.wanted) {
             offer.explanations.insert(0, skipped);
         }
-        Some(offer.into_advice(self.etcd_cluster))
+        Some(offer.into())
     }
 
     /// Asks which data the operator wants, if nothing shows that. The first step has both times, and
@@ -116,7 +131,8 @@ impl<'a> Advisor<'a> {
 
     pub(crate) fn offer(&self, best: &Recommendation<'_>) -> Offer {
         let entry = best.entry;
-        let mut offer = Offer::new(self.request.plan_point(&Slot::at(entry.time).to_string()));
+        let event = self.request.plan_point(&Slot::at(entry.time).to_string());
+        let mut offer = Offer::new(self.etcd_cluster, event);
         offer.verify = best.verify;
         // Verification decides which members are usable, unless the event must list them.
         let is_open = best.verify.is_some() && self.wanted.members.is_none();
@@ -229,8 +245,9 @@ pub(crate) fn describe(best: &Recommendation<'_>) -> Text {
 }
 
 impl Offer {
-    pub(crate) fn new(event: Event) -> Self {
+    pub(crate) fn new(etcd_cluster: &EtcdClusterId, event: Event) -> Self {
         Self {
+            etcd_cluster: etcd_cluster.clone(),
             event,
             explanations: Vec::new(),
             verify: None,
@@ -264,27 +281,5 @@ impl Offer {
                     ", which discards newer data"
                 ]
             });
-    }
-
-    pub(crate) fn into_advice(self, id: &EtcdClusterId) -> Text {
-        let explanation = Text::join(self.explanations, ". ");
-        let Some(slot) = self.verify else {
-            return text![explanation, ". To plan that, ", Remedy::send(self.event)];
-        };
-        // This is the plan that `verify` suggests by itself.
-        let default = Event {
-            recovery_point: Some(slot.to_string()),
-            ..id.event(Mode::Plan)
-        };
-        let verify = verify::Event {
-            source_region: self.event.source_region.clone(),
-            plan: (self.event != default).then(|| Box::new(self.event)),
-            ..verify_event(id, slot)
-        };
-        text![
-            explanation,
-            ". To verify {slot} first, ",
-            Remedy::send(verify)
-        ]
     }
 }

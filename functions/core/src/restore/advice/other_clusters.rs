@@ -2,25 +2,89 @@
 //! first stages come before the nodes start, and all second stages before kops runs again.
 
 use etcd_backup_contract::advice::{Remedy, Step, Text, join};
-use etcd_backup_contract::restore::ResolvedRequest;
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use crate::model::catalog::{DataRequest, HistoryChoice};
+use super::joint_offer::{Joining, explain, joint_event, names};
+use super::offer::{Advisor, Offer};
+use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::ec2::volume::Volume;
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::in_progress::restores_in_progress;
-use crate::restore::advice::offer::{Advisor, Offer};
-use crate::restore::evidence::EtcdClusterEvidence;
+use crate::restore::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
+
+/// What has been chosen for one etcd cluster, which the others follow.
+pub(super) struct RestoreChoice<'a> {
+    pub evidence: &'a ClusterEvidence<'a>,
+    pub volumes: &'a [Volume],
+    pub advisor: Advisor<'a>,
+    /// The region whose data is restored, if the event names one.
+    pub source_region: Option<String>,
+    /// The time after which the others' points must have no data.
+    pub limit: Option<Timestamp>,
+    pub is_applied: bool,
+    /// The etcd clusters that the same event restores.
+    pub parts: &'a [EtcdClusterId],
+}
+
+impl<'a> RestoreChoice<'a> {
+    pub(super) fn new(
+        situation: &'a Situation<'_>,
+        selection: Option<&RestoreSelection<'_>>,
+    ) -> Self {
+        let request = situation.request;
+        Self {
+            evidence: situation.evidence,
+            volumes: &situation.observed.volumes,
+            advisor: situation.advisor(),
+            source_region: request.source_region.as_ref().map(ToString::to_string),
+            limit: time_limit(situation, selection),
+            is_applied: request.apply.is_some(),
+            parts: situation.parts,
+        }
+    }
+
+    /// Returns the etcd clusters that can be restored together with the offered plan.
+    pub(super) fn joining(self, offer: &Offer) -> Joining {
+        if offer.event.cut_over == Some(false) {
+            return Joining::default();
+        }
+        let offered = Self {
+            source_region: offer.event.source_region.clone(),
+            ..self
+        };
+        OtherEtcdClusters::find(&offered).joining()
+    }
+
+    fn copies(&self) -> Option<&CopiedHistory> {
+        let region = self.source_region.as_deref()?;
+        let mut copies = self.evidence.own.catalog.copies.iter();
+        copies.find(|copies| copies.region.as_str() == region)
+    }
+}
+
+/// How another etcd cluster that needs a restore can get one.
+#[derive(Debug)]
+enum NextPlan {
+    /// This event can join another etcd cluster's.
+    Joinable(Offer),
+    /// The operator must first answer a question or change a setting.
+    Separate(Offer),
+    /// It has no usable data.
+    Impossible,
+}
 
 /// The work that remains in the other etcd clusters.
 #[derive(Debug, Default)]
 pub(crate) struct OtherEtcdClusters {
-    /// The etcd clusters without quorum, each with the event that plans its restore, if any can.
-    lost: Vec<(EtcdCluster, Option<Offer>)>,
+    /// The etcd clusters without quorum that the event leaves out.
+    lost: Vec<(EtcdCluster, NextPlan)>,
+    /// Whether the event also restores an etcd cluster without quorum.
+    pub has_lost_part: bool,
     /// The etcd clusters that are between two stages, each with the event for the second.
     waiting: Vec<(EtcdCluster, Event)>,
     /// The etcd clusters whose restore stopped before the end of its first stage.
@@ -32,15 +96,12 @@ pub(crate) struct OtherEtcdClusters {
 }
 
 impl OtherEtcdClusters {
-    pub(crate) fn find(
-        situation: &Situation<'_>,
-        selection: Option<&RestoreSelection<'_>>,
-    ) -> Self {
-        let (volumes, evidence) = (&situation.observed.volumes, situation.evidence);
+    pub(super) fn find(choice: &RestoreChoice<'_>) -> Self {
+        let (volumes, evidence) = (choice.volumes, choice.evidence);
         let restores = restores_in_progress(volumes);
         let mut others = Self {
-            limit: time_limit(situation, selection),
-            is_copied: situation.copies.is_some(),
+            limit: choice.limit,
+            is_copied: choice.copies().is_some(),
             ..Self::default()
         };
         for other in &evidence.others {
@@ -48,7 +109,9 @@ impl OtherEtcdClusters {
                 continue;
             }
             let id = &other.health.etcd_cluster;
-            if let Some(restore) = restores.iter().find(|restore| restore.etcd_cluster == *id) {
+            let is_part = choice.parts.contains(id);
+            let restore = restores.iter().find(|restore| restore.etcd_cluster == *id);
+            if let Some(restore) = restore.filter(|_| !is_part) {
                 let next = restore.next_events(volumes, &evidence.snapshots.trusted);
                 match next.second_stage {
                     Some(event) => others.waiting.push((id.name.clone(), event)),
@@ -61,14 +124,33 @@ impl OtherEtcdClusters {
                 limit: others.limit,
                 ..DataRequest::default()
             };
-            let history = history(other, situation, &wanted);
+            let history = history(other, choice, &wanted);
             let copies = history.copies().filter(|it| !it.is_restored_for(&wanted));
-            if other.needs_restore(copies) || (others.is_copied && other.has_never_run()) {
-                let offer = offer(other, situation, history, &wanted);
-                others.lost.push((id.name.clone(), offer));
+            // Its stale volumes must not start beside restored copies until the operator has chosen.
+            let is_undecided =
+                matches!(history, HistoryChoice::Both(it) if it.is_wiped() && !it.is_restored);
+            let is_lost = other.needs_restore(copies)
+                || (others.is_copied && (other.has_never_run() || is_undecided));
+            if is_lost && is_part {
+                others.has_lost_part = true;
+            } else if is_lost {
+                let plan = next_plan(other, choice, history, &wanted);
+                others.lost.push((id.name.clone(), plan));
             }
         }
         others
+    }
+
+    fn joining(&self) -> Joining {
+        let offers = self.lost.iter().filter_map(|(_, plan)| match plan {
+            NextPlan::Joinable(offer) => Some(offer.clone()),
+            NextPlan::Separate(_) | NextPlan::Impossible => None,
+        });
+        Joining {
+            offers: offers.collect(),
+            reason: self.reason(),
+            limit: self.limit,
+        }
     }
 
     pub(crate) fn lost_names(&self) -> String {
@@ -84,16 +166,16 @@ impl OtherEtcdClusters {
         }
     }
 
-    /// Returns the condition for starting the nodes.
-    pub(crate) fn before_start(&self) -> Text {
+    /// Returns the condition for starting the nodes, if there is one.
+    pub(crate) fn before_start(&self) -> Option<Text> {
         if let Some(EtcdClusterId { name, .. }) = self.interrupted.first() {
-            return text!["First finish the interrupted restore of etcd {name}"];
+            return Some(text!["First finish the interrupted restore of etcd {name}"]);
         }
         if self.lost.is_empty() {
-            return "First restore any other etcd cluster that needs it".into();
+            return None;
         }
         let (names, reason) = (self.lost_names(), self.reason());
-        text!["First restore etcd {names}, which {reason}"]
+        Some(text!["First restore etcd {names}, which {reason}"])
     }
 
     /// Returns the step that holds back kops while another restore waits for its second stage.
@@ -107,12 +189,20 @@ impl OtherEtcdClusters {
         )))
     }
 
-    /// Returns the advice to restore the next etcd cluster that has lost quorum.
+    /// Returns the advice to restore the next etcd clusters that have lost quorum.
     pub(crate) fn next_plan(&self) -> Option<Text> {
         if self.lost.is_empty() {
             return None;
         }
-        let Some((name, Some(offer))) = self.lost.iter().find(|(_, offer)| offer.is_some()) else {
+        let mut next = self.joining();
+        if next.offers.is_empty() {
+            next.offers
+                .extend(self.lost.iter().find_map(|(_, plan)| match plan {
+                    NextPlan::Separate(offer) => Some(offer.clone()),
+                    NextPlan::Joinable(_) | NextPlan::Impossible => None,
+                }));
+        }
+        if next.offers.is_empty() {
             let names = self.lost_names();
             let limit = describe_time_limit(self.limit);
             if self.is_copied {
@@ -124,15 +214,14 @@ impl OtherEtcdClusters {
             return Some(text![
                 "No recovery point{limit} is usable. Decide which snapshots to restore {names} from"
             ]);
-        };
-        let mut sentences = Vec::new();
-        if let Some(limit) = self.limit {
-            sentences.push(text!["{name} is also limited to data up to {limit}"]);
         }
-        sentences.extend(offer.explanations.iter().cloned());
+        let mut sentences = Vec::from_iter(next.describe_limit());
+        sentences.extend(explain(&next.offers, &[]));
         sentences.push(text![
-            "To plan the restore of {name}, ",
-            Remedy::send(offer.event.clone())
+            "To plan the restore of ",
+            names(&next.offers),
+            ", ",
+            Remedy::send(joint_event(&next.offers))
         ]);
         Some(Text::join(sentences, ". "))
     }
@@ -184,15 +273,13 @@ fn time_limit(
 /// it too, unless it already continues them. Choosing this region only settles a tie.
 fn history<'a>(
     other: &'a EtcdClusterEvidence<'_>,
-    situation: &Situation<'_>,
+    choice: &RestoreChoice<'_>,
     wanted: &DataRequest,
 ) -> HistoryChoice<'a> {
     let recommended = other.catalog.choose_history(wanted);
-    let Some(chosen) = situation.copies else {
+    let Some(chosen) = choice.copies() else {
         return match recommended {
-            HistoryChoice::Both(_) if situation.request.source_region.is_some() => {
-                HistoryChoice::Local
-            }
+            HistoryChoice::Both(_) if choice.source_region.is_some() => HistoryChoice::Local,
             _ => recommended,
         };
     };
@@ -205,20 +292,20 @@ fn history<'a>(
 
 /// Offers the recommended data of another etcd cluster. Its members share the nodes, so they move to
 /// the same zones. Any verification is left to its own plan.
-fn offer(
+fn next_plan(
     other: &EtcdClusterEvidence<'_>,
-    situation: &Situation<'_>,
+    choice: &RestoreChoice<'_>,
     history: HistoryChoice<'_>,
     wanted: &DataRequest,
-) -> Option<Offer> {
+) -> NextPlan {
     let id = &other.health.etcd_cluster;
     let limit = wanted.limit.map(|limit| limit.to_string());
-    let chosen_region = situation.request.source_region.as_ref();
     let event = Event {
         next_at: limit.clone(),
-        source_region: chosen_region
-            .filter(|_| situation.copies.is_none())
-            .map(ToString::to_string),
+        source_region: choice
+            .source_region
+            .clone()
+            .filter(|_| choice.copies().is_none()),
         ..Event::default()
     };
     let local = Advisor {
@@ -227,29 +314,35 @@ fn offer(
         copied_from: None,
         wanted,
         request: &ResolvedRequest::new(event, id.cluster.as_str(), id.name.as_str(), None),
-        ..situation.advisor()
+        ..choice.advisor
     };
     // If there is a question, that etcd cluster's own plan asks it.
-    let own_plan = Offer::new(Event {
+    let own_plan = Event {
         at: limit,
         source_region: history.copies().map(|copies| copies.region.to_string()),
         ..id.event(Mode::Plan)
-    });
+    };
+    let own_plan = NextPlan::Separate(Offer::new(id, own_plan));
     let advisor = match history {
         HistoryChoice::Local => local,
         HistoryChoice::Copies(copies) => local.with_copies(copies),
-        HistoryChoice::Both(_) => return Some(own_plan),
+        HistoryChoice::Both(_) => return own_plan,
     };
-    let best = advisor.catalog.recommend(wanted)?;
+    let Some(best) = advisor.catalog.recommend(wanted) else {
+        return NextPlan::Impossible;
+    };
     if best.rival.is_some() {
-        return Some(own_plan);
+        return own_plan;
     }
     let mut offer = advisor.offer(&best);
     // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
     let is_lost = other.health.needs_recovery() || history.copies().is_some();
-    if has_volumes && situation.request.apply.is_some() && is_lost {
+    if has_volumes && choice.is_applied && is_lost {
         offer.replace(other.needs_restore(history.copies()));
     }
-    Some(offer)
+    if offer.explanations.iter().any(Text::requires_setting) {
+        return NextPlan::Separate(offer);
+    }
+    NextPlan::Joinable(offer)
 }

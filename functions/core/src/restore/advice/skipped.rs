@@ -5,6 +5,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
+use super::joint_offer::{Joining, describe_offers};
 use crate::model::catalog::{DataEntry, DataNeed, DataRequest, LiveData, Recommendation};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -224,9 +225,9 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
         offer
             .explanations
             .insert(0, text!["You can restore the backup from {time} anyway"]);
-        message = message.and(Some(offer.into_advice(id)));
+        message = message.and(Some(describe_offers(&[offer], &Joining::default())));
     } else if skipped.iter().any(|entry| entry.point.is_none()) {
-        let hints = NotFoundHints::up_to(&situation.evidence.snapshots, wanted.limit);
+        let hints = NotFoundHints::up_to(situation.evidence.snapshots, wanted.limit);
         message = message.and(hints.hint_for(id));
     }
     Some(id.warning(WarningType::NewerPointPassedOver, message))

@@ -9,7 +9,7 @@ use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, text};
 
 use super::diagnosis::untagged_volumes;
-use super::offer::{self, Offer};
+use super::offer::{self, Offer, Suggestion};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
 use crate::model::catalog::{DataNeed, HistoryChoice, Recommendation};
@@ -26,55 +26,57 @@ pub(super) fn suggest(
     stages: &Stages,
     refusals: &[Refusal],
     others: &OtherEtcdClusters,
-) -> Option<Text> {
+) -> Option<Suggestion> {
     let (request, id) = (situation.request, &selection.sources.etcd_cluster);
     if let Some(apply) = &request.apply {
-        return after_apply(apply.stage, stages, others).filter(|_| request.cut_over);
+        let advice = after_apply(apply.stage, stages, others).filter(|_| request.cut_over);
+        return advice.map(Suggestion::Other);
     }
     if request.cut_over && is_refused(refusals, RefusalKind::RestoreInProgress) {
-        return Some(text![
+        return Some(Suggestion::Other(text![
             "To see how to finish or undo that restore, ",
             Remedy::send(id.event(Mode::List))
-        ]);
+        ]));
     }
     // A repair would also start etcd on what may be stale data.
     if is_refused(refusals, RefusalKind::AmbiguousHistory) {
         return None;
     }
     if let Some(advice) = instead_of_restore(situation, others) {
-        return Some(advice);
+        return Some(Suggestion::Other(advice));
     }
-    if let Some(advice) = use_copies(situation) {
-        return Some(advice);
+    if let Some(suggestion) = use_copies(situation) {
+        return Some(suggestion);
     }
-    let offer = match better_data(refusals, situation, selection) {
-        Some(best) if best.rival.is_some() => return situation.advisor().question(&best),
-        Some(best) => offer_better_data(&best, situation, selection),
-        None if is_discarded(situation, selection) => {
-            return Some(text![
-                "Decide whether you want this data. It was discarded, but no other is usable. To \
-                 restore it anyway, put its time in ",
-                field!(restore.recovery_point)
-            ]);
+    match better_data(refusals, situation, selection) {
+        Some(best) if best.rival.is_some() => {
+            situation.advisor().question(&best).map(Suggestion::Other)
         }
-        None => resolve_refusals(refusals, situation, selection)?,
-    };
-    Some(offer.into_advice(id))
+        Some(best) => Some(offer_better_data(&best, situation, selection).into()),
+        None if is_discarded(situation, selection) => Some(Suggestion::Other(text![
+            "Decide whether you want this data. It was discarded, but no other is usable. To \
+             restore it anyway, put its time in ",
+            field!(restore.recovery_point)
+        ])),
+        None => resolve_refusals(refusals, situation, selection).map(Suggestion::from),
+    }
 }
 
 /// Returns the same advice for a request that selects no snapshots.
-pub(super) fn suggest_without_plan(situation: &Situation<'_>) -> Option<Text> {
+pub(super) fn suggest_without_plan(
+    situation: &Situation<'_>,
+    others: &OtherEtcdClusters,
+) -> Option<Suggestion> {
     if let HistoryChoice::Both(copies) = situation.history() {
-        return Some(other_history::question(situation, copies));
+        return Some(Suggestion::Other(other_history::question(
+            situation, copies,
+        )));
     }
     // Nothing can be said about the health of an etcd cluster whose name may be mistyped.
     let is_known =
         situation.request.is_main_implied || !situation.evidence.own.members().is_empty();
-    if is_known
-        && let Some(advice) =
-            instead_of_restore(situation, &OtherEtcdClusters::find(situation, None))
-    {
-        return Some(advice);
+    if is_known && let Some(advice) = instead_of_restore(situation, others) {
+        return Some(Suggestion::Other(advice));
     }
     use_copies(situation).or_else(|| {
         situation.diagnosis.as_ref()?;
@@ -84,7 +86,7 @@ pub(super) fn suggest_without_plan(situation: &Situation<'_>) -> Option<Text> {
 
 /// Offers the scheduled copies if they are recommended, and the request selects neither them nor
 /// any snapshot by its ID.
-fn use_copies(situation: &Situation<'_>) -> Option<Text> {
+fn use_copies(situation: &Situation<'_>) -> Option<Suggestion> {
     let request = situation.request;
     let copies = situation.history().copies()?;
     let is_open = situation.copies.is_none()
@@ -136,19 +138,17 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     }
     let request = situation.request;
     let is_rollback = request.replace && !request.is_main_implied;
-    if !is_rollback
-        && !situation.needs_restore()
-        && let Some(restore_other) = others.next_plan()
-    {
+    let restore_other = others.next_plan().filter(|_| !others.has_lost_part);
+    let has_lost_other = restore_other.is_some() || others.has_lost_part;
+    if !is_rollback && !situation.needs_restore() && has_lost_other {
         let name = &diagnosis.health.etcd_cluster.name;
-        return Some(text![
+        let advice = text![
             "{name} needs no restore. Only a deliberate rollback needs ",
             field!(restore.etcd_cluster),
             " and ",
-            field!(restore.replace),
-            ". ",
-            restore_other
-        ]);
+            field!(restore.replace)
+        ];
+        return Some(advice.and(restore_other));
     }
     if request.replace {
         return None;
@@ -167,8 +167,8 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     if diagnosis.wait.is_none() {
         return Some(advice.and(diagnosis.nodes.replacement_offer()));
     }
-    if let Some(restore_other) = others.next_plan() {
-        return Some(advice.and(Some(restore_other)));
+    if has_lost_other {
+        return Some(advice.and(restore_other));
     }
     let list = Event {
         etcd_cluster: None,
@@ -272,7 +272,7 @@ fn resolve_refusals(
     situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
 ) -> Option<Offer> {
-    let mut offer = Offer::new(situation.resolved.plan());
+    let mut offer = Offer::new(&selection.sources.etcd_cluster, situation.resolved.plan());
     let mut kinds: Vec<RefusalKind> = Vec::new();
     for refusal in refusals {
         if refusal.message.requires_setting() {

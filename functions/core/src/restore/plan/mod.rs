@@ -6,7 +6,6 @@ mod cutover;
 mod events;
 mod later_stage;
 mod members;
-mod next_steps;
 mod phase;
 pub(crate) mod planner;
 pub(crate) mod progress;

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::field_error;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::field;
 use etcd_backup_contract::restore::Acceptance;
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
@@ -16,7 +18,7 @@ use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
 use super::stages::{StagePlan, plan_stages};
 use super::{cutover, later_stage, zones};
-use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
 use crate::model::settings::RestoreSettings;
@@ -46,9 +48,59 @@ pub fn plan(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
+    plan_part(observed, request, &[], settings, now)
+}
+
+/// Plans each etcd cluster's part of an event from its own observation.
+#[must_use]
+pub fn plan_parts(
+    parts: &[(&RestoreObservation, &RestoreRequest)],
+    settings: &RestoreSettings,
+    now: Timestamp,
+) -> Vec<Result<RestorePlan, Refusal>> {
+    // The event may leave an etcd cluster's name to a snapshot's tags.
+    let targets: Vec<_> = parts
+        .iter()
+        .map(|(observed, request)| target_etcd_cluster(request, observed, settings).ok())
+        .collect();
+    let all: Vec<EtcdClusterId> = targets.iter().flatten().cloned().collect();
+    let mut plans = Vec::new();
+    for (index, (observed, request)) in parts.iter().enumerate() {
+        let earlier = targets[..index].iter().flatten();
+        let conflict = targets[index]
+            .as_ref()
+            .and_then(|own| find_conflict(own, earlier));
+        plans.push(match conflict {
+            Some(refusal) => Err(refusal),
+            None => plan_part(observed, request, &all, settings, now),
+        });
+    }
+    plans
+}
+
+fn find_conflict<'a>(
+    own: &EtcdClusterId,
+    mut earlier: impl Iterator<Item = &'a EtcdClusterId>,
+) -> Option<Refusal> {
+    let other = earlier.find(|other| *other == own || other.cluster != own.cluster)?;
+    let reason = format!(
+        "each part must restore another etcd cluster of the same cluster, but they restore {other} \
+         and {own}"
+    );
+    Some(Refusal::invalid(field_error(field!(restore.also), reason)))
+}
+
+fn plan_part(
+    observed: &RestoreObservation,
+    request: &RestoreRequest,
+    parts: &[EtcdClusterId],
+    settings: &RestoreSettings,
+    now: Timestamp,
+) -> Result<RestorePlan, Refusal> {
     check_legacy_apply_started(request, &observed.volumes)?;
     let etcd_cluster = target_etcd_cluster(request, observed, settings)?;
-    let evidence = ClusterEvidence::collect(observed, &etcd_cluster, now);
+    let snapshots = observed.snapshots.iter().collect();
+    let evidence = ClusterEvidence::collect(&observed.volumes, &snapshots, &etcd_cluster, now);
     // The recovery point may have been pruned after the restore started.
     let with_undo = |refusal| with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster);
     let history = SelectedHistory::new(request, observed, &etcd_cluster).map_err(with_undo)?;
@@ -58,6 +110,7 @@ pub fn plan(
         observed,
         &evidence,
         request,
+        parts,
         selection.as_ref().ok(),
         settings,
         now,

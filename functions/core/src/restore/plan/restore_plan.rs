@@ -82,6 +82,11 @@ impl RestorePlan {
         }
     }
 
+    /// Adds a first step that has the `restore` function check its permissions.
+    pub fn add_permission_check_step(&mut self) {
+        self.advice.lacks_permission_check = true;
+    }
+
     /// Returns the volumes created by earlier attempts.
     #[must_use]
     pub fn created_volumes(&self) -> NewVolumeIds {

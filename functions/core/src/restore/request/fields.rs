@@ -12,12 +12,13 @@ const LIST_FIELDS: [FieldName; 5] = [
     field!(restore.limit),
 ];
 
-const UNDO_FIELDS: [FieldName; 5] = [
+const UNDO_FIELDS: [FieldName; 6] = [
     field!(restore.mode),
     field!(restore.cluster),
     field!(restore.etcd_cluster),
     field!(restore.volumes),
     field!(restore.old_volumes),
+    field!(restore.also),
 ];
 
 /// An apply has every field of its plan, and these, whose values come from the plan's response.

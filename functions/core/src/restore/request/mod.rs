@@ -1,9 +1,10 @@
 //! Validates restore events and converts them into requests.
 //!
 //! `fields` defines the fields of each mode, and `validated` defines the request types. The other
-//! modules validate the fields, starting with `parse`.
+//! modules validate the fields, starting with `joint` and then `parse`.
 
 mod fields;
+pub(crate) mod joint;
 mod overrides;
 pub(crate) mod parse;
 mod plan_or_apply;

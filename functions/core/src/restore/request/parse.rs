@@ -14,7 +14,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::restore_tags::id::RestoreId;
 
 impl RestoreOperation {
-    /// Validates an event. `fresh` is a newly generated ID, used for a plan whose event has none.
+    /// Validates one etcd cluster's event. `fresh` is a newly generated ID, used for a plan whose event has none.
     /// The error names the first invalid field and its accepted values.
     pub fn from_event(
         mut event: Event,
@@ -39,7 +39,7 @@ impl RestoreOperation {
 
 /// Returns `list` for an event with `limit`, or with no field but `source_region`, and `plan`
 /// otherwise.
-fn default_mode(event: &Event) -> Mode {
+pub(super) fn default_mode(event: &Event) -> Mode {
     let is_empty = event
         .present()
         .all(|name| name == field!(restore.source_region));

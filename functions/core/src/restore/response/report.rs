@@ -9,6 +9,7 @@ use etcd_backup_contract::restore::{
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
+use super::next_steps::{steps_after_apply, steps_for_plan};
 use super::steps::{restore_steps, undo_steps};
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -20,6 +21,7 @@ use crate::model::restores::events::{build_undo_event, stage_member_names, volum
 use crate::model::volume_plan::member_plan::MemberRestoreState;
 use crate::restore::apply::progress::ApplyProgress;
 use crate::restore::plan::restore_plan::RestorePlan;
+use crate::restore::undo::steps::steps_after_undo;
 use crate::restore::undo::undo_plan::{MemberUndoPlan, UndoPlan};
 
 /// Builds the response to a plan request, listing the steps of all stages with their tags and
@@ -34,7 +36,7 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     for step in &mut result.steps {
         add_details(step, plan, volumes);
     }
-    result.next_steps = plan.next_steps();
+    result.next_steps = steps_for_plan(&[plan]);
     result.diagnosis = plan.advice.diagnosis.render();
     result
         .highlights
@@ -90,7 +92,6 @@ fn event_to_apply(plan: &RestorePlan) -> &Event {
 #[must_use]
 pub fn report_applied(plan: &RestorePlan, progress: &ApplyProgress) -> RestoreResult {
     let mut result = report_apply(plan, progress, Outcome::Applied);
-    result.next_steps = plan.steps_after(&progress.created);
     result.suggestion.clone_from(&plan.advice.suggestion);
     let has_waiting_member = plan
         .members
@@ -99,6 +100,7 @@ pub fn report_applied(plan: &RestorePlan, progress: &ApplyProgress) -> RestoreRe
     if has_waiting_member {
         result.then.clone_from(&plan.next_stage);
     }
+    result.next_steps = steps_after_apply(&[(plan, &progress.created)], result.then.is_some());
     result
         .warnings
         .extend(acceptance_warning(&plan.etcd_cluster, progress));
@@ -222,7 +224,7 @@ pub fn report_undo(
         .extend(acceptance_warning(&plan.etcd_cluster, progress));
     match outcome {
         UndoOutcome::Finished => {
-            result.next_steps.clone_from(&plan.steps_after);
+            result.next_steps = steps_after_undo(&[plan]);
             if result
                 .members
                 .iter()
@@ -299,5 +301,6 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         apply: None,
         then: None,
         undo: None,
+        also: Vec::new(),
     }
 }

@@ -175,11 +175,7 @@ impl KopsTestCluster {
 
     fn undo(&mut self) {
         let created = self.account.created_ids();
-        let steps = self
-            .account
-            .plan_undo(created.clone())
-            .steps_after
-            .to_strings();
+        let steps = self.account.plan_undo(created.clone()).render_steps();
         self.account
             .undo(created)
             .expect("no call should be interrupted");

@@ -70,7 +70,7 @@ fn plan_advises_against_restore_while_quorum_holds() {
         assert_eq!(steps[0], format!("{first}{}", advice(&plan)));
         assert_eq!(
             steps.len(),
-            1 + rollback.render_steps_before().len() + rollback.advice.steps.outline.len(),
+            1 + rollback.render_steps_before().len(),
             "the loss should not change the remaining steps"
         );
     }
@@ -91,7 +91,7 @@ fn plan_advises_restore_after_quorum_loss() {
     let plan = plan_restore(&replace_request(), volumes, snapshots());
     assert_eq!(
         plan.next_steps().to_strings().len(),
-        plan.render_steps_before().len() + plan.advice.steps.outline.len()
+        plan.render_steps_before().len()
     );
     assert!(has_blank_volume_warning(&plan));
     let both = "vol-blank-b, vol-blank-c were created blank";

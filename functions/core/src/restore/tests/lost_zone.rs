@@ -64,7 +64,7 @@ fn single_member_move_covers_other_clusters_and_subnet() {
     );
     let start = &plan.render_steps_after()[find_step(
         &plan.render_steps_after(),
-        "restore this cluster's other etcd clusters to eu-central-1b",
+        "etcd clusters are restored to eu-central-1b",
     )];
     assert!(
         start.contains("instance group to one in eu-central-1b"),

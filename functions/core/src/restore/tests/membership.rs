@@ -177,7 +177,9 @@ fn membership_change_adds_cluster_spec_steps() {
             .warnings
             .iter()
             .any(|warning| warning.kind == WarningType::MembersChanged);
-        let steps = report_plan(&plan, &[]).next_steps.to_strings().join("\n");
+        let steps = [&plan.render_steps_before()[1..], &plan.render_steps_after()]
+            .concat()
+            .join("\n");
         assert_eq!(has_warning, steps.contains("`etcdMembers`"), "{steps}");
         assert!(!steps.contains("healthy, replace"), "{steps}");
         steps

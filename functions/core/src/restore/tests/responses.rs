@@ -333,6 +333,7 @@ fn operator_steps_name_instances_and_groups_in_order() {
     assert_step_prefixes(
         before,
         &[
+            "After the apply, you will need",
             "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or \
              `terraform apply`",
             "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and set \
@@ -354,13 +355,10 @@ fn operator_steps_name_instances_and_groups_in_order() {
         after,
         &[
             "Wait until the old volumes are `available`",
-            "If etcd-manager runs this etcd cluster, check its store",
-            "First restore any other etcd cluster that needs it. Start all control-plane \
-             nodes together",
+            "With etcd-manager, check each etcd cluster's store",
+            "Start all control-plane nodes together",
             "Check that members with equal revisions have equal hashes",
-            "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force \
-             --yes`. main of k8s.example.com rolls back to 2026-11-23T02:00:00Z, and anything \
-             written after that is lost. Nodes, ",
+            "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force --yes`",
             "If API servers from the recovery point no longer exist",
             "If clients outside the cluster also watch etcd",
             "If you run `kops update cluster` for this cluster with `--target=terraform`",
@@ -380,13 +378,10 @@ fn operator_steps_name_instances_and_groups_in_order() {
         "{after:#?}"
     );
     assert!(after[9].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
-    let mut planned = report_plan(&plan, &old_volumes()).next_steps.to_strings();
-    let last = planned.pop().expect("a step");
-    assert!(
-        last.starts_with("Finish with the steps that the apply returns"),
-        "{last}"
+    assert_eq!(
+        report_plan(&plan, &old_volumes()).next_steps.to_strings(),
+        *before
     );
-    assert_eq!(planned, [&before[..], &after[..3]].concat());
     // After the apply, only the later steps remain, with the real volume IDs.
     let applied = report_applied(
         &plan,
@@ -465,7 +460,7 @@ fn single_member_restore_stops_only_its_nodes() {
 fn no_known_nodes_prompts_manual_check() {
     let plan = plan_restore(&replace_request(), old_volumes(), snapshots());
     assert_step_prefixes(
-        &plan.render_steps_before()[1..],
+        &plan.render_steps_before()[2..],
         &["Make sure that no control-plane node is running for these members"],
     );
     assert!(
@@ -483,8 +478,7 @@ fn undo_steps_restart_nodes() {
         &undo_request_for(&["a"]).with_old_volumes(&observed.volumes),
     )
     .expect("a plan")
-    .steps_after
-    .to_strings();
+    .render_steps();
     assert!(steps[1].contains("masters-b --min-size 1"), "{steps:?}");
     assert!(
         steps

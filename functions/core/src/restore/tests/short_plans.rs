@@ -79,8 +79,15 @@ fn store_step_is_kept_if_latest_point_is_unverified() {
 /// Returns whether a restore of [`OLDER_SLOT`] says to check etcd-manager's store.
 fn has_store_step(snapshots: Vec<Snapshot>) -> bool {
     let plan = plan_restore(&RestoreRequest::for_slot(OLDER_SLOT), Vec::new(), snapshots);
-    let [in_plan, after_apply] = [plan.next_steps().to_strings(), plan.render_steps_after()]
-        .map(|steps| steps.concat().contains("etcd-cluster-created"));
+    let in_plan = plan
+        .next_steps()
+        .to_strings()
+        .concat()
+        .contains("backup store");
+    let after_apply = plan
+        .render_steps_after()
+        .concat()
+        .contains("etcd-cluster-created");
     assert_eq!(in_plan, after_apply);
     in_plan
 }

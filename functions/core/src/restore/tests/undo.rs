@@ -104,7 +104,7 @@ fn undo_cautions_against_starting_only_if_most_old_volumes_are_blank() {
 
         let plan = plan_undo(&observation(volumes, snapshots()), &request).expect("a plan");
 
-        let steps = plan.steps_after.to_strings();
+        let steps = plan.render_steps();
         assert_eq!(steps[0].contains("blank"), is_cautioned, "{steps:#?}");
     }
 }
@@ -115,7 +115,7 @@ fn undo_cautions_against_starting_if_restored_snapshots_are_gone() {
 
     let plan = try_undo(&undo_request_for(&MEMBERS), volumes).expect("a plan");
 
-    let steps = plan.steps_after.to_strings();
+    let steps = plan.render_steps();
     assert!(steps[0].contains("blank"), "{steps:#?}");
 }
 

@@ -13,10 +13,11 @@ use super::old_volumes::{
     infer_old_volumes, old_volumes_required_refusal, unlisted_old_volume_warnings,
 };
 use super::risks::undo_warnings;
-use super::steps::steps_after_undo;
+use super::steps::describe_empty_etcd;
 use super::undo_plan::{MemberUndoPlan, UndoPlan};
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
+use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::UndoRequest;
 
@@ -62,7 +63,8 @@ pub fn plan_undo(
     warnings.extend(undo_warnings(etcd_cluster, &members, volumes));
     Ok(UndoPlan {
         etcd_cluster: etcd_cluster.clone(),
-        steps_after: steps_after_undo(observed, &etcd_cluster.cluster, &members),
+        nodes: AffectedNodes::all(observed, &[]),
+        may_start_empty: describe_empty_etcd(observed, &members),
         members,
         requested: request.volumes.clone(),
         requested_old,

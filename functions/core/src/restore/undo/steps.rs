@@ -6,26 +6,26 @@ use etcd_backup_contract::advice::{Step, Steps, join};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use super::undo_plan::{MemberUndoPlan, find_old_volumes};
+use super::undo_plan::{MemberUndoPlan, UndoPlan, find_old_volumes};
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::Cluster;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::members::data::is_blank;
 use crate::model::raft::quorum;
+use crate::model::restores::closing_steps::resume_kops_step;
 use crate::model::snapshot::Snapshot;
+use crate::model::store::before_start::check_store_step;
 use crate::model::volume_plan::point::RecoveryPoints;
-use crate::restore::advice::steps::common::{check_store_step, resume_kops_step};
-use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
 
-/// Returns the operator's steps after an undo, assuming that the control-plane nodes were stopped
-/// for it.
-pub(super) fn steps_after_undo(
-    observed: &RestoreObservation,
-    cluster: &Cluster,
-    members: &[MemberUndoPlan],
-) -> Steps {
+/// Returns the operator's steps after the undo of one or several etcd clusters, assuming that the
+/// control-plane nodes were stopped for it.
+pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
+    let Some(first) = plans.first() else {
+        return Steps::default();
+    };
+    let cluster = &first.etcd_cluster.cluster;
+    let members: Vec<&MemberUndoPlan> = plans.iter().flat_map(|plan| &plan.members).collect();
     let restored = join(members.iter().filter_map(|member| member.new.as_ref()));
     let mut steps = Vec::new();
     if members
@@ -37,23 +37,28 @@ pub(super) fn steps_after_undo(
              blank volumes for the members that have none. Check the cluster's status for the \
              next steps",
         ));
-        steps.push(terraform_step(members));
+        steps.push(terraform_step(&members));
     } else {
-        if let Some(reason) = describe_empty_etcd(observed, members) {
-            let step = Step::new(
-                "Unless you want what etcd has written to the old volumes, keep kops paused and \
-                 the control-plane nodes stopped, and plan another restore instead of the next steps",
-            );
+        for plan in plans {
+            let Some(reason) = plan.may_start_empty else {
+                continue;
+            };
+            let name = &plan.etcd_cluster.name;
+            let step = Step::new(format!(
+                "Unless you want what etcd {name} has written to the old volumes, keep kops paused \
+                 and the control-plane nodes stopped, and plan another restore instead of the next \
+                 steps"
+            ));
             steps.push(step.with_details(reason));
         }
         steps.push(check_store_step());
-        let mut start = AffectedNodes::all(observed, &[]).start_all_step();
+        let mut start = first.nodes.start_all_step();
         start.what = text![
             "First restore any other lost etcd cluster of this cluster. ",
             start.what
         ];
         steps.push(start);
-        steps.push(terraform_step(members));
+        steps.push(terraform_step(&members));
         steps.push(resume_kops_step(cluster, &BTreeSet::new()));
         steps.push(Step::new(text![
             "If etcd ran on the restored volumes, replace the worker nodes. They have cached \
@@ -68,7 +73,7 @@ pub(super) fn steps_after_undo(
 }
 
 /// Says why the old volumes may not have the data that the operator wants, if there is a reason.
-fn describe_empty_etcd(
+pub(super) fn describe_empty_etcd(
     observed: &RestoreObservation,
     members: &[MemberUndoPlan],
 ) -> Option<&'static str> {
@@ -102,7 +107,7 @@ fn may_old_quorum_be_blank(observed: &RestoreObservation, members: &[MemberUndoP
 }
 
 /// The step for operators who have put the restored volumes into Terraform's state.
-fn terraform_step(members: &[MemberUndoPlan]) -> Step {
+fn terraform_step(members: &[&MemberUndoPlan]) -> Step {
     let mut commands = Vec::new();
     for member in members {
         match member.old_ids().next() {
@@ -112,4 +117,11 @@ fn terraform_step(members: &[MemberUndoPlan]) -> Step {
     }
     Step::new("If you imported the restored volumes into Terraform's state, revert that")
         .with_details(pre_apply_advice(commands.into_iter()))
+}
+
+#[cfg(test)]
+impl UndoPlan {
+    pub(crate) fn render_steps(&self) -> Vec<String> {
+        steps_after_undo(&[self]).to_strings()
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Steps, Text, join};
+use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
@@ -15,6 +15,7 @@ use crate::model::kops::acceptance::ExpectedVolume;
 use crate::model::kops::discovery::{claiming_volumes, claims_member};
 use crate::model::restore_tags::retirement::{self, TagChange, decode_saved_tags};
 use crate::model::restores::in_progress::concurrent_restore_volumes;
+use crate::restore::advice::steps::nodes::AffectedNodes;
 
 /// The complete plan for undoing a restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,8 +31,10 @@ pub struct UndoPlan {
     pub requested_old: BTreeSet<VolumeId>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
-    /// The operator's steps after the undo, in order.
-    pub steps_after: Steps,
+    /// The control-plane nodes to start afterwards.
+    pub(crate) nodes: AffectedNodes,
+    /// Why the old volumes may not have the wanted data, if there is a reason.
+    pub(crate) may_start_empty: Option<&'static str>,
 }
 
 /// The undo plan for one member.

@@ -131,6 +131,10 @@ impl<F: Fn(&str) -> Option<String>> ConfigReader<F> {
         })
     }
 
+    pub(super) fn is_set_to_empty(&self, variable: EnvVariable) -> bool {
+        (self.lookup)(variable.name).is_some_and(|value| value.trim().is_empty())
+    }
+
     /// Returns the variable's value, falling back to its default and then to an empty string.
     pub(super) fn raw_value(&self, variable: EnvVariable) -> String {
         (self.lookup)(variable.name)

@@ -40,6 +40,9 @@ pub struct RestoreConfig {
     pub period: SlotInterval,
     /// The allowed modes, from `MODES`.
     pub modes: AllowedModes,
+    /// Whether `RECOVER_FUNCTION` is set and empty, as in a stack with `Recover=off`. The CLI has its
+    /// own `recover`, and no flag for this.
+    pub is_recover_off: bool,
 }
 
 impl EnvConfig for RestoreConfig {
@@ -103,6 +106,7 @@ impl RestoreConfig {
             settings,
             period: period?,
             modes: modes?,
+            is_recover_off: reader.is_set_to_empty(variable::RECOVER_FUNCTION),
         })
     }
 }

@@ -1,6 +1,8 @@
 //! Executes a plan: create, wait, retire, tag, accept. Between the steps it lists the volumes
 //! again, and the plan decides whether the next step may start.
 
+use std::mem;
+
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{links, text};
@@ -22,67 +24,118 @@ use crate::aws::ec2::Ec2Client;
 use crate::aws::error::AwsErrorKind;
 use crate::aws::time;
 
-/// Applies a restore plan. `volumes` is the listing that the plan was built from.
-pub(crate) async fn apply(
-    plan: &RestorePlan,
-    volumes: Vec<Volume>,
-    ec2: &Ec2Client,
-    run: RunContext<'_>,
-) -> ExecutionOutcome {
-    let mut executor = ApplyExecutor {
-        plan,
-        client: RestoreClient::new(ec2, run, &plan.etcd_cluster),
-        progress: ApplyProgress {
-            created: plan.created_volumes(),
-            ..ApplyProgress::default()
-        },
-        has_removed_old_tags: plan.has_retired(),
-    };
-    let stop_reason = match executor.run_steps(volumes).await {
-        Ok(()) => None,
-        Err(RestoreInterruption::Withdraw(reason)) => Some(executor.withdraw(reason).await),
-        Err(interruption) => Some(interruption.into_apply_message(executor.replan_advice())),
-    };
-    ExecutionOutcome {
-        progress: executor.progress,
-        stop_reason,
-    }
+/// The phases of an apply, in order.
+#[derive(Clone, Copy)]
+enum Phase {
+    /// Creates the volumes, which the members cannot discover yet.
+    Create,
+    /// Checks for concurrent restores, and for policies that would deny a later phase.
+    Check,
+    /// Retires all old volumes before any new one is tagged, so that old and new members never run
+    /// together.
+    Retire,
+    Tag,
 }
 
-/// The state of an apply in progress. Each step takes the latest volume listing and returns an
+/// Applies the plans of one event, each with the listing that it was built from. No etcd cluster
+/// begins a phase until all have finished the one before.
+pub(crate) async fn apply(
+    parts: Vec<(&RestorePlan, Vec<Volume>)>,
+    ec2: &Ec2Client,
+    run: RunContext<'_>,
+) -> Vec<ExecutionOutcome> {
+    let is_joint = parts.len() > 1;
+    let mut executors = Vec::new();
+    for (plan, volumes) in parts {
+        executors.push(ApplyExecutor {
+            plan,
+            client: RestoreClient::new(ec2, run, &plan.etcd_cluster),
+            volumes,
+            progress: ApplyProgress {
+                created: plan.created_volumes(),
+                ..ApplyProgress::default()
+            },
+            has_removed_old_tags: plan.has_retired(),
+            is_joint,
+            stop_reason: None,
+        });
+    }
+    for phase in [Phase::Create, Phase::Check, Phase::Retire, Phase::Tag] {
+        join_all(executors.iter_mut().map(|executor| executor.run(phase))).await;
+        if executors
+            .iter()
+            .any(|executor| executor.stop_reason.is_some())
+        {
+            break;
+        }
+    }
+    let outcomes = executors.into_iter().map(|executor| ExecutionOutcome {
+        progress: executor.progress,
+        stop_reason: executor.stop_reason,
+    });
+    outcomes.collect()
+}
+
+/// The state of one etcd cluster's apply. Each step takes the latest volume listing and returns an
 /// updated one.
 struct ApplyExecutor<'a> {
     plan: &'a RestorePlan,
     client: RestoreClient<'a>,
+    /// The listing at the end of the last phase.
+    volumes: Vec<Volume>,
     progress: ApplyProgress,
     /// Whether this run, or an earlier one of the same event, has removed tags from old volumes.
     has_removed_old_tags: bool,
+    /// Whether the event also restores other etcd clusters.
+    is_joint: bool,
+    stop_reason: Option<Text>,
 }
 
 impl ApplyExecutor<'_> {
-    async fn run_steps(&mut self, volumes: Vec<Volume>) -> Result<(), RestoreInterruption> {
-        if self.plan.is_done() {
-            self.check_acceptance(&volumes);
-            return Ok(());
+    async fn run(&mut self, phase: Phase) {
+        let volumes = mem::take(&mut self.volumes);
+        match self.run_steps(phase, volumes).await {
+            Ok(volumes) => self.volumes = volumes,
+            Err(RestoreInterruption::Withdraw(reason)) => {
+                self.stop_reason = Some(self.withdraw(reason).await);
+            }
+            Err(interruption) => {
+                self.stop_reason = Some(interruption.into_apply_message(self.replan_advice()));
+            }
         }
+    }
 
-        // The members cannot discover the new volumes yet.
-        self.create_volumes().await?;
-        let volumes = self.wait_until_usable().await?;
-        if !self.plan.cut_over {
-            return Ok(());
+    async fn run_steps(
+        &mut self,
+        phase: Phase,
+        mut volumes: Vec<Volume>,
+    ) -> Result<Vec<Volume>, RestoreInterruption> {
+        match phase {
+            Phase::Tag if self.plan.is_done() => self.check_acceptance(&volumes),
+            _ if self.plan.is_done() => {}
+            Phase::Create => {
+                self.create_volumes().await?;
+                volumes = self.wait_until_usable().await?;
+            }
+            _ if !self.plan.cut_over => {}
+            Phase::Check => {
+                if self.is_joint {
+                    // Another etcd cluster's volumes may have taken minutes longer.
+                    volumes = self.client.list_volumes().await?;
+                }
+                // Each restore tags its new volumes before this check, so if two restores run at
+                // once, at least one of them sees the other's volumes.
+                volumes = self.wait_until_safe(volumes, ApplyPhase::Created).await?;
+                self.check_policies(&volumes).await?;
+            }
+            Phase::Retire => volumes = self.retire(volumes).await?,
+            Phase::Tag => {
+                volumes = self.tag_volumes(volumes).await?;
+                self.progress.steps.insert((StepName::Accept, None));
+                self.check_acceptance(&volumes);
+            }
         }
-
-        // Check for concurrent restores. Each restore tags its new volumes before this check, so if
-        // two restores run at once, at least one of them sees the other's volumes.
-        let volumes = self.wait_until_safe(volumes, ApplyPhase::Created).await?;
-        // Retire all old volumes before tagging any new one, so that old and new members never run
-        // together.
-        let volumes = self.retire(volumes).await?;
-        let volumes = self.tag_volumes(volumes).await?;
-        self.progress.steps.insert((StepName::Accept, None));
-        self.check_acceptance(&volumes);
-        Ok(())
+        Ok(volumes)
     }
 
     /// Creates the volumes that no earlier attempt has created.
@@ -132,14 +185,14 @@ impl ApplyExecutor<'_> {
             transient => return transient,
         };
         let has_kind = |kind: AwsErrorKind| failed.iter().any(|call| call.error.kind == kind);
-        let needs_undo = !self.progress.created.is_empty();
+        let needs_undo = !self.progress.created.is_empty() || self.is_joint;
 
         // The snapshot is gone, EC2 does not offer such a volume, or it needs a new client token.
         if has_kind(AwsErrorKind::NotFound)
             || has_kind(AwsErrorKind::InvalidRequest)
             || has_kind(AwsErrorKind::TokenRejected)
         {
-            if needs_undo {
+            if needs_undo && !self.is_joint {
                 return RestoreInterruption::PlanAgain(text![reason, "; first ", Remedy::Undo]);
             }
             return RestoreInterruption::PlanAgain(reason);
@@ -232,28 +285,39 @@ impl ApplyExecutor<'_> {
         }
     }
 
-    /// Saves the tags of the old volumes, and then removes them.
-    async fn retire(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, RestoreInterruption> {
-        let now = time::now();
-        let retirements = self
-            .plan
-            .retirement_changes(&self.progress.created, &volumes, now)
-            .map_err(RestoreInterruption::Retry)?;
-        if retirements.is_empty() {
-            self.progress.last_completed = Some(StepName::Retire);
-            return Ok(volumes);
+    /// Dry-runs the later changes before any old volume loses its tags. IAM policies treat all
+    /// members alike, so it is enough to test one old and one new volume.
+    async fn check_policies(&self, volumes: &[Volume]) -> Result<(), RestoreInterruption> {
+        // In a joint restore, another etcd cluster may have volumes to retire.
+        if self.retirements(volumes)?.is_empty() && !self.is_joint {
+            return Ok(());
         }
-
-        // Dry-run the later changes before any old volume loses its tags. IAM policies treat all
-        // members alike, so it is enough to test one old and one new volume.
-        let tag_changes = self.tag_changes(&volumes)?;
+        let preflight = self.plan.preflight_tag_changes(volumes, time::now());
         let mut samples = Vec::new();
-        for changes in [self.plan.preflight_tag_changes(&volumes, now), tag_changes] {
+        for changes in [preflight, self.tag_changes(volumes)?] {
             if let Some((_, first)) = changes.into_iter().next() {
                 samples.push(first);
             }
         }
-        self.client.dry_run_changes(&samples).await?;
+        self.client.dry_run_changes(&samples).await
+    }
+
+    fn retirements(
+        &self,
+        volumes: &[Volume],
+    ) -> Result<Vec<(Member, TagChange)>, RestoreInterruption> {
+        self.plan
+            .retirement_changes(&self.progress.created, volumes, time::now())
+            .map_err(RestoreInterruption::Retry)
+    }
+
+    /// Saves the tags of the old volumes, and then removes them.
+    async fn retire(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, RestoreInterruption> {
+        let retirements = self.retirements(&volumes)?;
+        if retirements.is_empty() {
+            self.progress.last_completed = Some(StepName::Retire);
+            return Ok(volumes);
+        }
 
         // Remove a tag only after EC2 lists its saved copy, so that an undo can restore it.
         let changes = without_members(&retirements);
@@ -427,6 +491,13 @@ impl ApplyExecutor<'_> {
         } else if self.has_removed_old_tags {
             text![
                 "the old volumes are already retired. To get them back, ",
+                Remedy::Undo,
+                ". Then ",
+                Remedy::plan_again(),
+            ]
+        } else if self.is_joint {
+            text![
+                "to release any volumes that this restore has created or retired, ",
                 Remedy::Undo,
                 ". Then ",
                 Remedy::plan_again(),

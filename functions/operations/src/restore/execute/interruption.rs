@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::text;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::restore::ApplyProgress;
 
 use crate::aws::error::AwsError;
@@ -11,6 +12,22 @@ pub(crate) struct ExecutionOutcome {
     pub(crate) progress: ApplyProgress,
     /// The reason and remedy, if the run stopped early.
     pub(crate) stop_reason: Option<Text>,
+}
+
+/// Returns why any of these etcd clusters stopped. A reason that they share is given once.
+pub(crate) fn describe_stops<'a>(
+    etcd_clusters: impl Iterator<Item = &'a EtcdClusterId>,
+    outcomes: &[ExecutionOutcome],
+) -> Option<Text> {
+    let first = &outcomes.first()?.stop_reason;
+    if outcomes.iter().all(|outcome| outcome.stop_reason == *first) {
+        return first.clone();
+    }
+    let reasons = etcd_clusters.zip(outcomes).filter_map(|(id, outcome)| {
+        let name = &id.name;
+        Some(text!["For {name}: ", outcome.stop_reason.as_ref()?])
+    });
+    Some(Text::join(reasons, ". "))
 }
 
 /// A call that failed.

@@ -20,12 +20,18 @@ pub(crate) async fn send_with_fallback<T>(
         next_at: None,
         ..event.clone().or(defaults)
     };
+    let is_joint = event.parts().len() > 1;
     let has_older_form = older != event;
     let limit = event.next_at.clone().or(event.at.clone());
     match send(event).await {
-        Err(error)
-            if has_older_form && error.cause.name() == OperationErrorKind::Invalid.name() =>
-        {
+        Err(mut error) if is_joint && is_invalid(&error) => {
+            error.message.push(
+                ". A stack before version 0.12 restores one etcd cluster at a time: plan each with \
+                 its own --etcd-cluster, or leave out --invoke",
+            );
+            Err(error)
+        }
+        Err(error) if has_older_form && is_invalid(&error) => {
             let response = send(older).await?;
             if let Some(limit) = limit {
                 warn(&format!(
@@ -37,6 +43,10 @@ pub(crate) async fn send_with_fallback<T>(
         }
         result => result,
     }
+}
+
+fn is_invalid(error: &OperationError) -> bool {
+    error.cause.name() == OperationErrorKind::Invalid.name()
 }
 
 #[cfg(test)]

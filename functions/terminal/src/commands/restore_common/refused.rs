@@ -77,12 +77,11 @@ impl<'a> RefusedPlan<'a> {
                     )
             });
         }
-        let current = session
-            .related
-            .current
-            .clone()
-            .flag(field!(restore.cluster), Some(&result.cluster))
-            .flag(field!(restore.etcd_cluster), Some(&result.etcd_cluster));
+        let mut current = session.related.current.clone();
+        current = current.flag(field!(restore.cluster), Some(&result.cluster));
+        if result.also.is_empty() {
+            current = current.flag(field!(restore.etcd_cluster), Some(&result.etcd_cluster));
+        }
         Self {
             result,
             reasons,

@@ -21,7 +21,7 @@ pub(super) fn render_headline(result: &RestoreResult) -> Screen {
         Tone::Bad => HeadlineTone::Bad,
     };
     let mut screen = Screen::new(tone, text);
-    if let Some(diagnosis) = &result.diagnosis {
+    for diagnosis in result.parts().filter_map(|part| part.diagnosis.as_ref()) {
         screen.paragraph(diagnosis.trim_end_matches('.'));
     }
     screen
@@ -43,9 +43,17 @@ pub(super) fn render_members(screen: &mut Screen, result: &RestoreResult) {
         }
         Outcome::Undone => ["MEMBER", "ZONE", "RETIRED VOLUME", "VOLUME", "STAGE"],
     };
-    let has_several_stages = result.members.iter().any(|member| member.stage > Some(1));
+    let members = result
+        .parts()
+        .flat_map(|part| part.members.iter().map(move |it| (part, it)));
+    let has_several_stages = members.clone().any(|(_, member)| member.stage > Some(1));
     let mut rows = Vec::new();
-    for member in &result.members {
+    for (part, member) in members {
+        let name = if result.also.is_empty() {
+            member.member.clone()
+        } else {
+            format!("{} of {}", member.member, part.etcd_cluster)
+        };
         let snapshot_or_volume = if result.outcome == Outcome::Planned {
             &member.snapshot
         } else {
@@ -56,7 +64,7 @@ pub(super) fn render_members(screen: &mut Screen, result: &RestoreResult) {
             _ => String::new(),
         };
         rows.push([
-            member.member.clone(),
+            name,
             member.zone.clone().unwrap_or_default(),
             snapshot_or_volume.clone().unwrap_or_default(),
             member.old_volume.clone().unwrap_or_default(),

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
 
 use crate::model::ec2::commands;
@@ -13,6 +14,7 @@ use crate::model::members::assessment::MembershipHealth;
 use crate::model::members::quorum_state::QuorumState;
 use crate::model::members::repair::Repair;
 use crate::model::point::advice::back_up_and_verify;
+use crate::model::store::before_start::check_store_step;
 
 /// The etcd cluster to repair, and the others on the same nodes.
 pub(crate) struct SharedNodes<'a> {
@@ -86,7 +88,7 @@ impl<'a> SharedNodes<'a> {
         repair: Repair,
     ) -> (Vec<Text>, Option<&'a MembershipHealth<'a>>) {
         let Some(first) = self.find_prerequisite(&repair) else {
-            return (self.with_safeguards(repair), None);
+            return (self.with_store_check(self.with_safeguards(repair)), None);
         };
         let (name, own_name) = (&first.etcd_cluster.name, &self.target.etcd_cluster.name);
         let reason = if loses_quorum(first, &repair) {
@@ -152,6 +154,31 @@ impl<'a> SharedNodes<'a> {
             .filter(|other| other.need().is_some())
             .filter(should_wait_for)
             .find(|other| rank(other, &other.repair()) < rank(self.target, repair))
+    }
+
+    /// Returns whether a node that starts would find a volume that was made from a backup.
+    pub(crate) fn has_detached_restored_volume(&self) -> bool {
+        let mut volumes = self
+            .etcd_clusters
+            .iter()
+            .flat_map(|it| &it.member_list.volumes);
+        volumes.any(|(_, volume)| volume.snapshot.is_some() && !volume.is_attached())
+    }
+
+    /// Puts the store's check into the first step, if the steps would start nodes on restored
+    /// volumes. Abbreviated output shows only that step.
+    fn with_store_check(&self, mut steps: Vec<Text>) -> Vec<Text> {
+        let starts_nodes = matches!(
+            self.target.need(),
+            Some(Need::Start | Need::Attach | Need::Rejoin)
+        );
+        if let Some(first) = steps.first_mut()
+            && starts_nodes
+            && self.has_detached_restored_volume()
+        {
+            *first = check_store_step().what.and(Some(&*first));
+        }
+        steps
     }
 
     fn with_safeguards(&self, repair: Repair) -> Vec<Text> {

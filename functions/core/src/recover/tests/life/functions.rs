@@ -23,7 +23,7 @@ use crate::recover::tests::operator;
 use crate::recover::tests::simulation::RecoverySimulation;
 use crate::recover::{AwsCall, CreateSnapshotParams};
 use crate::restore::{
-    self, ApplyProgress, Refusal, RestorePlan, RestoreRequest, UndoOutcome, UndoRequest,
+    self, ApplyProgress, EventPart, Refusal, RestorePlan, RestoreRequest, UndoOutcome, UndoRequest,
 };
 use crate::status::{Assessment, assess};
 use crate::verify::{
@@ -252,10 +252,23 @@ impl ClusterLifecycle {
                 "expected a plan request: {accepted:?}"
             )));
         };
-        self.plan_request(&request)
+        let settings = operator::settings().restore;
+        restore::plan(&self.observe(&request)?, &request, &settings, now)
     }
 
-    pub(super) fn plan_request(&self, request: &RestoreRequest) -> Result<RestorePlan, Refusal> {
+    pub(super) fn plan_parts(
+        &self,
+        parts: &[EventPart<RestoreRequest>],
+    ) -> Result<Vec<RestorePlan>, Refusal> {
+        let requests = parts.iter().map(|part| &part.request);
+        let observed: Result<Vec<_>, _> = requests.clone().map(|it| self.observe(it)).collect();
+        let observed = observed?;
+        let inputs: Vec<_> = observed.iter().zip(requests).collect();
+        let settings = operator::settings().restore;
+        restore::accept_all(parts, restore::plan_parts(&inputs, &settings, self.sim.now))
+    }
+
+    fn observe(&self, request: &RestoreRequest) -> Result<restore::RestoreObservation, Refusal> {
         let settings = operator::settings().restore;
         let mut observed = self.observed_by_restore();
         let etcd_cluster = restore::target_etcd_cluster(request, &observed, &settings)?;
@@ -264,7 +277,7 @@ impl ClusterLifecycle {
                 .untagged_volumes
                 .extend(self.sim.aws.volume(&id).cloned());
         }
-        restore::plan(&observed, request, &settings, self.sim.now)
+        Ok(observed)
     }
 
     /// Returns the volumes that a listing by tags finds.

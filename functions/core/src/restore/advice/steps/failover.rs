@@ -31,9 +31,9 @@ pub(super) fn create_cluster_step() -> Step {
 }
 
 /// In a new store, kops writes only `etcd-cluster-spec` (run with kops 1.36.2).
-pub(super) fn write_marker_step() -> Step {
+pub(super) fn write_marker_step(names: &str) -> Step {
     Step::new(text![
-        "If etcd-manager runs this etcd cluster, write `control/etcd-cluster-created` to its store \
+        "With etcd-manager, write `control/etcd-cluster-created` to the store of {names} \
          before any control-plane node starts, and delete any `control/<time>/_command.json` (",
         links::DESTRUCTIVE_ACTIONS,
         ")",

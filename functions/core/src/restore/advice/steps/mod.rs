@@ -1,11 +1,9 @@
-//! The operator's manual steps before and after an apply.
+//! The operator's manual steps before and after an apply. Start with `sequence`.
 
-mod clients;
-pub(crate) mod common;
+pub(crate) mod facts;
 mod failover;
 pub(crate) mod nodes;
 mod placeholder;
-pub(crate) mod planned;
 mod resize;
 pub(crate) mod sequence;
 pub(crate) mod stranded;

@@ -18,24 +18,26 @@ const START_TOGETHER_TEXT: &str =
     "together. If one has run since you stopped it, stop it again first";
 
 /// The control-plane nodes affected by a restore.
-pub(crate) struct AffectedNodes<'a> {
-    control_plane: Vec<&'a ControlPlaneNode>,
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct AffectedNodes {
+    control_plane: Vec<ControlPlaneNode>,
     /// Instances that have an old volume attached but are not tagged as control-plane nodes.
-    other_instances: BTreeSet<&'a InstanceId>,
+    other_instances: BTreeSet<InstanceId>,
 }
 
-impl<'a> AffectedNodes<'a> {
+impl AffectedNodes {
     /// Selects all of the cluster's control-plane nodes. `attached` lists the old volumes that are
     /// still attached.
-    pub(crate) fn all(observed: &'a RestoreObservation, attached: &[&'a Volume]) -> Self {
+    pub(crate) fn all(observed: &RestoreObservation, attached: &[&Volume]) -> Self {
         let is_control_plane =
             |instance: &InstanceId| observed.nodes.iter().any(|node| node.instance == *instance);
         Self {
-            control_plane: observed.nodes.iter().collect(),
+            control_plane: observed.nodes.clone(),
             other_instances: attached
                 .iter()
                 .flat_map(|volume| &volume.attached_to)
                 .filter(|instance| !is_control_plane(instance))
+                .cloned()
                 .collect(),
         }
     }
@@ -43,9 +45,9 @@ impl<'a> AffectedNodes<'a> {
     /// Selects the control-plane nodes that are in these zones or hold one of the `attached`
     /// volumes.
     pub(super) fn in_zones(
-        observed: &'a RestoreObservation,
+        observed: &RestoreObservation,
         zones: &BTreeSet<&Zone>,
-        attached: &[&'a Volume],
+        attached: &[&Volume],
     ) -> Self {
         let holds_old_volume = |node: &ControlPlaneNode| {
             attached
@@ -57,6 +59,24 @@ impl<'a> AffectedNodes<'a> {
             .control_plane
             .retain(|node| zones.contains(&node.zone) || holds_old_volume(node));
         nodes
+    }
+
+    /// Returns the nodes that any of several restores affects.
+    pub(super) fn union<'a>(all: impl IntoIterator<Item = &'a Self>) -> Self {
+        let mut union = Self::default();
+        for nodes in all {
+            for node in &nodes.control_plane {
+                if union
+                    .control_plane
+                    .iter()
+                    .all(|known| known.instance != node.instance)
+                {
+                    union.control_plane.push(node.clone());
+                }
+            }
+            union.other_instances.extend(nodes.other_instances.clone());
+        }
+        union
     }
 
     /// Returns the steps that stop the nodes. All nodes must be down before any is started again,
@@ -75,7 +95,7 @@ impl<'a> AffectedNodes<'a> {
         if !self.other_instances.is_empty() {
             steps.push(Step::new(format!(
                 "Stop etcd on these instances, and detach their etcd volumes: {}",
-                join(self.other_instances.iter().copied())
+                join(&self.other_instances)
             )));
         }
         if steps.is_empty() {
@@ -114,7 +134,7 @@ impl<'a> AffectedNodes<'a> {
 }
 
 /// Returns the step that scales the nodes' groups to 0, or `None` if no group has an instance.
-fn stop_groups_step(nodes: &[&ControlPlaneNode]) -> Option<Step> {
+fn stop_groups_step(nodes: &[ControlPlaneNode]) -> Option<Step> {
     let mut commands = Vec::new();
     let mut described = Vec::new();
     for (group, instances) in instances_by_group(nodes) {
@@ -139,7 +159,7 @@ fn stop_groups_step(nodes: &[&ControlPlaneNode]) -> Option<Step> {
 }
 
 /// Builds a step from an instruction and the commands that start these nodes.
-fn start_step(mut instruction: Text, nodes: &[&ControlPlaneNode]) -> Step {
+fn start_step(mut instruction: Text, nodes: &[ControlPlaneNode]) -> Step {
     let mut commands: Vec<Shell> = instances_by_group(nodes)
         .into_keys()
         .map(|group| resize_command(group, RUNNING_SIZE))
@@ -157,15 +177,12 @@ fn start_step(mut instruction: Text, nodes: &[&ControlPlaneNode]) -> Step {
         ]);
     }
     Step::new(instruction).with_details(
-        "If a control-plane node kept running with its old volume, replace the node: once \
-         it has mounted a volume, it does not look for another",
+        "Replace any node that kept running with its old volume: it does not look for another",
     )
 }
 
 /// Groups the non-terminated instances by Auto Scaling group. A group's list may be empty.
-fn instances_by_group<'m>(
-    nodes: &[&'m ControlPlaneNode],
-) -> BTreeMap<&'m str, Vec<&'m InstanceId>> {
+fn instances_by_group(nodes: &[ControlPlaneNode]) -> BTreeMap<&str, Vec<&InstanceId>> {
     let mut groups: BTreeMap<&str, Vec<&InstanceId>> = BTreeMap::new();
     for node in nodes {
         let Some(group) = &node.group else {
@@ -180,7 +197,7 @@ fn instances_by_group<'m>(
 }
 
 /// Returns the non-terminated nodes that belong to no Auto Scaling group.
-fn ungrouped_instances<'m>(nodes: &[&'m ControlPlaneNode]) -> Vec<&'m InstanceId> {
+fn ungrouped_instances(nodes: &[ControlPlaneNode]) -> Vec<&InstanceId> {
     nodes
         .iter()
         .filter(|node| node.group.is_none() && !node.is_terminated)

@@ -1,334 +1,291 @@
-//! Puts the operator's steps in order.
+//! Puts the operator's steps in order. The etcd clusters share their nodes, so a restore of several
+//! has one list of steps. Each list ends where the operator sends the next event.
 
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Shell, Step, Text, Tool, join};
 use etcd_backup_contract::findings::Layout;
+use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::{links, text};
 
-use super::clients::client_refresh_steps;
-use super::common::{check_store_step, resume_kops_step};
+use super::facts::CutoverFacts;
 use super::failover;
 use super::nodes::AffectedNodes;
-use super::planned::PlannedStep;
-use super::resize::ResizedMembers;
-use super::stranded::StrandedVolumes;
-use super::terraform::TerraformStateUpdate;
-use crate::model::ec2::ids::{EtcdClusterId, VolumeId, Zone};
-use crate::model::ec2::volume::Volume;
-use crate::model::inventory::account::volume_etcd_cluster;
-use crate::model::members::replacement::{ManualReplacement, MemberResources};
-use crate::model::raft::verdict::common_layout;
-use crate::model::snapshot::ManagedSnapshot;
-use crate::model::volume_plan::changed_members::ChangedMembers;
-use crate::model::volume_plan::member_plan::MemberRestorePlans;
-use crate::model::volume_plan::point::RecoveryPoints;
-use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
-use crate::model::volume_plan::stages::Stages;
-use crate::restore::advice::other_clusters::OtherEtcdClusters;
-use crate::restore::observed::RestoreObservation;
-use crate::restore::request::validated::{AllowedRisk, RestoreRequest};
-use crate::restore::selection::selected::RestoreSelection;
-use crate::restore::situation::Situation;
+use super::terraform::update_state_step;
+use crate::model::ec2::ids::{Region, VolumeId, Zone};
+use crate::model::restores::closing_steps::{
+    check_etcd_advice, remove_leases_step, replace_nodes_step, restart_external_clients_step,
+    resume_kops_step,
+};
+use crate::model::store::before_start::check_store_step;
+use crate::model::volume_plan::member_plan::NewVolumeIds;
 
-/// The operator's steps around an apply, each list in order.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct OperatorSteps {
-    /// The steps up to and including the apply.
-    pub before: Vec<PlannedStep>,
-    pub after: Vec<PlannedStep>,
-    /// The steps after the apply as a plan shows them.
-    pub outline: Vec<PlannedStep>,
+/// The cutover of one or more etcd clusters, each with the volumes created for it so far.
+pub(crate) struct Cutover<'a> {
+    /// Never empty.
+    parts: Vec<(&'a CutoverFacts, &'a NewVolumeIds)>,
 }
 
-/// Builds the operator's steps for a restore of these members.
-pub(crate) fn operator_steps(
-    situation: &Situation<'_>,
-    selection: &RestoreSelection<'_>,
-    plans: &MemberRestorePlans,
-    stages: &Stages,
-    others: &OtherEtcdClusters,
-) -> OperatorSteps {
-    let (observed, request) = (situation.observed, situation.request);
-    let zones: BTreeSet<&Zone> = plans
-        .restored
-        .iter()
-        .map(|member| &member.new.zone)
-        .collect();
-    if !request.cut_over {
-        let after = vec![PlannedStep::Rendered(inspect_step(zones))];
-        return OperatorSteps {
-            before: vec![PlannedStep::Apply],
-            outline: after.clone(),
-            after,
-        };
-    }
-    let volumes = &observed.volumes;
-    let sources = &selection.sources;
-    let attached: Vec<&Volume> = volumes
-        .iter()
-        .filter(|volume| {
-            volume.is_attached() && plans.volumes_to_retire().any(|old| *old == volume.id)
-        })
-        .collect();
-    let nodes = if sources.covers_all_members() {
-        AffectedNodes::all(observed, &attached)
-    } else {
-        AffectedNodes::in_zones(observed, &zones, &attached)
-    };
-    let only_zones = (!sources.covers_all_members()).then_some(&zones);
-    let builder = CutoverStepBuilder {
-        volumes,
-        request,
-        selection,
-        plans,
-        stages,
-        attached,
-        nodes,
-        shared_node_steps: situation
-            .diagnosis
-            .as_ref()
-            .map(|diagnosis| diagnosis.nodes.steps_before_restore(only_zones))
-            .unwrap_or_default(),
-        others,
-        layout: cluster_layout(observed, sources),
-        stranded: StrandedVolumes::find(volumes, request, plans),
-        changed_members: ChangedMembers::find(volumes, &request.id, sources),
-        resized: ResizedMembers::find(&plans.restored, sources, volumes),
-    };
-    OperatorSteps {
-        before: builder.steps_before_apply(),
-        after: builder.steps_after_apply(),
-        outline: builder.outline(),
-    }
-}
-
-/// Returns the program that will run the restored etcd. It is unknown unless the latest snapshots
-/// agree with the restored ones, because the cluster may have moved to etcd-manager in between.
-fn cluster_layout(observed: &RestoreObservation, sources: &RestoreSources<'_>) -> Option<Layout> {
-    let points = RecoveryPoints::new(&sources.etcd_cluster, &observed.snapshots);
-    let latest = points.newest_first.first()?.snapshots.iter();
-    let restored = sources.members.iter().map(RestoreSource::verification);
-    common_layout(restored.chain(latest.map(ManagedSnapshot::verification_for_display)))
-}
-
-/// The inputs for building the operator steps of a restore with a cutover.
-struct CutoverStepBuilder<'a> {
-    volumes: &'a [Volume],
-    request: &'a RestoreRequest,
-    selection: &'a RestoreSelection<'a>,
-    plans: &'a MemberRestorePlans,
-    stages: &'a Stages,
-    /// The old volumes that are attached, and still to be retired.
-    attached: Vec<&'a Volume>,
-    nodes: AffectedNodes<'a>,
-    /// Steps needed for the other etcd clusters before the nodes can be stopped safely.
-    shared_node_steps: Vec<Text>,
-    others: &'a OtherEtcdClusters,
-    layout: Option<Layout>,
-    stranded: StrandedVolumes<'a>,
-    changed_members: Option<ChangedMembers<'a>>,
-    resized: Option<ResizedMembers>,
-}
-
-impl CutoverStepBuilder<'_> {
-    fn etcd_cluster(&self) -> &EtcdClusterId {
-        &self.selection.sources.etcd_cluster
+impl<'a> Cutover<'a> {
+    pub(crate) fn new(parts: Vec<(&'a CutoverFacts, &'a NewVolumeIds)>) -> Option<Self> {
+        (!parts.is_empty()).then_some(Self { parts })
     }
 
-    fn has_cluster_volumes(&self) -> bool {
-        let mut etcd_clusters = self.volumes.iter().filter_map(volume_etcd_cluster);
-        etcd_clusters.any(|id| id.cluster == self.etcd_cluster().cluster)
-    }
-
-    fn steps_before_apply(&self) -> Vec<PlannedStep> {
-        let mut steps = Vec::new();
+    /// Returns the steps that stop the nodes.
+    pub(crate) fn steps_before_apply(&self) -> Vec<Step> {
+        let mut steps = vec![self.requirements_step()];
         // These steps tell the operator to plan again, so they come before anything is paused.
-        if let Some(source) = self.selection.copied_from() {
-            steps.push(PlannedStep::Rendered(failover::stop_source_step(source)));
-            if !self.has_cluster_volumes() {
-                steps.push(PlannedStep::Rendered(failover::create_cluster_step()));
+        if let Some(source) = self.copied_from() {
+            steps.push(failover::stop_source_step(source));
+            if !self.first().has_cluster_volumes {
+                steps.push(failover::create_cluster_step());
             }
         }
-        if let Some(changed) = &self.changed_members {
-            steps.extend(into_planned_steps(changed.step_before()));
-        }
-        steps.extend(into_planned_steps(
-            self.shared_node_steps.iter().map(Step::new),
+        steps.extend(self.of_each(|part| part.before_stop.clone()));
+        steps.push(pause_step());
+        steps.extend(self.nodes().stop_steps());
+        steps.extend(wait_for_detach_step(
+            self.facts().flat_map(|it| &it.detaching),
         ));
-        steps.push(PlannedStep::Rendered(pause_step()));
-        steps.extend(into_planned_steps(self.nodes.stop_steps()));
-        steps.extend(into_planned_steps(
-            self.wait_for_detach_step(&self.attached),
-        ));
-        steps.extend(into_planned_steps(self.stranded.skip_wait_step()));
-        steps.push(PlannedStep::Apply);
+        steps.extend(self.of_each(|part| part.stranded.skip_wait.clone()));
         steps
     }
 
-    /// Returns all attached old volumes, including those retired by an earlier attempt.
-    fn all_attached(&self) -> Vec<&Volume> {
-        let is_old = |volume: &Volume| self.plans.all_old_volumes().any(|old| *old == volume.id);
-        self.volumes
-            .iter()
-            .filter(|volume| volume.is_attached() && is_old(volume))
-            .collect()
-    }
-
-    /// Returns the step that waits for these old volumes to detach, excluding stranded ones that
-    /// EC2 may be unable to detach.
-    fn wait_for_detach_step(&self, attached: &[&Volume]) -> Option<Step> {
-        let detaching: Vec<&str> = attached
-            .iter()
-            .filter(|volume| !self.stranded.contains(volume))
-            .map(|volume| volume.id.as_str())
-            .collect();
-        if detaching.is_empty() {
-            return None;
+    /// Returns the steps up to the next stage if there is one, and otherwise to the end.
+    pub(crate) fn steps_after_apply(&self, has_next_stage: bool) -> Vec<Step> {
+        let mut steps = Vec::new();
+        // In a later stage, the nodes are already running.
+        if !self.facts().any(|part| part.is_later_stage) {
+            steps.extend(self.startup_steps());
         }
-        let call = ["ec2", "wait", "volume-available", "--volume-ids"];
-        let wait = Shell::new(Tool::Aws, call.into_iter().chain(detaching));
-        Some(Step::new(text![
-            "Wait until the old volumes are `available`: ",
-            wait
-        ]))
-    }
-
-    /// Returns the steps after the apply, with the routine ones that follow etcd's startup reduced
-    /// to a link. Their commands need the new volumes' IDs, and come with the apply's response.
-    fn outline(&self) -> Vec<PlannedStep> {
-        let sources = &self.selection.sources;
-        let is_routine = sources.members.len() == sources.expected.len()
-            && self.changed_members.is_none()
-            && self.resized.is_none()
-            && self.selection.copied_from().is_none();
-        if !is_routine {
-            return self.steps_after_apply();
+        for (part, created) in &self.parts {
+            steps.extend(
+                part.resized
+                    .as_ref()
+                    .map(|it| it.grow_file_systems_step(created)),
+            );
         }
-        let mut steps = self.etcd_startup_steps();
-        steps.push(PlannedStep::Rendered(Step::new(text![
-            "Finish with the steps that the apply returns: check etcd, replace all nodes, restart \
-             etcd's other clients, and update any Terraform state before you resume kops (",
-            links::RESTORE_STEPS,
-            ")"
-        ])));
+        if has_next_stage {
+            steps.push(self.second_stage_step());
+        } else {
+            steps.extend(self.closing_steps());
+        }
         steps
     }
 
-    fn steps_after_apply(&self) -> Vec<PlannedStep> {
-        let mut steps = self.etcd_startup_steps();
-        steps.push(PlannedStep::Rendered(check_etcd_step(
-            &self.selection.sources,
-        )));
-        steps.extend(into_planned_steps(self.others.finish_step()));
-        let joining_empty = &self.selection.sources.joining_empty;
-        let clients = into_planned_steps(client_refresh_steps(self.selection));
-        if joining_empty.is_empty() {
-            steps.extend(clients);
+    fn facts(&self) -> impl Iterator<Item = &'a CutoverFacts> + Clone {
+        self.parts.iter().map(|(facts, _)| *facts)
+    }
+
+    fn first(&self) -> &CutoverFacts {
+        self.parts[0].0
+    }
+
+    fn nodes(&self) -> AffectedNodes {
+        AffectedNodes::union(self.facts().map(|part| &part.nodes))
+    }
+
+    fn copied_from(&self) -> Option<&Region> {
+        self.facts().find_map(|part| part.copied_from.as_ref())
+    }
+
+    fn may_have_store(&self) -> bool {
+        self.facts()
+            .any(|part| part.layout != Some(Layout::Protokube))
+    }
+
+    /// Returns each distinct step once, with the names of the etcd clusters that it is for.
+    fn of_each<S: IntoIterator<Item = Step>>(
+        &self,
+        steps_of: impl Fn(&CutoverFacts) -> S,
+    ) -> Vec<Step> {
+        let mut distinct: Vec<(Step, Vec<&CutoverFacts>)> = Vec::new();
+        for part in self.facts() {
+            for step in steps_of(part) {
+                match distinct.iter_mut().find(|(known, _)| *known == step) {
+                    Some((_, parts)) => parts.push(part),
+                    None => distinct.push((step, vec![part])),
+                }
+            }
+        }
+        let named = distinct.into_iter().map(|(mut step, parts)| {
+            if self.parts.len() > 1 {
+                step.what = text!["For etcd ", names(parts), ": ", step.what];
+            }
+            step
+        });
+        named.collect()
+    }
+
+    fn requirements_step(&self) -> Step {
+        let mut needed = vec!["a shell on a control-plane node", "kops"];
+        if self.may_have_store() {
+            needed.insert(0, "write access to etcd-manager's backup store");
+        }
+        Step::new(format!(
+            "After the apply, you will need {}",
+            format_list(needed)
+        ))
+    }
+
+    fn startup_steps(&self) -> Vec<Step> {
+        let left_attached = self.facts().flat_map(|part| &part.left_attached);
+        let mut steps = Vec::from_iter(wait_for_detach_step(left_attached));
+        let (copied, local): (Vec<_>, Vec<_>) = self
+            .facts()
+            .filter(|part| part.layout != Some(Layout::Protokube))
+            .partition(|part| part.copied_from.is_some());
+        if !copied.is_empty() {
+            steps.push(failover::write_marker_step(&names(copied)));
+        }
+        if !local.is_empty() {
+            steps.push(prepare_store_step());
+        }
+        let mut start = self.start_nodes_step();
+        if let Some(condition) = self.facts().find_map(|part| part.before_start.clone()) {
+            start.what = condition.and(Some(start.what));
+        }
+        steps.push(start);
+        steps.extend(self.of_each(|part| part.stranded.remove_members.clone()));
+        steps
+    }
+
+    fn start_nodes_step(&self) -> Step {
+        let stranded = self.facts().map(|part| &part.stranded);
+        if let Some(step) = stranded.clone().find_map(|it| it.start_in_new_zone.clone()) {
+            return step;
+        }
+        let stranded_zones: BTreeSet<&Zone> = stranded.flat_map(|it| &it.zones).collect();
+        if !stranded_zones.is_empty() {
+            self.nodes().start_other_zones_step(&stranded_zones)
+        } else if self.copied_from().is_some() {
+            failover::start_nodes_step()
+        } else if self.facts().any(|part| part.member_count > 1) {
+            self.nodes().start_all_step()
+        } else {
+            self.nodes().start_single_step()
+        }
+    }
+
+    /// Returns the step that applies the second stage once the first is healthy.
+    fn second_stage_step(&self) -> Step {
+        let staged = self.facts().filter(|part| part.stages.len() > 1);
+        let first_stages = staged
+            .clone()
+            .map(|part| format!("{} of {}", join(&part.stages[0]), part.etcd_cluster.name));
+        let step = Step::new(text![
+            "Wait until the first-stage members are healthy: ",
+            format_list(first_stages),
+            ". Check that ",
+            self.first().etcdctl.health_instructions(&names(staged)),
+            ". Only then, to tag the other members' volumes, ",
+            Remedy::NextStage
+        ]);
+        step.with_details(text![
+            "This is refused until the first-stage volumes have been attached for a minute. Do not \
+             add the tags manually: a member that starts too early can make another hang with no \
+             error. ",
+            undo_advice()
+        ])
+    }
+
+    fn closing_steps(&self) -> Vec<Step> {
+        let check = check_etcd_advice(self.first().etcdctl, &names(self.facts()));
+        let mut steps = vec![Step::new(check).with_details(undo_advice())];
+        steps.extend(self.facts().find_map(|part| part.finish_other.clone()));
+        let replace_members = self.of_each(|part| part.replace_members.clone());
+        if replace_members.is_empty() {
+            steps.extend(self.client_refresh_steps());
             steps.extend(self.kops_handover_steps());
         } else {
             // The steps that refresh etcd's clients replace all nodes, so they come last. Until the
             // members on blank volumes have joined, replacing a control-plane node would cost etcd
             // its quorum.
             steps.extend(self.kops_handover_steps());
-            steps.push(PlannedStep::Rendered(replace_members_step(
-                self.layout,
-                &self.selection.sources,
-            )));
-            steps.extend(clients);
+            steps.extend(replace_members);
+            steps.extend(self.client_refresh_steps());
         }
-        if self.selection.copied_from().is_some() {
-            steps.push(PlannedStep::Rendered(failover::stop_copying_step()));
+        if self.copied_from().is_some() {
+            steps.push(failover::stop_copying_step());
         }
-        steps.extend(into_planned_steps(keep_retired_volumes_step(self.plans)));
+        steps.extend(keep_retired_volumes_step(
+            self.facts().flat_map(|it| &it.retired),
+        ));
         steps
     }
 
-    /// Returns the steps that start all restored members. In a later stage, the nodes are
-    /// already running.
-    fn etcd_startup_steps(&self) -> Vec<PlannedStep> {
-        let is_first_stage = !self.request.is_later_stage();
-        let mut steps = Vec::new();
-        if is_first_stage {
-            // The apply did not wait for these volumes to detach, so etcd may still be running on
-            // them.
-            if self.request.allows(AllowedRisk::Attached) {
-                steps.extend(into_planned_steps(
-                    self.wait_for_detach_step(&self.all_attached()),
-                ));
+    /// Returns the steps for the clients of the etcd clusters that are rolled back.
+    fn client_refresh_steps(&self) -> Vec<Step> {
+        let rollbacks: Vec<&String> = self.facts().flat_map(|part| &part.rollback).collect();
+        if rollbacks.is_empty() {
+            return Vec::new();
+        }
+        let instruction = match self.copied_from() {
+            Some(_) => {
+                "If any node has run in this region since before the restore, replace all nodes"
             }
-            if self.layout != Some(Layout::Protokube) {
-                steps.push(PlannedStep::Rendered(match self.selection.copied_from() {
-                    Some(_) => failover::write_marker_step(),
-                    None => prepare_store_step(),
-                }));
-            }
-            steps.push(PlannedStep::Rendered(self.start_nodes_step()));
-            steps.extend(into_planned_steps(self.stranded.remove_members_step()));
-        }
-        if let Some(resized) = &self.resized {
-            steps.push(PlannedStep::Grow(resized.clone()));
-        }
-        if is_first_stage {
-            steps.extend(into_planned_steps(second_stage_step(
-                self.stages,
-                &self.selection.sources,
-            )));
-        }
-
-        steps
-    }
-
-    fn start_nodes_step(&self) -> Step {
-        if let Some(step) = self
-            .stranded
-            .start_in_new_zone_step(&self.etcd_cluster().cluster)
-        {
-            return step;
-        }
-        let stranded_zones = self.stranded.zones();
-        let mut step = if !stranded_zones.is_empty() {
-            self.nodes.start_other_zones_step(&stranded_zones)
-        } else if self.selection.copied_from().is_some() {
-            failover::start_nodes_step()
-        } else if self.selection.sources.expected.len() > 1 {
-            self.nodes.start_all_step()
-        } else {
-            self.nodes.start_single_step()
+            None => "Replace all nodes",
         };
-        step.what = self.others.before_start().and(Some(step.what));
-        step
+        let mut replace = replace_nodes_step(&self.first().etcd_cluster.cluster, instruction);
+        replace.details = replace.details.and(Some(format_list(rollbacks)));
+        let mut steps = vec![replace];
+        let is_main = |part: &&CutoverFacts| part.etcd_cluster.is_main() && part.rollback.is_some();
+        if let Some(main) = self.facts().find(is_main) {
+            steps.extend(
+                main.copied_from
+                    .as_ref()
+                    .map(failover::remove_source_objects_step),
+            );
+            steps.push(remove_leases_step(main.etcdctl));
+        }
+        steps.push(restart_external_clients_step(self.first().etcdctl));
+        steps
     }
 
     /// Returns the steps required before kops or Terraform runs again, followed by the step that
     /// resumes them.
-    fn kops_handover_steps(&self) -> Vec<PlannedStep> {
-        let etcd_cluster = self.etcd_cluster();
-        let mut steps = Vec::new();
-        steps.extend(into_planned_steps(self.stranded.wait_for_zone_step()));
-        if let Some(changed) = &self.changed_members {
-            steps.push(PlannedStep::Rendered(changed.step_after()));
+    fn kops_handover_steps(&self) -> Vec<Step> {
+        let mut steps = self.of_each(|part| part.stranded.wait_for_zone.clone());
+        steps.extend(self.of_each(|part| part.spec_changes.clone()));
+        if self.copied_from().is_some() {
+            steps.push(failover::restore_group_sizes_step());
         }
-        if let Some(resized) = &self.resized {
-            steps.push(PlannedStep::Rendered(
-                resized.update_spec_step(etcd_cluster),
-            ));
-        }
-        if self.selection.copied_from().is_some() {
-            steps.push(PlannedStep::Rendered(failover::restore_group_sizes_step()));
-        }
-        steps.push(PlannedStep::Terraform(TerraformStateUpdate::new(
-            self.plans,
-            self.volumes,
-        )));
-        let resume = resume_kops_step(&etcd_cluster.cluster, &self.selection.sources.joining_empty);
-        steps.push(PlannedStep::Rendered(resume));
+        let updates = self
+            .parts
+            .iter()
+            .map(|(part, created)| (&part.terraform, *created));
+        steps.push(update_state_step(&updates.collect::<Vec<_>>()));
+        let joining_empty = self.facts().flat_map(|part| part.joining_empty.clone());
+        let cluster = &self.first().etcd_cluster.cluster;
+        steps.push(resume_kops_step(cluster, &joining_empty.collect()));
         steps
     }
 }
 
-fn into_planned_steps(steps: impl IntoIterator<Item = Step>) -> impl Iterator<Item = PlannedStep> {
-    steps.into_iter().map(PlannedStep::Rendered)
+fn names<'a>(parts: impl IntoIterator<Item = &'a CutoverFacts>) -> String {
+    format_list(parts.into_iter().map(|part| &part.etcd_cluster.name))
+}
+
+/// Returns the step that applies the plan, or first creates a new one if this one is refused.
+pub(crate) fn apply_step(is_refused: bool) -> Step {
+    if !is_refused {
+        return Step::new(Remedy::Apply);
+    }
+    Step::new(text![
+        "When the control-plane nodes are stopped, ",
+        Remedy::plan_again(),
+        ", and apply that plan"
+    ])
+}
+
+/// Returns the step that checks permissions with EC2. The `plan` function cannot run that check
+/// itself, because it has no write permissions.
+pub(crate) fn permission_check_step() -> Step {
+    Step::new(text![
+        "To check whether a policy would deny the restore, ",
+        Remedy::AskRestore
+    ])
+    .with_details("This changes nothing")
 }
 
 /// Returns the step that pauses kops and Terraform. It includes `kops reconcile cluster`, which the
@@ -343,8 +300,21 @@ fn pause_step() -> Step {
     )
 }
 
+fn wait_for_detach_step<'v>(volumes: impl Iterator<Item = &'v VolumeId>) -> Option<Step> {
+    let ids: Vec<&str> = volumes.map(VolumeId::as_str).collect();
+    if ids.is_empty() {
+        return None;
+    }
+    let call = ["ec2", "wait", "volume-available", "--volume-ids"];
+    let wait = Shell::new(Tool::Aws, call.into_iter().chain(ids));
+    Some(Step::new(text![
+        "Wait until the old volumes are `available`: ",
+        wait
+    ]))
+}
+
 /// Returns the only step that follows the creation of inspection volumes.
-fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
+pub(crate) fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
     let zones = join(zones);
     Step::new(text![
         "Attach each new volume to an instance in its zone ({zones}) and mount it read-only \
@@ -352,26 +322,6 @@ fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
         links::INSPECT_VOLUME,
         "). Delete it manually when you are done",
     ])
-}
-
-/// Returns the step that applies the second stage once the first is healthy, if there are two.
-fn second_stage_step(stages: &Stages, sources: &RestoreSources<'_>) -> Option<Step> {
-    let [first, second, ..] = stages.0.as_slice() else {
-        return None;
-    };
-    let (first, second) = (join(first), join(second));
-    let step = Step::new(text![
-        "Wait until the first-stage members are healthy: {first}. Check that ",
-        sources
-            .etcdctl()
-            .health_instructions(&sources.etcd_cluster.name),
-        ". Only then, to tag the other members' volumes ({second}), ",
-        Remedy::NextStage
-    ]);
-    Some(step.with_details(
-        "This is refused until the first-stage volumes have been attached for a minute. Do not add \
-         the tags manually: a member that starts too early can make another hang with no error",
-    ))
 }
 
 /// Returns the step that checks the store and saves a newer backup. For backups over an hour old,
@@ -396,36 +346,15 @@ fn prepare_store_step() -> Step {
     step
 }
 
-fn check_etcd_step(sources: &RestoreSources<'_>) -> Step {
-    Step::new(text![
-        sources
-            .etcdctl()
-            .consistency_check_step(&sources.etcd_cluster.name),
-        ". Then run `kubectl get nodes`"
-    ])
-    .with_details(text![
+fn undo_advice() -> Text {
+    text![
         "If something is wrong, stop the control-plane nodes again and ",
         Remedy::Undo
-    ])
+    ]
 }
 
-/// Returns the step that rejoins the unrestored members on blank volumes.
-fn replace_members_step(layout: Option<Layout>, sources: &RestoreSources<'_>) -> Step {
-    let names = join(&sources.joining_empty);
-    let replacement = ManualReplacement {
-        etcd_cluster: &sources.etcd_cluster,
-        members: &sources.joining_empty,
-        resources: &MemberResources::for_layout(layout),
-        etcdctl: sources.etcdctl(),
-    };
-    Step::new(text![
-        "When the other members of every etcd cluster are healthy, replace {names}. ",
-        Text::from_steps(replacement.steps().into_unchecked_steps())
-    ])
-}
-
-fn keep_retired_volumes_step(plans: &MemberRestorePlans) -> Option<Step> {
-    let retired: BTreeSet<&VolumeId> = plans.all_old_volumes().collect();
+fn keep_retired_volumes_step<'v>(retired: impl Iterator<Item = &'v VolumeId>) -> Option<Step> {
+    let retired: BTreeSet<&VolumeId> = retired.collect();
     if retired.is_empty() {
         return None;
     }

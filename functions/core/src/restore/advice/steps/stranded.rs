@@ -27,6 +27,16 @@ pub(crate) struct StrandedVolumes<'a> {
     target_zones: BTreeSet<&'a Zone>,
 }
 
+/// The steps for a restore's stranded volumes. Empty if it has none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct StrandedSteps {
+    pub zones: BTreeSet<Zone>,
+    pub skip_wait: Option<Step>,
+    pub start_in_new_zone: Option<Step>,
+    pub remove_members: Option<Step>,
+    pub wait_for_zone: Option<Step>,
+}
+
 impl<'a> StrandedVolumes<'a> {
     /// Finds the stranded volumes in the listing. There are none unless `allow_attached` is set.
     pub(crate) fn find(
@@ -68,7 +78,17 @@ impl<'a> StrandedVolumes<'a> {
         self.volumes.iter().any(|stranded| stranded.id == volume.id)
     }
 
-    pub(super) fn zones(&self) -> BTreeSet<&'a Zone> {
+    pub(super) fn steps(&self, cluster: &Cluster) -> StrandedSteps {
+        StrandedSteps {
+            zones: self.zones().into_iter().cloned().collect(),
+            skip_wait: self.skip_wait_step(),
+            start_in_new_zone: self.start_in_new_zone_step(cluster),
+            remove_members: self.remove_members_step(),
+            wait_for_zone: self.wait_for_zone_step(),
+        }
+    }
+
+    fn zones(&self) -> BTreeSet<&'a Zone> {
         self.volumes.iter().map(|volume| &volume.zone).collect()
     }
 
@@ -82,7 +102,7 @@ impl<'a> StrandedVolumes<'a> {
 
     /// Returns the step that tells the operator not to wait for these volumes to detach if their
     /// zone is down.
-    pub(super) fn skip_wait_step(&self) -> Option<Step> {
+    fn skip_wait_step(&self) -> Option<Step> {
         if self.volumes.is_empty() {
             return None;
         }
@@ -98,13 +118,13 @@ impl<'a> StrandedVolumes<'a> {
     /// Returns the step that starts a member in its new zone. kops does not let a member change its
     /// instance group (`pkg/apis/kops/validation/cluster.go`), so the group's subnet is changed
     /// instead.
-    pub(super) fn start_in_new_zone_step(&self, cluster: &Cluster) -> Option<Step> {
+    fn start_in_new_zone_step(&self, cluster: &Cluster) -> Option<Step> {
         if self.target_zones.is_empty() {
             return None;
         }
         let zone = join(self.target_zones.iter().copied());
         Some(Step::new(text![
-            "First restore this cluster's other etcd clusters to {zone} too. Then change the \
+            "Once all of this cluster's etcd clusters are restored to {zone}, change the \
              subnet of the member's instance group to one in {zone} (",
             links::SINGLE_MEMBER_ZONE_LOST,
             "), and let kops start its node: ",
@@ -115,7 +135,7 @@ impl<'a> StrandedVolumes<'a> {
     /// Returns the step that removes the stranded members from etcd right after startup. Otherwise
     /// a stranded member's old etcd could return and win an election, leaving the members with
     /// different keys. Once its member ID is removed, the other members reject it.
-    pub(super) fn remove_members_step(&self) -> Option<Step> {
+    fn remove_members_step(&self) -> Option<Step> {
         if self.joining_empty.is_empty() {
             return None;
         }
@@ -142,7 +162,7 @@ impl<'a> StrandedVolumes<'a> {
 
     /// Returns the step that keeps kops paused until the old nodes have terminated, because kops
     /// would restart the group in the old zone.
-    pub(super) fn wait_for_zone_step(&self) -> Option<Step> {
+    fn wait_for_zone_step(&self) -> Option<Step> {
         if self.joining_empty.is_empty() {
             return None;
         }

@@ -1,15 +1,18 @@
 //! The operator step that updates the Terraform state before the next `terraform apply`. Without
 //! it, Terraform would retag the retired volumes or create blank ones.
 
-use etcd_backup_contract::advice::{Step, join};
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Shell, Step, join};
 use etcd_backup_contract::text;
 
 use super::placeholder::new_volume_or_placeholder;
-use crate::model::ec2::ids::MemberRef;
+use crate::model::ec2::ids::{Member, MemberRef};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::terraform::{
     is_terraform_managed, pre_apply_advice, reimport_commands, state_rm_command,
 };
+use crate::model::restores::closing_steps::import_volumes_step;
 use crate::model::volume_plan::member_plan::{
     MemberRestorePlan, MemberRestorePlans, NewVolumeIds, RetireOnlyPlan,
 };
@@ -39,8 +42,7 @@ impl TerraformStateUpdate {
         }
     }
 
-    /// Returns the step that swaps the volumes in the Terraform state.
-    pub(super) fn update_state_step(&self, created: &NewVolumeIds) -> Step {
+    fn commands(&self, created: &NewVolumeIds) -> Vec<Shell> {
         let mut commands = Vec::new();
         for member_ref in &self.restored {
             commands.extend(reimport_commands(
@@ -51,32 +53,35 @@ impl TerraformStateUpdate {
         for member in &self.retire_only {
             commands.push(state_rm_command(&member.member_ref));
         }
-        let run = pre_apply_advice(commands.into_iter());
-        let check = self.verification_hint();
-        if self.is_detected {
-            return Step::new(text!["Terraform still tracks the old volumes. ", run])
-                .with_details(check);
-        }
-        Step::new(
-            "If you run `kops update cluster` for this cluster with `--target=terraform`, import \
-             the new volumes into Terraform's state",
-        )
-        .with_details(text![run, ". {check}"])
+        commands
     }
+}
 
-    fn verification_hint(&self) -> String {
-        let joining = self.retire_only.iter().filter(|member| member.rejoins);
-        let joining = join(joining.map(|member| &member.member_ref.member));
-        let blank = if joining.is_empty() {
-            String::new()
-        } else {
-            format!(", and must create a blank one for {joining}")
-        };
-        format!(
-            "Afterwards, `terraform plan` must not change any of these volumes{blank} (`terraform \
-             state list` shows their addresses)"
-        )
+/// Returns the step that swaps each etcd cluster's volumes in the Terraform state.
+pub(super) fn update_state_step(updates: &[(&TerraformStateUpdate, &NewVolumeIds)]) -> Step {
+    let commands = updates
+        .iter()
+        .flat_map(|(update, created)| update.commands(created));
+    let run = pre_apply_advice(commands);
+    let retire_only = updates.iter().flat_map(|(update, _)| &update.retire_only);
+    let joining: BTreeSet<&Member> = retire_only
+        .filter(|member| member.rejoins)
+        .map(|member| &member.member_ref.member)
+        .collect();
+    let blank = if joining.is_empty() {
+        String::new()
+    } else {
+        format!(", and must create a blank one for {}", join(joining))
+    };
+    let check = format!(
+        "Afterwards, `terraform plan` must not change any of these volumes{blank} (`terraform state \
+         list` shows their addresses)"
+    );
+    if updates.iter().any(|(update, _)| update.is_detected) {
+        return Step::new(text!["Terraform still tracks the old volumes. ", run])
+            .with_details(check);
     }
+    import_volumes_step(text![run, ". {check}"])
 }
 
 /// Returns whether a tag on the member's old or new volume mentions Terraform.

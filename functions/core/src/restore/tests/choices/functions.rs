@@ -20,8 +20,8 @@ use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 use crate::restore::tests::fixtures::{self, volume_id};
 use crate::restore::{
-    self, ApplyProgress, ListRequest, Refusal, RegionZones, RestoreObservation, RestoreOperation,
-    RestorePlan, RestoreRequest,
+    self, ApplyProgress, EventPart, JointOperation, ListRequest, Refusal, RegionZones,
+    RestoreObservation, RestorePlan, RestoreRequest,
 };
 use crate::verify::{self, InspectionOutcome, VerifyPlan, VerifyPolicy, VerifyRequest};
 use crate::{status, summary};
@@ -76,8 +76,8 @@ fn settings() -> RestoreSettings {
     }
 }
 
-fn parse(event: &Event) -> RestoreOperation {
-    RestoreOperation::from_event(event.clone(), &ClusterSet::All, RestoreId::new(now(), 0))
+fn parse(event: &Event) -> JointOperation {
+    JointOperation::from_event(event, &ClusterSet::All, &RestoreId::new(now(), 0))
         .unwrap_or_else(|reason| panic!("{event} is invalid: {reason:?}"))
 }
 
@@ -143,24 +143,35 @@ impl Account {
 
     fn invoke_restore(&mut self, event: &Event) -> Result<Reply, Refusal> {
         let result = match parse(event) {
-            RestoreOperation::List(request) => {
+            JointOperation::List(request) => {
                 let response = Response::List(self.list(&request));
                 return Ok(Reply {
                     summary: summary::restore::summarize(&response, event, now()),
                     result: None,
                 });
             }
-            RestoreOperation::Plan(request) => {
-                restore::report_plan(&self.plan(&request)?, &self.volumes)
+            JointOperation::Plan(parts) => {
+                let plans = self.plan(&parts)?;
+                let results = plans
+                    .iter()
+                    .map(|plan| restore::report_plan(plan, &self.volumes));
+                restore::join_plans(&Vec::from_iter(&plans), results.collect())
             }
-            RestoreOperation::Apply(request) => {
-                let plan = self
-                    .plan(&request)
+            JointOperation::Apply(parts) => {
+                let plans = self
+                    .plan(&parts)
                     .expect("an unchanged `apply` should be accepted");
-                assert_eq!(plan.refusals, [], "an unchanged `apply` should be applied");
-                restore::report_applied(&plan, &self.apply(&plan))
+                for plan in &plans {
+                    assert_eq!(plan.refusals, [], "an unchanged `apply` should be applied");
+                }
+                let progress: Vec<_> = plans.iter().map(|plan| self.apply(plan)).collect();
+                let applied: Vec<_> = plans.iter().zip(&progress).collect();
+                let results = applied
+                    .iter()
+                    .map(|(plan, done)| restore::report_applied(plan, done));
+                restore::join_applies(&parts, &applied, results.collect())
             }
-            RestoreOperation::Undo(_) => panic!("no summary should name an undo"),
+            JointOperation::Undo(_) => panic!("no summary should name an undo"),
         };
         validate_result(&result);
         let response = Response::Restore(Box::new(result.clone()));
@@ -206,7 +217,15 @@ impl Account {
         list
     }
 
-    fn plan(&self, request: &RestoreRequest) -> Result<RestorePlan, Refusal> {
+    fn plan(&self, parts: &[EventPart<RestoreRequest>]) -> Result<Vec<RestorePlan>, Refusal> {
+        let requests = parts.iter().map(|part| &part.request);
+        let observed: Result<Vec<_>, _> = requests.clone().map(|it| self.observe(it)).collect();
+        let observed = observed?;
+        let inputs: Vec<_> = observed.iter().zip(requests).collect();
+        restore::accept_all(parts, restore::plan_parts(&inputs, &settings(), now()))
+    }
+
+    fn observe(&self, request: &RestoreRequest) -> Result<RestoreObservation, Refusal> {
         let mut observed = RestoreObservation {
             volumes: self.tagged_volumes(),
             snapshots: self.snapshots.to_vec(),
@@ -224,7 +243,7 @@ impl Account {
         observed.source_volumes = by_id(restore::unidentified_volumes(request, &observed));
         let etcd_cluster = restore::target_etcd_cluster(request, &observed, &settings())?;
         observed.untagged_volumes = by_id(restore::lost_volumes(&observed, &etcd_cluster));
-        restore::plan(&observed, request, &settings(), now())
+        Ok(observed)
     }
 
     /// Applies all stages at once.

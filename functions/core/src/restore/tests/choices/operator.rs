@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::Request;
+use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Mode, Outcome, ResolvedRequest, RestoreResult};
 use etcd_backup_contract::summary::READ_WARNINGS;
@@ -125,7 +125,7 @@ impl<'a> Operator<'a> {
                 .invoke(&mut self.account, &limited.clone().into())
             {
                 Ok(reply) => {
-                    ResolvedRequest::from_plan(limited, &reply.result.expect("a plan")).plan()
+                    ResolvedRequest::from_plan(&limited, &reply.result.expect("a plan")).plan()
                 }
                 Err(_) => limited,
             },
@@ -208,12 +208,16 @@ impl<'a> Operator<'a> {
         let Some(result) = result else {
             return Ok(next);
         };
-        self.check_history(result);
+        for part in result.parts() {
+            self.check_history(result, part);
+        }
         if result.outcome == Outcome::Applied {
-            let previous = self
-                .restored
-                .insert(result.etcd_cluster.clone(), choice(result));
-            assert_eq!(previous, None, "an etcd cluster should be restored once");
+            for part in result.parts() {
+                let previous = self
+                    .restored
+                    .insert(part.etcd_cluster.clone(), choice(part));
+                assert_eq!(previous, None, "an etcd cluster should be restored once");
+            }
             return Ok(next);
         }
         self.check_plan(result, &summary.sentences);
@@ -227,13 +231,13 @@ impl<'a> Operator<'a> {
     }
 
     /// Checks what a plan or an apply says about the region that its data comes from.
-    fn check_history(&mut self, result: &RestoreResult) {
-        let is_copy = choice(result).is_scheduled_copy;
-        if is_copy != (result.source_region.as_deref() == Some(SOURCE_REGION)) {
+    fn check_history(&mut self, result: &RestoreResult, part: &RestoreResult) {
+        let is_copy = choice(part).is_scheduled_copy;
+        if is_copy != (part.source_region.as_deref() == Some(SOURCE_REGION)) {
             self.complaints
                 .insert("a result has the wrong `source_region`");
         }
-        let mut restored = result
+        let mut restored = part
             .members
             .iter()
             .filter(|member| member.snapshot.is_some());
@@ -259,15 +263,13 @@ impl<'a> Operator<'a> {
             if refusal.kind != RefusalKind::AmbiguousHistory {
                 continue;
             }
-            let offered: BTreeSet<&str> = refusal
-                .message
-                .requests()
-                .filter_map(|request| match request {
-                    Request::Restore(event) => event.source_region.as_deref(),
-                    _ => None,
-                })
-                .collect();
-            if offered != BTreeSet::from([REGION, SOURCE_REGION]) {
+            let mut offered = BTreeSet::new();
+            for request in refusal.message.requests() {
+                if let Request::Restore(event) = request {
+                    offered.extend(event.parts().into_iter().filter_map(|it| it.source_region));
+                }
+            }
+            if offered != BTreeSet::from([REGION, SOURCE_REGION].map(str::to_owned)) {
                 self.complaints
                     .insert("an ambiguous plan does not offer both regions");
             }
@@ -280,21 +282,40 @@ impl<'a> Operator<'a> {
         } else {
             READ_WARNINGS
         };
-        let mut losses = plan.warnings.iter();
-        let loss = losses.find(|warning| warning.kind == WarningType::WritesLost);
-        let loss = loss.map(|warning| warning.message.first_step().to_string());
         let mut limited = format!("{summary} {ending}");
-        let (skipped, unverified) = (&plan.highlights.skipped, &plan.highlights.unverified);
-        for lost_data in [&loss, skipped, unverified].into_iter().flatten() {
-            limited = limited.replacen(lost_data, "", 1);
+        for part in plan.parts() {
+            let mut losses = plan
+                .warnings
+                .iter()
+                .filter(|it| it.kind == WarningType::WritesLost);
+            let loss = losses.find(|it| it.etcd_cluster.as_ref() == Some(&part.etcd_cluster));
+            let loss = loss.map(|warning| warning.message.first_step().to_string());
+            let (skipped, unverified) = (&part.highlights.skipped, &part.highlights.unverified);
+            for lost_data in [&loss, skipped, unverified].into_iter().flatten() {
+                let named = format!("For {}: {lost_data}", part.etcd_cluster);
+                limited = limited.replacen(&named, "", 1).replacen(lost_data, "", 1);
+            }
         }
         if limited.split_whitespace().count() > MAX_SUMMARY_WORDS {
             self.complaints.insert("a summary is too long");
         }
-        if summary.contains("Read `suggestion` first") {
+        // The advice for several etcd clusters may be too long.
+        let mut suggested = plan.suggestion.iter().flat_map(Text::requests);
+        let is_joint = suggested.any(|request| match request {
+            Request::Restore(event) => event.also.is_some(),
+            Request::Verify(event) => event.plan.as_ref().is_some_and(|plan| plan.also.is_some()),
+            _ => false,
+        });
+        if summary.contains("Read `suggestion` first") && !is_joint && plan.also.is_empty() {
             self.complaints
                 .insert("a summary has no room for its advice");
         }
+        for part in plan.parts() {
+            self.check_data_is_named(part, summary);
+        }
+    }
+
+    fn check_data_is_named(&mut self, plan: &RestoreResult, summary: &str) {
         let (place, data) = (self.incident.place, choice(plan));
         let hour = data.hour;
         let minute = if data.is_scheduled_copy {

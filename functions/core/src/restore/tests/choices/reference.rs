@@ -47,9 +47,14 @@ pub(super) fn expected(incident: &Incident, question: Question) -> Expected {
         };
         return expected_locally(&stale, question);
     }
+    let is_wiped = ends_emptied(incident, question.way);
     match choose(incident, question.way) {
         // Only the operator knows which region has the later writes.
         Some(_) if is_failback && !names_copies => Expected::Untouched,
+        // The last good copy may be from before the failback, so a choice for `events` is not enough.
+        Some(choice) if is_failback && question.way == Way::SnapshotOfEvents && is_wiped => {
+            Expected::UntouchedOrRestored(choice)
+        }
         Some(choice) => Expected::Restored(choice),
         None if names_copies => Expected::Untouched,
         None => Expected::UntouchedOrLocal,

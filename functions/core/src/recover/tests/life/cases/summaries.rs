@@ -17,12 +17,10 @@ impl ClusterLifecycle {
         replies
             .filter_map(|reply| reply.result)
             .filter(|result| result.outcome == crate::restore::Outcome::Applied)
-            .map(|result| {
-                format!(
-                    "{} {}",
-                    result.etcd_cluster,
-                    result.recovery_point.unwrap().strftime("%R")
-                )
+            .flat_map(|result| result.parts().cloned().collect::<Vec<_>>())
+            .map(|part| {
+                let time = part.recovery_point.unwrap().strftime("%R");
+                format!("{} {time}", part.etcd_cluster)
             })
             .collect()
     }

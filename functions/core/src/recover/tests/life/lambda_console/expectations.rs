@@ -82,10 +82,13 @@ impl Expectations {
             }
             if reply.names("apply") {
                 self.check_options(result)?;
-                self.check_volumes_named(life, result)?;
-                self.check_no_better_point(life, result)?;
+                for part in result.parts() {
+                    self.check_volumes_named(life, part)?;
+                    self.check_no_better_point(life, part)?;
+                }
             }
         }
+        check_only_lost_etcd_clusters_join(life, reply)?;
         if let Some(event) = next {
             self.has_replace = event.replace.is_some();
         }
@@ -183,6 +186,29 @@ impl Expectations {
     }
 }
 
+fn check_only_lost_etcd_clusters_join(life: &ClusterLifecycle, reply: &Reply) -> LifecycleResult {
+    let planned = || reply.result.iter().flat_map(RestoreResult::parts);
+    let verified = reply
+        .summary
+        .verify
+        .as_ref()
+        .and_then(|it| it.plan.as_deref());
+    let suggested = reply.named_plan().or(verified);
+    // A `verify` response only passes on the plan that it was given.
+    let is_new = reply.result.is_some() || reply.suggestion.is_some();
+    for part in suggested
+        .iter()
+        .filter(|_| is_new)
+        .flat_map(|it| it.also.iter().flatten())
+    {
+        let name = part.part_name();
+        if life.is_healthy(name) && planned().all(|it| it.etcd_cluster != name) {
+            return Err(format!("{name} is healthy, but joins the plan"));
+        }
+    }
+    Ok(())
+}
+
 /// Checks that the plan advises against a restore exactly if `status` does, on the same evidence.
 fn check_agrees_with_status(life: &ClusterLifecycle, reply: &Reply, etcd: &str) -> LifecycleResult {
     let statuses = list_statuses(&life.listing(), &ALL_CLUSTERS, life.period, life.sim.now);
@@ -211,6 +237,13 @@ fn check_agrees_with_status(life: &ClusterLifecycle, reply: &Reply, etcd: &str) 
 /// Returns the point in the next event, or else the one that the plan shows.
 fn recommended_point(reply: &Reply) -> Option<(&str, Timestamp)> {
     if let Some(event) = &reply.summary.verify {
+        // The point may be another part's.
+        if let Some(joint) = event.plan.as_ref().filter(|plan| plan.also.is_some()) {
+            return Some((
+                joint.etcd_cluster.as_ref()?,
+                joint.recovery_point.as_ref()?.parse().ok()?,
+            ));
+        }
         return Some((
             event.etcd_cluster.as_ref()?,
             event.recovery_point.as_ref()?.parse().ok()?,

@@ -10,7 +10,7 @@ use crate::model::restore_tags::id::RestoreId;
 use crate::recover::tests::life::ClusterLifecycle;
 use crate::recover::tests::life::functions::settings;
 use crate::recover::tests::operator;
-use crate::restore::{self, Refusal, RestoreOperation};
+use crate::restore::{self, JointOperation, Refusal};
 use crate::verify::{self, VerifyPolicy, VerifyRequest};
 use crate::{status, summary};
 
@@ -28,9 +28,9 @@ impl ClusterLifecycle {
     ) -> Result<Reply, Refusal> {
         let now = self.sim.now;
         let operation =
-            RestoreOperation::from_event(event.clone(), &ClusterSet::All, RestoreId::new(now, 0));
+            JointOperation::from_event(event, &ClusterSet::All, &RestoreId::new(now, 0));
         let result = match operation.expect("a suggested event should be valid") {
-            RestoreOperation::List(request) => {
+            JointOperation::List(request) => {
                 let list = self.list(&request);
                 return Ok(Reply {
                     suggestion: list.suggestion.clone(),
@@ -38,17 +38,28 @@ impl ClusterLifecycle {
                     result: None,
                 });
             }
-            RestoreOperation::Plan(request) => {
-                restore::report_plan(&self.plan_request(&request)?, &self.sim.aws.volumes)
+            JointOperation::Plan(parts) => {
+                let plans = self.plan_parts(&parts)?;
+                let volumes = &self.sim.aws.volumes;
+                let results = plans.iter().map(|plan| restore::report_plan(plan, volumes));
+                restore::join_plans(&Vec::from_iter(&plans), results.collect())
             }
-            RestoreOperation::Apply(request) => {
-                let plan = self.plan_request(&request)?;
-                if let Some(refusal) = Refusal::combine(&plan.refusals) {
-                    return Err(refusal);
-                }
-                restore::report_applied(&plan, &self.apply(&plan))
+            JointOperation::Apply(parts) => {
+                let plans = self.plan_parts(&parts)?.into_iter();
+                let checked =
+                    plans.map(|plan| Refusal::combine(&plan.refusals).map_or(Ok(plan), Err));
+                let plans = restore::accept_all(&parts, checked.collect())?;
+                let progress: Vec<_> = plans.iter().map(|plan| self.apply(plan)).collect();
+                let applied: Vec<_> = plans.iter().zip(&progress).collect();
+                let results = applied
+                    .iter()
+                    .map(|(plan, done)| restore::report_applied(plan, done));
+                restore::join_applies(&parts, &applied, results.collect())
             }
-            RestoreOperation::Undo(request) => self.undo(&request)?,
+            JointOperation::Undo(parts) => match &parts[..] {
+                [part] => self.undo(&part.request)?,
+                _ => panic!("only the end-to-end tests should undo a joint restore"),
+            },
         };
         let response = Response::Restore(Box::new(result.clone()));
         Ok(Reply {

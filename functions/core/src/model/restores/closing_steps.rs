@@ -1,0 +1,75 @@
+//! The operator's steps once etcd runs on restored volumes. A restore's last response has them, and
+//! so does the status, for an operator who has lost that response.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Step, Text, join};
+use etcd_backup_contract::{links, text};
+
+use crate::model::ec2::commands;
+use crate::model::ec2::ids::{Cluster, Member};
+use crate::model::raft::etcdctl::EtcdctlVersion;
+
+/// Returns the instruction to check the members of the named etcd clusters.
+pub(crate) fn check_etcd_advice(etcdctl: EtcdctlVersion, names: &str) -> Text {
+    text![
+        etcdctl.consistency_check_step(&names),
+        ". Then run `kubectl get nodes`"
+    ]
+}
+
+/// `instruction` says when to replace the nodes.
+pub(crate) fn replace_nodes_step(cluster: &Cluster, instruction: &str) -> Step {
+    let roll = commands::kops("rolling-update", cluster, &["--force", "--yes"]);
+    // kubernetes#107457 and #131115 describe the missed changes.
+    Step::new(text!["{instruction}: ", roll])
+        .with_details("etcd now reuses revisions, so running clients would miss changes")
+}
+
+/// Only `main` has the API servers' addresses. Each running one then writes its own again.
+pub(crate) fn remove_leases_step(etcdctl: EtcdctlVersion) -> Step {
+    Step::new(text![
+        "If API servers from the recovery point no longer exist, remove their addresses from main: ",
+        etcdctl.delete_prefix("/registry/masterleases/")
+    ])
+}
+
+pub(crate) fn restart_external_clients_step(etcdctl: EtcdctlVersion) -> Step {
+    let step = Step::new("If clients outside the cluster also watch etcd, restart them");
+    if etcdctl != EtcdctlVersion::Current {
+        return step;
+    }
+    // Verdicts do not record the patch version, on which `--bump-revision` depends.
+    step.with_details(text![
+        "If you cannot, a recent etcd can be rebuilt with higher revisions (",
+        links::REBUILD_FROM_ONE_MEMBER,
+        ")",
+    ])
+}
+
+/// Returns the step for a cluster that may or may not use Terraform.
+pub(crate) fn import_volumes_step(commands: Text) -> Step {
+    Step::new(
+        "If you run `kops update cluster` for this cluster with `--target=terraform`, import the \
+         new volumes into Terraform's state",
+    )
+    .with_details(commands)
+}
+
+/// Returns the step that lets kops run again. kops should create blank volumes only for the members
+/// that rejoin empty.
+pub(crate) fn resume_kops_step(cluster: &Cluster, joining_empty: &BTreeSet<Member>) -> Step {
+    let check = if joining_empty.is_empty() {
+        "kops will not create or replace any of these volumes".to_owned()
+    } else {
+        format!(
+            "kops will not change a restored volume. It should only create blank ones, for {}",
+            join(joining_empty)
+        )
+    };
+    Step::new(text![
+        "Allow `kops update cluster` and `kops reconcile cluster` again. First check with a dry \
+         run that {check}: ",
+        commands::kops("update", cluster, &[]),
+    ])
+}

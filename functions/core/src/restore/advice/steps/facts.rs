@@ -1,0 +1,188 @@
+//! What the operator's steps need to know about one etcd cluster's restore.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Step, Text, join};
+use etcd_backup_contract::findings::Layout;
+use etcd_backup_contract::text;
+
+use super::nodes::AffectedNodes;
+use super::resize::ResizedMembers;
+use super::stranded::{StrandedSteps, StrandedVolumes};
+use super::terraform::TerraformStateUpdate;
+use crate::model::ec2::ids::{EtcdClusterId, Member, Region, VolumeId, Zone};
+use crate::model::ec2::volume::Volume;
+use crate::model::inventory::account::volume_etcd_cluster;
+use crate::model::members::replacement::{ManualReplacement, MemberResources};
+use crate::model::raft::etcdctl::EtcdctlVersion;
+use crate::model::raft::quorum;
+use crate::model::raft::verdict::common_layout;
+use crate::model::snapshot::ManagedSnapshot;
+use crate::model::volume_plan::changed_members::ChangedMembers;
+use crate::model::volume_plan::member_plan::MemberRestorePlans;
+use crate::model::volume_plan::point::RecoveryPoints;
+use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
+use crate::model::volume_plan::stages::Stages;
+use crate::restore::advice::other_clusters::OtherEtcdClusters;
+use crate::restore::observed::RestoreObservation;
+use crate::restore::request::validated::AllowedRisk;
+use crate::restore::selection::selected::{RestoreSelection, RevisionRollback};
+use crate::restore::situation::Situation;
+
+/// One etcd cluster's share of the steps around a cutover.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct CutoverFacts {
+    pub(super) etcd_cluster: EtcdClusterId,
+    pub(super) etcdctl: EtcdctlVersion,
+    pub(super) layout: Option<Layout>,
+    pub(super) member_count: usize,
+    pub(super) stages: Vec<Vec<Member>>,
+    pub(super) is_later_stage: bool,
+    pub(super) copied_from: Option<Region>,
+    /// Whether any etcd cluster of the cluster has a volume in this region.
+    pub(super) has_cluster_volumes: bool,
+    pub(super) nodes: AffectedNodes,
+    /// The old volumes that must detach before the apply.
+    pub(super) detaching: Vec<VolumeId>,
+    /// The old volumes that the apply does not wait for, so that etcd may still be running on them.
+    pub(super) left_attached: Vec<VolumeId>,
+    pub(super) stranded: StrandedSteps,
+    /// The steps that must come before the nodes can be stopped safely.
+    pub(super) before_stop: Vec<Step>,
+    /// The condition for starting the nodes, if another etcd cluster is not ready.
+    pub(super) before_start: Option<Text>,
+    /// The step that finishes another restore, which waits for its second stage.
+    pub(super) finish_other: Option<Step>,
+    /// The changes to the cluster spec that kops needs before it runs again.
+    pub(super) spec_changes: Vec<Step>,
+    pub(super) resized: Option<ResizedMembers>,
+    /// How far etcd goes back. `None` if less than a quorum is restored, so that it does not.
+    pub(super) rollback: Option<String>,
+    pub(super) terraform: TerraformStateUpdate,
+    pub(super) joining_empty: BTreeSet<Member>,
+    /// The step that rejoins those members on blank volumes.
+    pub(super) replace_members: Option<Step>,
+    pub(super) retired: Vec<VolumeId>,
+}
+
+impl CutoverFacts {
+    pub(crate) fn new(
+        situation: &Situation<'_>,
+        selection: &RestoreSelection<'_>,
+        plans: &MemberRestorePlans,
+        stages: &Stages,
+        others: &OtherEtcdClusters,
+    ) -> Self {
+        let (observed, request) = (situation.observed, situation.request);
+        let (volumes, sources) = (&observed.volumes, &selection.sources);
+        let id = &sources.etcd_cluster;
+        let zones: BTreeSet<&Zone> = plans.restored.iter().map(|it| &it.new.zone).collect();
+        let only_zones = (!sources.covers_all_members()).then_some(&zones);
+        let attached = attached_among(volumes, plans.volumes_to_retire());
+        let stranded = StrandedVolumes::find(volumes, request, plans);
+        // EC2 may be unable to detach a stranded volume.
+        let detachable = |attached: &[&Volume]| {
+            let detachable = attached.iter().filter(|volume| !stranded.contains(volume));
+            detachable.map(|volume| volume.id.clone()).collect()
+        };
+        let mut left_attached = Vec::new();
+        if request.allows(AllowedRisk::Attached) {
+            left_attached = detachable(&attached_among(volumes, plans.all_old_volumes()));
+        }
+
+        let changed = ChangedMembers::find(volumes, &request.id, sources);
+        let resized = ResizedMembers::find(&plans.restored, sources, volumes);
+        let mut before_stop =
+            Vec::from_iter(changed.as_ref().and_then(ChangedMembers::step_before));
+        if let Some(diagnosis) = &situation.diagnosis {
+            let safeguards = diagnosis.nodes.steps_before_restore(only_zones);
+            before_stop.extend(safeguards.into_iter().map(Step::new));
+        }
+        let mut spec_changes = Vec::from_iter(changed.as_ref().map(ChangedMembers::step_after));
+        spec_changes.extend(resized.as_ref().map(|it| it.update_spec_step(id)));
+
+        let layout = cluster_layout(observed, sources);
+        let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
+        Self {
+            etcd_cluster: id.clone(),
+            etcdctl: sources.etcdctl(),
+            layout,
+            member_count: sources.expected.len(),
+            stages: stages.0.clone(),
+            is_later_stage: request.is_later_stage(),
+            copied_from: selection.copied_from().cloned(),
+            has_cluster_volumes: with_volumes.any(|other| other.cluster == id.cluster),
+            nodes: match only_zones {
+                Some(zones) => AffectedNodes::in_zones(observed, zones, &attached),
+                None => AffectedNodes::all(observed, &attached),
+            },
+            detaching: detachable(&attached),
+            left_attached,
+            stranded: stranded.steps(&id.cluster),
+            before_stop,
+            before_start: others.before_start(),
+            finish_other: others.finish_step(),
+            spec_changes,
+            resized,
+            rollback: describe_rollback(selection),
+            terraform: TerraformStateUpdate::new(plans, volumes),
+            joining_empty: sources.joining_empty.clone(),
+            replace_members: replace_members_step(layout, sources),
+            retired: plans.all_old_volumes().cloned().collect(),
+        }
+    }
+}
+
+fn attached_among<'v, 'i>(
+    volumes: &'v [Volume],
+    ids: impl Iterator<Item = &'i VolumeId>,
+) -> Vec<&'v Volume> {
+    let ids: BTreeSet<&VolumeId> = ids.collect();
+    let attached = volumes.iter().filter(|volume| volume.is_attached());
+    attached.filter(|volume| ids.contains(&volume.id)).collect()
+}
+
+/// Returns the program that will run the restored etcd. It is unknown unless the latest snapshots
+/// agree with the restored ones, because the cluster may have moved to etcd-manager in between.
+fn cluster_layout(observed: &RestoreObservation, sources: &RestoreSources<'_>) -> Option<Layout> {
+    let points = RecoveryPoints::new(&sources.etcd_cluster, &observed.snapshots);
+    let latest = points.newest_first.first()?.snapshots.iter();
+    let restored = sources.members.iter().map(RestoreSource::verification);
+    common_layout(restored.chain(latest.map(ManagedSnapshot::verification_for_display)))
+}
+
+fn describe_rollback(selection: &RestoreSelection<'_>) -> Option<String> {
+    let sources = &selection.sources;
+    if sources.members.len() < quorum(sources.expected.len()) {
+        return None;
+    }
+    let name = &sources.etcd_cluster.name;
+    if let Some(RevisionRollback { to, newest, from }) = selection.rollback {
+        let lost_revisions = from - to;
+        return Some(format!(
+            "{name} rolls back by at least {lost_revisions} revisions, from {from} (point {newest}) \
+             to about {to}"
+        ));
+    }
+    Some(match selection.slot {
+        Some(slot) => format!("{name} rolls back to {slot}"),
+        None => format!("{name} rolls back to when the snapshot was taken"),
+    })
+}
+
+fn replace_members_step(layout: Option<Layout>, sources: &RestoreSources<'_>) -> Option<Step> {
+    if sources.joining_empty.is_empty() {
+        return None;
+    }
+    let names = join(&sources.joining_empty);
+    let replacement = ManualReplacement {
+        etcd_cluster: &sources.etcd_cluster,
+        members: &sources.joining_empty,
+        resources: &MemberResources::for_layout(layout),
+        etcdctl: sources.etcdctl(),
+    };
+    Some(Step::new(text![
+        "When the other members of every etcd cluster are healthy, replace {names}. ",
+        Text::from_steps(replacement.steps().into_unchecked_steps())
+    ]))
+}

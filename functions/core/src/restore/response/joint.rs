@@ -1,0 +1,186 @@
+//! Combines the results and refusals of an event's parts into one response.
+
+use etcd_backup_contract::advice::{Remedy, Steps};
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::restore::{Event, Mode, Outcome, RestoreResult};
+use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{printable, text};
+
+use super::next_steps::{steps_after_apply, steps_for_plan};
+use crate::restore::advice::joint_plan::JointAdvice;
+use crate::restore::apply::progress::ApplyProgress;
+use crate::restore::plan::restore_plan::RestorePlan;
+use crate::restore::request::joint::EventPart;
+use crate::restore::request::validated::{RestoreRequest, UndoRequest};
+use crate::restore::undo::steps::steps_after_undo;
+use crate::restore::undo::undo_plan::UndoPlan;
+
+/// Returns every part's value, unless a part is refused. The refusal then has the event for the
+/// others.
+pub fn accept_all<R, T>(
+    parts: &[EventPart<R>],
+    outcomes: Vec<Result<T, Refusal>>,
+) -> Result<Vec<T>, Refusal> {
+    let (mut accepted, mut events, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+    for (part, outcome) in parts.iter().zip(outcomes) {
+        match outcome {
+            Ok(value) => {
+                accepted.push(value);
+                events.push(part.event.clone());
+            }
+            Err(refusal) if parts.len() == 1 => return Err(refusal),
+            Err(Refusal { kind, message }) => {
+                let name = printable::value(part.event.part_name());
+                refusals.push(Refusal::new(kind, text!["For {name}: ", message]));
+            }
+        }
+    }
+    let Some(refusal) = Refusal::combine(&refusals) else {
+        return Ok(accepted);
+    };
+    let names = format_list(events.iter().map(Event::part_name));
+    let others = Event::join(events).map(|event| Event {
+        mode: event.mode.or(Some(Mode::Plan)),
+        ..event
+    });
+    Err(refusal
+        .and(others.map(|event| text!["To continue with only {names}, ", Remedy::send(event)])))
+}
+
+/// Returns the plans of the parts that still have something to undo. Skipping the others lets the
+/// same event finish an interrupted undo.
+pub fn accept_undos<T>(
+    parts: &[EventPart<UndoRequest>],
+    outcomes: Vec<Result<T, Vec<Refusal>>>,
+) -> Result<(Vec<T>, Vec<Warning>), Refusal> {
+    let has_work = outcomes.iter().any(Result::is_ok);
+    let (mut remaining, mut combined, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
+    for (part, outcome) in parts.iter().zip(outcomes) {
+        let is_done = |refusals: &[Refusal]| {
+            refusals
+                .iter()
+                .all(|it| it.kind == RefusalKind::NothingToUndo)
+        };
+        match outcome {
+            Err(refusals) if has_work && is_done(&refusals) => {
+                let id = &part.request.etcd_cluster;
+                let messages = refusals.into_iter().map(|refusal| refusal.message);
+                warnings.extend(messages.map(|message| id.warning(WarningType::NotFound, message)));
+            }
+            outcome => {
+                remaining.push(part.clone());
+                combined.push(outcome.map_err(|refusals| combine_undo_refusals(&refusals)));
+            }
+        }
+    }
+    Ok((accept_all(&remaining, combined)?, warnings))
+}
+
+fn combine_undo_refusals(refusals: &[Refusal]) -> Refusal {
+    Refusal::combine(refusals)
+        .unwrap_or_else(|| Refusal::new(RefusalKind::NothingToUndo, "there is nothing to undo"))
+}
+
+/// Combines the results of these plans, of which there is at least one.
+#[must_use]
+pub fn join_plans(plans: &[&RestorePlan], mut results: Vec<RestoreResult>) -> RestoreResult {
+    if plans.len() == 1 {
+        return results.remove(0);
+    }
+    let advice = JointAdvice(
+        plans
+            .iter()
+            .map(|plan| (&plan.etcd_cluster, &plan.advice))
+            .collect(),
+    );
+    let mut others = advice.plan_only(|index| plans[index].can_apply_once_detached());
+    for (index, result) in results.iter_mut().enumerate() {
+        for refusal in &mut result.refusals {
+            refusal.message = advice.for_part(index, &refusal.message);
+            if refusal.kind != RefusalKind::VolumeAttached {
+                *refusal = refusal.clone().and(others.take());
+            }
+        }
+    }
+    let applies: Option<Vec<Event>> = results.iter().map(|it| it.apply.clone()).collect();
+    RestoreResult {
+        apply: applies.and_then(Event::join),
+        suggestion: advice.suggestion(),
+        next_steps: steps_for_plan(plans),
+        ..join_results(results)
+    }
+}
+
+/// Combines the results of these applies, of which there is at least one.
+#[must_use]
+pub fn join_applies(
+    events: &[EventPart<RestoreRequest>],
+    parts: &[(&RestorePlan, &ApplyProgress)],
+    results: Vec<RestoreResult>,
+) -> RestoreResult {
+    // A finished part repeats its apply, which changes nothing. That keeps it in the next response's
+    // undo and steps.
+    let next_stages = events.iter().zip(&results);
+    let next_stages =
+        next_stages.map(|(part, result)| result.then.as_ref().unwrap_or(&part.event).clone());
+    let has_next_stage = results.iter().any(|result| result.then.is_some());
+    let then = Event::join(next_stages).filter(|_| has_next_stage);
+    // What comes next depends on the part with the most stages.
+    let last_to_finish = results.iter().rev().max_by_key(|result| result.of_stages);
+    let suggestion = last_to_finish.and_then(|result| result.suggestion.clone());
+    let joint = join_results(results);
+    if joint.outcome == Outcome::Interrupted {
+        return joint;
+    }
+    let created: Vec<_> = parts
+        .iter()
+        .map(|(plan, progress)| (*plan, &progress.created))
+        .collect();
+    RestoreResult {
+        next_steps: steps_after_apply(&created, has_next_stage),
+        then,
+        suggestion,
+        ..joint
+    }
+}
+
+/// Combines the results of these undos, of which there is at least one.
+#[must_use]
+pub fn join_undos(plans: &[&UndoPlan], results: Vec<RestoreResult>) -> RestoreResult {
+    let suggestion = results.iter().find_map(|result| result.suggestion.clone());
+    let joint = join_results(results);
+    if joint.outcome == Outcome::Interrupted {
+        return joint;
+    }
+    RestoreResult {
+        next_steps: steps_after_undo(plans),
+        suggestion,
+        ..joint
+    }
+}
+
+/// Puts the later results under the first one's `also`, and moves their outcomes, refusals, warnings
+/// and undo events up. Drops all advice on what to do next, which holds for one part only.
+fn join_results(mut results: Vec<RestoreResult>) -> RestoreResult {
+    let undo = Event::join(results.iter_mut().filter_map(|result| result.undo.take()));
+    for result in &mut results {
+        (result.apply, result.then, result.suggestion) = (None, None, None);
+        result.next_steps = Steps::default();
+    }
+    let mut joint = results.remove(0);
+    for part in &mut results {
+        if part.outcome == Outcome::Interrupted {
+            joint.outcome = Outcome::Interrupted;
+        }
+        joint.refusals.append(&mut part.refusals);
+        part.warnings
+            .retain(|warning| !joint.warnings.contains(warning));
+        joint.warnings.append(&mut part.warnings);
+    }
+    RestoreResult {
+        undo,
+        also: results,
+        ..joint
+    }
+}

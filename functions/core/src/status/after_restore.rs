@@ -1,0 +1,80 @@
+//! Repeats a manual restore's last steps for a day, for an operator who has lost its response. No
+//! tag records which of them were done.
+
+use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::humanize::format_utc;
+use etcd_backup_contract::status::Need;
+use etcd_backup_contract::text;
+use jiff::{SignedDuration, Timestamp};
+
+use super::health_report::HealthReport;
+use crate::model::ec2::ids::MemberRef;
+use crate::model::kops::terraform::import_advice;
+use crate::model::members::diagnosis::EtcdClusterDiagnosis;
+use crate::model::raft::quorum;
+use crate::model::restores::closing_steps::{
+    check_etcd_advice, import_volumes_step, remove_leases_step, replace_nodes_step,
+    restart_external_clients_step, resume_kops_step,
+};
+use crate::model::store::before_start::check_store_step;
+
+const SHOWN_FOR: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns the steps to append to the report's. There are none while the etcd cluster needs
+/// anything but its nodes or its first backup, or if a recovery has made the volumes.
+pub(super) fn closing_steps(
+    report: &HealthReport,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    now: Timestamp,
+) -> Vec<Step> {
+    let is_stopped = matches!(report.need, Need::Start | Need::Attach);
+    let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
+    let recovered_at = report.last_recovery.as_ref().map(|recovery| recovery.at);
+    let mut restored = Vec::from_iter(&diagnosis.health.member_list.volumes);
+    restored.retain(|(_, volume)| {
+        volume.snapshot.is_some()
+            && now.duration_since(volume.created) < SHOWN_FOR
+            && recovered_at.is_none_or(|recovered_at| volume.created > recovered_at)
+    });
+    let is_blocked =
+        report.lost.is_some() || diagnosis.wait.is_some() || !(is_stopped || is_running);
+    let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {
+        return Vec::new();
+    };
+    if is_blocked {
+        return Vec::new();
+    }
+
+    let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
+    let mut steps = Vec::new();
+    if is_running && diagnosis.nodes.has_detached_restored_volume() {
+        steps.push(check_store_step());
+        steps.push(Step::new(
+            "Start any control-plane node that is still stopped",
+        ));
+    }
+    steps.push(Step::new(text![
+        "The volumes were restored at ",
+        format_utc(created),
+        ". Skip any of the following steps that you have done since. ",
+        check_etcd_advice(etcdctl, id.name.as_str())
+    ]));
+    if restored.len() >= quorum(report.member_count) {
+        steps.push(replace_nodes_step(
+            &id.cluster,
+            "Replace all nodes, once for all etcd clusters",
+        ));
+        steps.extend(id.is_main().then(|| remove_leases_step(etcdctl)));
+        steps.push(restart_external_clients_step(etcdctl));
+    }
+    let imports = restored.iter().map(|(member, volume)| {
+        let member_ref = MemberRef {
+            etcd_cluster: id.clone(),
+            member: member.clone(),
+        };
+        (member_ref, volume.id.as_str())
+    });
+    steps.push(import_volumes_step(import_advice(imports)));
+    steps.push(resume_kops_step(&id.cluster, &[].into()));
+    steps
+}

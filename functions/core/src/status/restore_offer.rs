@@ -1,0 +1,90 @@
+//! The step for an etcd cluster that has lost quorum. It offers first what works as deployed.
+
+use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::status::{FindingKind, Need};
+use etcd_backup_contract::{humanize, text};
+
+use super::health_report::HealthReport;
+use crate::model::ec2::commands;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
+use crate::model::members::unverified_volumes_advice;
+use crate::model::point::advice::manual_restore_advice;
+
+const PAUSE_KOPS: &str = "Do not run `kops update` or `kops reconcile`: they create blank volumes";
+
+/// The ways to restore an etcd cluster, together with the others on its nodes that need it.
+pub(super) struct RestoreOffer {
+    plan: Event,
+    is_plan_first: bool,
+}
+
+impl RestoreOffer {
+    pub(super) fn new(
+        own: &EtcdClusterDiagnosis<'_>,
+        all: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
+        is_recover_off: bool,
+    ) -> Self {
+        let id = &own.health.etcd_cluster;
+        let lost_too = all.iter().filter(|(state, other)| {
+            other.need == Some(Need::Restore)
+                && state.etcd_cluster.cluster == id.cluster
+                && state.etcd_cluster != *id
+        });
+        let restorable = lost_too
+            .clone()
+            .filter(|(state, _)| state.newest_complete().is_some());
+        // Whether another etcd cluster's volumes may be replaced is for the plan to say.
+        let others = restorable.map(|(state, _)| state.etcd_cluster.event(Mode::Plan));
+        let plan = Event {
+            replace: (!own.health.member_list.volumes.is_empty()).then_some(true),
+            ..id.event(Mode::Plan)
+        };
+        let mut lost = lost_too.map(|(_, other)| *other).chain([own]);
+        Self {
+            plan: plan.with_parts(others),
+            is_plan_first: is_recover_off && !lost.any(may_recovery_keep_more),
+        }
+    }
+
+    pub(super) fn step(&self, health: &HealthReport) -> Step {
+        let recover = commands::recover(&health.etcd_cluster.cluster);
+        let accept_deletion = health
+            .accept_deletion
+            .clone()
+            .map(|event| text![Precondition::DeletedOnPurpose, ", ", event]);
+        // Do not print the accept-deletion command last, because it silences the alarm.
+        let details = |other: Text| Text::from_steps(accept_deletion.into_iter().chain([other]));
+        if self.is_plan_first {
+            let plan = text!["To plan a restore, ", Remedy::send(self.plan.clone())];
+            let step = Step::new(Text::from_steps([PAUSE_KOPS.into(), plan]));
+            return step.with_details(details(text!["To automate it instead, ", recover]));
+        }
+        let mut summary = text!["{PAUSE_KOPS}. To review a recovery plan, ", recover];
+        if health.finding == Some(FindingKind::UnreadVolumes) {
+            summary = text![
+                unverified_volumes_advice(&health.etcd_cluster),
+                ". ",
+                Precondition::ClusterIsLost,
+                ", recover it. ",
+                summary
+            ];
+        } else if !health.may_have_joined.is_empty() {
+            let members = humanize::members(&health.may_have_joined);
+            summary = text![
+                "The new volume of {members} is not counted, but may have the latest data, which a \
+                 recovery keeps. ",
+                summary
+            ];
+        }
+        Step::new(summary).with_details(details(manual_restore_advice(self.plan.clone().into())))
+    }
+}
+
+/// A recovery reads the remaining volumes, and keeps the writes on them.
+fn may_recovery_keep_more(diagnosis: &EtcdClusterDiagnosis<'_>) -> bool {
+    diagnosis.treatment == Some(Treatment::Rebuild)
+        || diagnosis.finding() == Some(FindingKind::UnreadVolumes)
+        || !diagnosis.health.may_have_joined().is_empty()
+}
