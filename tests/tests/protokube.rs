@@ -74,12 +74,12 @@ async fn etcd_2_restores_in_stages_without_override() {
     assert_eq!(plan.get("refusals"), None, "{plan:#}");
     assert_eq!(plan["recovery_point"], POINT);
     assert_eq!(plan["stages"], json!([["c", "a"], ["b"]]));
-    let steps = plan["next_steps"].to_string();
+    let first = restore.invoke(plan["apply"].clone()).await.unwrap();
+    let steps = first["next_steps"].to_string();
     assert!(
         steps.contains("etcdctl cluster-health") && !steps.contains("etcdctl endpoint"),
         "{steps}"
     );
-    let first = restore.invoke(plan["apply"].clone()).await.unwrap();
     for volume in account.volumes().await {
         if volume.tags.contains_key("k8s.io/etcd/main") {
             account.attach_backdated(&[&volume.id], 90).await;

@@ -38,6 +38,13 @@ export async function settled(page) {
   await page.waitForSelector(`#widget[data-answers="${answers.get(page)}"]`)
 }
 
+/** Loads the page again, which takes the widget back to its first view. */
+export async function reload(page) {
+  answers.delete(page)
+  await page.reload()
+  await settled(page)
+}
+
 /** Returns the serious accessibility violations that axe finds. */
 export async function faults(page) {
   await page.evaluate(axe)

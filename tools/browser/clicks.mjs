@@ -1,7 +1,7 @@
-// Restores lost volumes and undoes the restore through the dashboard. Usage: `clicks.mjs URL FOLDER`
+// Restores six lost volumes through the dashboard, undoes that, and restores them again. Usage: `clicks.mjs URL FOLDER`
 import assert from 'node:assert/strict'
-import { launch, open, settled } from './browser.mjs'
-import { click, confirm, looker, shows } from './person.mjs'
+import { launch, open, reload, settled } from './browser.mjs'
+import { click, confirm, looker, shows, text } from './person.mjs'
 
 const [url, folder] = process.argv.slice(2)
 const browser = await launch()
@@ -25,20 +25,18 @@ const masters = state => fetch(`${url}masters/${state}`, { method: 'POST' }).the
 async function restore(page, press, name) {
   await shows(page, 'Quorum lost', 'they create blank volumes')
   await look(page, `${name}-overview`)
-  await press(page, 'All steps')
-  await settled(page)
   await press(page, 'Plan a manual restore')
   await settled(page)
-  await shows(page, 'Ready: main of', 'Pause everything that runs')
+  await shows(page, 'Ready: main and events of', 'Pause everything that runs')
   await look(page, `${name}-plan`)
   await press(page, 'Apply this plan')
-  await confirm(page, 'This creates new volumes for a, b and c of etcd main', 'Nothing is deleted')
+  await confirm(page, 'This creates new volumes for a, b and c of etcd main', 'a, b and c of etcd events', 'Nothing is deleted')
   await settled(page)
   await shows(page, 'Stage 1 of 2 is done')
   await look(page, `${name}-first-stage`)
   // Too early: the first-stage members are not running yet.
   await press(page, 'Next stage')
-  await confirm(page, 'its second-stage volumes: vol-')
+  await confirm(page, 'etcd main', 'etcd events', 'its second-stage volumes')
   await settled(page)
   await shows(page, 'The request was not completed', 'must be running and healthy')
   await look(page, `${name}-too-early`)
@@ -58,7 +56,7 @@ async function restore(page, press, name) {
   await press(page, 'Next stage')
   await confirm(page, 'its second-stage volumes')
   await settled(page)
-  await shows(page, 'Restored: the volumes of main')
+  await shows(page, 'Restored: the volumes of main and events')
   await look(page, `${name}-restored`)
   await masters('down')
   await press(page, 'Undo')
@@ -66,6 +64,40 @@ async function restore(page, press, name) {
   await settled(page)
   await shows(page, 'Undone:', 'had no volume before', 'Keep kops paused')
   await look(page, `${name}-undone`)
+}
+
+/** Restores all six volumes, and reloads the page after every click. */
+async function restoreWithReloads(page) {
+  const visit = async (label, name, ...words) => {
+    await click(page, label)
+    await settled(page)
+    await shows(page, ...words)
+    await look(page, `reloaded-${name}`)
+  }
+  const send = async label => {
+    await click(page, label)
+    await confirm(page, 'etcd main', 'etcd events')
+    await settled(page)
+    await reload(page)
+  }
+  assert.ok(!(await text(page)).includes('etcd-backup recover'), 'the default stack has no `recover`')
+  await visit('Plan a manual restore', 'plan', 'Ready: main and events of')
+  await reload(page)
+  await visit('Plan a manual restore', 'plan-again', 'Ready: main and events of')
+  await send('Apply this plan')
+  await shows(page, 'Restore not finished')
+  assert.doesNotMatch(await text(page), /\b[abc] lost/)
+  await look(page, 'reloaded-between-stages')
+  await visit('All steps', 'start-nodes', 'etcd-cluster-created', 'waits for its stage')
+  await masters('up')
+  await reload(page)
+  await visit('All steps', 'second-stage', 'Next stage')
+  await send('Next stage')
+  await masters('up')
+  await reload(page)
+  await shows(page, 'The volumes were restored at')
+  await look(page, 'reloaded-restored')
+  await visit('All steps', 'closing-steps', 'hashkv', 'rolling-update', 'terraform import', 'Allow')
 }
 
 /** Finds an etcd cluster by a part of its name. */
@@ -78,8 +110,8 @@ async function find(page, press, name) {
 }
 
 try {
-  await restore(await open(browser, url, { theme: 'light', width: 1100 }), click, 'mouse')
   await restore(await open(browser, url, { theme: 'dark', width: 700 }), type, 'keyboard')
+  await restoreWithReloads(await open(browser, url, { theme: 'light', width: 1100 }))
   const page = await open(browser, url, { theme: 'light', width: 1100 })
   await find(page, () => click(page, 'Find'), 'team-2')
   await find(page, () => page.keyboard.press('Enter'), 'team-3')
@@ -100,4 +132,4 @@ try {
 } finally {
   await browser.close()
 }
-console.log(`ok  restored and undone twice, by mouse and by keyboard; no view has a fault, in ${((Date.now() - began) / 1000).toFixed(0)} s`)
+console.log(`ok  restored and undone by keyboard, and restored by mouse with reloads; no view has a fault, in ${((Date.now() - began) / 1000).toFixed(0)} s`)

@@ -7,18 +7,6 @@ const [url, folder] = process.argv.slice(2)
 const browser = await launch()
 const look = looker(folder)
 
-/** Follows the advice to plan an etcd cluster's restore, and applies that plan. */
-async function planAndApply(page, etcdCluster) {
-  await shows(page, 'Plan a manual restore')
-  await click(page, 'Plan a manual restore')
-  await settled(page)
-  await shows(page, 'Apply this plan')
-  await look(page, `standby-${etcdCluster}-plan`)
-  await click(page, 'Apply this plan')
-  await confirm(page, `etcd ${etcdCluster}`)
-  await settled(page)
-}
-
 try {
   const page = await open(browser, url, { theme: 'light', width: 1100 })
   await look(page, 'standby-overview')
@@ -30,8 +18,13 @@ try {
   // No volume shows the members' zones, so this plan is refused, and its advice has a guess.
   assert.equal(await page.getByRole('button', { name: 'Apply this plan' }).count(), 0, 'a guess should not be applied unseen')
   await look(page, 'standby-zones')
-  await planAndApply(page, 'main')
-  await planAndApply(page, 'events')
+  await click(page, 'Plan a manual restore')
+  await settled(page)
+  await shows(page, 'Ready: main and events of')
+  await look(page, 'standby-plan')
+  await click(page, 'Apply this plan')
+  await confirm(page, 'etcd main', 'etcd events')
+  await settled(page)
   await look(page, 'standby-restored')
 } finally {
   await browser.close()

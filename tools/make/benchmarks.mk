@@ -23,6 +23,7 @@ bench: check-tools local-aws stack-tools build-bench ## Measures time and memory
 	$(call measure,backup)
 	$(call measure,fleet,$(FLEET))
 	@$(TARGET)/debug/bench copy $(abspath $(TARGET))/release/etcd-backup
+	@$(TARGET)/debug/bench restore $(abspath $(TARGET))/release/etcd-backup
 	$(call measure,console)
 	@$(TARGET)/debug/bench readiness $(abspath $(TARGET))/release/etcd-backup
 	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup $(abspath $(BESIDE))

@@ -135,11 +135,10 @@ async fn failback_with_stopped_nodes_asks_and_then_leads_to_every_etcd_cluster()
     let plan = operator
         .follow_to_plan(choices[STANDBY_REGION].clone())
         .await;
-    operator.send("restore", &plan["apply"]).await;
 
-    let next = operator.follow_to_plan(json!({})).await;
-    assert_eq!(next["apply"]["etcd_cluster"], "events", "{next:#}");
-    assert_eq!(next["apply"]["source_region"], STANDBY_REGION);
+    let events = &plan["apply"]["also"][0];
+    assert_eq!(events["etcd_cluster"], "events", "{plan:#}");
+    assert_eq!(events["source_region"], STANDBY_REGION);
 }
 
 #[tokio::test]

@@ -374,6 +374,13 @@ async fn etcd_cluster_without_copies_holds_back_the_nodes() {
     assert!(suggestion.contains("events"), "{applied:#}");
 }
 
+/// Returns a joint event without its other etcd clusters.
+fn first_part(event: &Value) -> Value {
+    let mut first = event.clone();
+    first.as_object_mut().unwrap().remove("also").unwrap();
+    first
+}
+
 #[tokio::test]
 async fn interrupted_restore_of_main_holds_back_the_nodes() {
     let source = LocalAws::account();
@@ -387,7 +394,7 @@ async fn interrupted_restore_of_main_holds_back_the_nodes() {
         .always()
         .with_error("UnauthorizedOperation", 403)
         .await;
-    let interrupted = operator.restore.invoke(main["apply"].clone()).await;
+    let interrupted = operator.restore.invoke(first_part(&main["apply"])).await;
     assert_eq!(interrupted.unwrap_err().error_type, "RestoreInterrupted");
 
     let events = operator.follow_to_plan(json!({})).await;
@@ -450,7 +457,7 @@ async fn copy_that_arrives_during_a_failover_repeats_no_restore() {
             mark_verified(&standby, 1000).await;
         };
         let main = operator.follow_to_plan(first).await;
-        let main = operator.send("restore", &main["apply"]).await;
+        let main = operator.send("restore", &first_part(&main["apply"])).await;
         if has_time_limit {
             copy_later_point().await;
         }

@@ -59,8 +59,9 @@ async fn copies_are_verified_read_exported_and_planned() {
     let plan = operator.follow_to_plan(first).await;
     let applied = operator.send("restore", &plan["apply"]).await;
     assert_eq!(applied["source_region"], REGION);
-    let created = standby.calls("CreateVolume").await.pop().unwrap();
-    assert_eq!(created.param("SnapshotId"), Some(main_copy.as_str()));
+    let created = standby.calls("CreateVolume").await;
+    let mut sources = created.iter().map(|call| call.param("SnapshotId"));
+    assert!(sources.any(|source| source == Some(main_copy)));
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ mod pasting;
 mod real_etcd;
 mod summary_model;
 mod typed_input;
+mod whole_cluster;
 mod zones;
 
 use scenarios::{KopsCluster, LocalAccount, RunningFunction, TestFunction};

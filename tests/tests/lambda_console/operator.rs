@@ -55,6 +55,11 @@ pub(super) fn summary(response: &Value) -> &str {
     response["summary"].as_str().unwrap()
 }
 
+/// Returns each etcd cluster's part of an event or a response.
+pub(super) fn parts(joint: &Value) -> impl Iterator<Item = &Value> {
+    std::iter::once(joint).chain(joint["also"].as_array().into_iter().flatten())
+}
+
 pub(super) struct Operator<'a, 'b> {
     incident: &'a mut Incident<'b>,
     transcript: &'a mut Vec<String>,
@@ -99,9 +104,11 @@ impl<'a, 'b> Operator<'a, 'b> {
                 .send(&next)
                 .await
                 .expect("the suggested event should succeed");
-            if response["stage"] == 1 {
-                let etcd = response["etcd_cluster"].as_str().unwrap();
-                self.assert_loss_announced(etcd, &advice).await;
+            if next.event["retire"].is_array() && parts(&response).all(|part| part["stage"] == 1) {
+                for part in parts(&response) {
+                    let etcd = part["etcd_cluster"].as_str().unwrap();
+                    self.assert_loss_announced(etcd, &advice).await;
+                }
                 // The next etcd cluster needs its own explanations.
                 if summary(&response).contains("To plan") {
                     self.explained_overrides.clear();
@@ -179,8 +186,11 @@ impl<'a, 'b> Operator<'a, 'b> {
     }
 
     fn assert_overrides_explained(&mut self, event: &Value, advice: &str) {
-        for field in event.as_object().unwrap().keys() {
-            if field.starts_with("allow_") && self.explained_overrides.insert(field.clone()) {
+        for (field, value) in parts(event).flat_map(|part| part.as_object().unwrap()) {
+            if field.starts_with("allow_")
+                && value == true
+                && self.explained_overrides.insert(field.clone())
+            {
                 assert!(
                     advice.contains(&format!("`{field}`")),
                     "the summary does not explain `{field}`"
@@ -193,7 +203,9 @@ impl<'a, 'b> Operator<'a, 'b> {
     async fn assert_loss_announced(&self, etcd: &str, advice: &str) {
         if self.incident.has_retired_data(etcd).await {
             assert!(
-                advice.contains(&format!("{etcd} of {CLUSTER}"))
+                advice
+                    .split_once(&format!(" of {CLUSTER}"))
+                    .is_some_and(|(names, _)| names.contains(etcd))
                     && advice.contains("loses all later writes"),
                 "the data of {etcd} was discarded without a warning"
             );

@@ -6,7 +6,7 @@ use scenarios::{LocalAccount, LocalAws, clock, wait};
 use serde_json::{Value, json};
 
 use super::LambdaConsole;
-use super::operator::{Invocation, MAX_INVOCATIONS, summary};
+use super::operator::{Invocation, MAX_INVOCATIONS, parts, summary};
 use crate::etcds::CLUSTER;
 use crate::recover::etcds::{launch_real_cluster, wait_for_new_slot};
 use crate::recover::{ALL_MEMBERS, live_volumes};
@@ -46,6 +46,18 @@ async fn restore(
     for _ in 0..MAX_INVOCATIONS {
         if response["outcome"] == "applied" {
             start_nodes(account, plane).await;
+            if response["then"].is_object() {
+                // Waiting for a leader takes the place of the minute.
+                let mut then = response["then"].take();
+                then["allow_unattached"] = json!(true);
+                for part in parts(&response) {
+                    plane
+                        .etcd_state(part["etcd_cluster"].as_str().unwrap(), &[])
+                        .await;
+                }
+                response = console.restore.invoke(then).await.unwrap();
+                start_nodes(account, plane).await;
+            }
             return response;
         }
         if summary(&response).contains("to stop the control-plane nodes") {
@@ -186,5 +198,58 @@ async fn undo_after_the_restored_etcd_has_passed_the_old_revision_is_quiet() {
     restore(&console, &account, &plane, json!({})).await;
     let state = plane.etcd_state("main", &prefixes).await;
     assert_eq!(state["keys"], json!({"a": [30, 5, 0]}));
+    account.close().await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn six_volumes_are_rolled_back_undone_and_restored_after_a_total_loss() {
+    const BOTH: [&str; 2] = ["main", "events"];
+    let account = LocalAws::real_time_account();
+    let plane = launch_real_cluster("ETCD", &account, 3, &BOTH, &[]).await;
+    let console = LambdaConsole::start(&account).await;
+    let assert_keys = async |keys: [u32; 2]| {
+        for etcd in BOTH {
+            let state = plane.etcd_state(etcd, &["before", "after"]).await;
+            assert_eq!(
+                state["keys"],
+                json!({"a": keys, "b": keys, "c": keys}),
+                "{etcd}"
+            );
+        }
+    };
+    assert_keys([30, 0]).await;
+    console.backup.invoke(json!({})).await.unwrap();
+    for etcd in BOTH {
+        plane.write(etcd, "after", 5).await;
+    }
+    assert_keys([30, 5]).await;
+    let old_volumes = live_volumes(&plane).await;
+    let point = account.snapshots().await[0].tags["etcd-backup/recovery-point"].clone();
+
+    let rollback = json!({
+        "cluster": CLUSTER, "etcd_cluster": "main,events", "recovery_point": point, "replace": true
+    });
+    let applied = restore(&console, &account, &plane, rollback).await;
+    assert_keys([30, 0]).await;
+
+    stop_nodes(&account, &plane).await;
+    console
+        .restore
+        .invoke(applied["undo"].clone())
+        .await
+        .unwrap();
+    assert_eq!(live_volumes(&plane).await, old_volumes);
+    start_nodes(&account, &plane).await;
+    assert_keys([30, 5]).await;
+
+    wait_for_new_slot(&account).await;
+    console.backup.invoke(json!({})).await.unwrap();
+    for etcd in BOTH {
+        plane.destroy_volumes(etcd, &ALL_MEMBERS).await;
+    }
+    stop_nodes(&account, &plane).await;
+    restore(&console, &account, &plane, json!({})).await;
+    assert_keys([30, 5]).await;
     account.close().await;
 }

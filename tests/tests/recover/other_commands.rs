@@ -51,14 +51,11 @@ async fn all_advice_suggests_recover_until_it_finishes() {
                 .contains("send this to the `restore` function"),
             "{milestone:?}: the error should not suggest `restore`, which starts no nodes"
         );
-        assert!(
-            console
-                .invoke(json!({}))
-                .await
-                .unwrap()
-                .as_str()
-                .unwrap()
-                .contains(RECOVER_COMMAND),
+        // Until a recovery has begun, a stack without `recover` offers its own plan first.
+        let overview = console.invoke(json!({})).await.unwrap();
+        assert_eq!(
+            overview.as_str().unwrap().contains(RECOVER_COMMAND),
+            milestone.is_some(),
             "{milestone:?}"
         );
     }

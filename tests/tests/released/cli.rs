@@ -204,8 +204,15 @@ async fn assert_script_is_compatible(shell: &TestShell, script: &str) {
         let line = versions[0].text("line");
         let (code, fields) = run_line(shell, line).await;
         for recorded in versions {
-            let recorded_fields: BTreeSet<String> =
+            let mut recorded_fields: BTreeSet<String> =
                 serde_json::from_value(recorded["fields"].clone()).unwrap();
+            // A plan's steps end at its apply, so the later steps' commands are in that response.
+            if line.starts_with("etcd-backup plan") {
+                recorded_fields.retain(|field| {
+                    let is_command = field.contains("[].run") || field.contains(".details[].do");
+                    !(field.starts_with(".advice[]") && is_command)
+                });
+            }
             assert_eq!(
                 (line, &json!(code), &recorded_fields - &fields),
                 (recorded.text("line"), &recorded["code"], BTreeSet::new()),

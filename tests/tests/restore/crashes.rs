@@ -24,7 +24,7 @@ pub(super) struct CrashCase {
 /// An account with a planned restore. The call log is cleared after planning.
 pub(super) struct RestoreCrashFixture {
     pub(super) account: LocalAccount,
-    before: Vec<SimulatedVolume>,
+    pub(super) before: Vec<SimulatedVolume>,
     pub(super) apply: Value,
 }
 
@@ -39,7 +39,7 @@ pub(super) async fn start_restore(account: &LocalAccount) -> RunningFunction {
 }
 
 impl RestoreCrashFixture {
-    async fn new(account: LocalAccount, fields: Value) -> Self {
+    pub(super) async fn new(account: LocalAccount, fields: Value) -> Self {
         let before = account.volumes().await;
         let event = with_fields(
             &main_event(fields),

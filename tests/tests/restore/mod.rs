@@ -9,6 +9,7 @@ mod crashes;
 mod diverged_members;
 mod faults;
 mod foreign;
+mod joint;
 mod kops_clusters;
 mod locks_and_copies;
 mod monitoring;

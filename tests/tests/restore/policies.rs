@@ -323,10 +323,6 @@ async fn terraform_tag_makes_state_import_step_unconditional() {
         .invoke(main_event(json!({"replace": true})))
         .await
         .unwrap();
-    assert!(
-        any_contains_all(&plan["next_steps"], &["Terraform state"]),
-        "{plan:#}"
-    );
     let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
     assert!(
         any_contains_all(

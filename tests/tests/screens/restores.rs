@@ -195,3 +195,41 @@ async fn interrupted_wait_shows_progress_and_resume_command() {
             .starts_with("Restored: ")
     );
 }
+
+#[tokio::test]
+async fn list_of_etcd_clusters_is_planned_applied_and_undone_as_one() {
+    let account = LocalAws::account();
+    account.freeze_clock("2026-11-23T02:30:00Z").await;
+    let cluster = KopsCluster::builder(CLUSTER)
+        .single_node()
+        .create(&account)
+        .await;
+    for etcd in ["main", "events"] {
+        cluster.verified_point(etcd, "2026-11-23T02:00:00Z").await;
+    }
+    let before = account.volumes().await;
+    let shell = scenarios::cli::TestShell::new(&account);
+    let differing = r#"--also '[{"etcd_cluster": "events", "size": 30}]'"#;
+
+    for parts in [
+        "--etcd-cluster main,events --at 2026-11-23T02:10Z",
+        differing,
+    ] {
+        let refused = shell
+            .run_shell(&format!("etcd-backup plan {parts} --save plan.json"))
+            .await;
+        for command in [
+            &refused.next_command(),
+            "etcd-backup apply plan.json --save applied.json",
+        ] {
+            let output = shell.run_shell(command).await;
+            assert!(
+                output.code == 0 && output.stdout.contains("a of events"),
+                "{output:?}"
+            );
+        }
+        assert_eq!(shell.run("undo applied.json").await.code, 0);
+        let after = account.volumes().await;
+        assert!(before.iter().all(|volume| after.contains(volume)));
+    }
+}

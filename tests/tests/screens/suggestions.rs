@@ -153,7 +153,8 @@ async fn suggestions_work_through_deployed_stack() {
             .stdout
             .starts_with("etcd main of k8s.example.com has lost quorum.")
     );
-    user.run_last_suggestion().await;
+    user.run_shell(&user.find_suggestion("etcd-backup plan"))
+        .await;
     let policy_check = user
         .run_shell(&user.find_suggestion("--check-policies"))
         .await;

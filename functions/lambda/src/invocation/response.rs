@@ -43,8 +43,11 @@ const LEADING_ENTRY_FIELDS: &[&str] = &[
     "state",
     "verified",
 ];
-/// The field that is serialized last, because it only repeats messages in machine-readable form.
-const TRAILING_FIELD: &str = "advice";
+/// The keys of the events that may have several parts, and the fields that say whose each part is.
+const JOINT_EVENTS: &[&str] = &["apply", "then", "undo", "plan", "also"];
+const LEADING_EVENT_FIELDS: &[&str] = &["cluster", "etcd_cluster"];
+/// The fields that are serialized last. `advice` only repeats messages in machine-readable form.
+const TRAILING_FIELDS: [&str; 2] = ["also", "advice"];
 
 /// A handler's response to an event.
 pub(crate) enum HandlerResponse {
@@ -107,9 +110,10 @@ impl Serialize for OrderedValue<'_> {
             Value::Object(object) if !leading.is_empty() => {
                 let mut fields = Vec::new();
                 for (name, value) in object {
-                    let is_user_facing = USER_FACING_LISTS.contains(&name.as_str());
-                    let leading = if is_user_facing {
+                    let leading = if USER_FACING_LISTS.contains(&name.as_str()) {
                         LEADING_ENTRY_FIELDS
+                    } else if JOINT_EVENTS.contains(&name.as_str()) {
+                        LEADING_EVENT_FIELDS
                     } else {
                         &[]
                     };
@@ -117,7 +121,8 @@ impl Serialize for OrderedValue<'_> {
                 }
                 fields.sort_by_key(|(name, _)| {
                     let index = leading.iter().position(|other| other == name);
-                    (index.unwrap_or(leading.len()), *name == TRAILING_FIELD)
+                    let trailing = TRAILING_FIELDS.iter().position(|other| other == name);
+                    (index.unwrap_or(leading.len()), trailing)
                 });
                 serializer.collect_map(fields)
             }
@@ -133,7 +138,7 @@ mod tests {
     #[test]
     fn reorders_response_fields_but_not_user_objects() {
         let expected = concat!(
-            r#"{"summary":"s","outcome":"o","apply":{"id":"i","plan":"p"},"#,
+            r#"{"summary":"s","outcome":"o","apply":{"id":"i","plan":"p","also":[]},"#,
             r#""warnings":[{"type":"t","message":"m","member":"a","advice":[]}],"#,
             r#""list":{"advice":1,"summary":2,"warnings":[{"a":1,"type":2}]},"advice":[]}"#
         );

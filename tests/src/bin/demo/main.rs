@@ -16,6 +16,7 @@ mod output;
 mod recoveries;
 mod replacement;
 mod standby;
+mod whole_cluster;
 
 use std::panic;
 use std::process::ExitCode;
@@ -54,6 +55,7 @@ async fn demo() {
         .round(this_hour)
         .expect("the time should be in range");
     main_job::show(&new_account(), this_hour).await;
+    whole_cluster::show(&new_account(), this_hour).await;
     recoveries::show(&new_account(), this_hour).await;
     standby::show(&new_account(), this_hour).await;
 }

@@ -22,6 +22,7 @@ mod measurement;
 mod objects;
 mod readiness;
 mod recover;
+mod restore;
 mod rto;
 mod survivor;
 mod synthetic;
@@ -54,6 +55,7 @@ async fn main() -> ExitCode {
             Box::pin(recover::bench(binary, before.first().copied())).await
         }
         ["readiness", binary] => Box::pin(readiness::bench(binary)).await,
+        ["restore", binary] => Box::pin(restore::bench(binary)).await,
         ["rto", binary] => Box::pin(rto::bench(binary)).await,
         ["survivor", binary] => Box::pin(survivor::bench(binary)).await,
         ["large-survivor", binary] => {
@@ -70,7 +72,7 @@ async fn main() -> ExitCode {
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
         _ => Err(
-            "usage: bench backup|console|copy|objects|readiness|rto|survivor|undelete|verify|\
+            "usage: bench backup|console|copy|objects|readiness|restore|rto|survivor|undelete|verify|\
              export PROGRAM, bench fleet PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench \
              many|recover PROGRAM [OTHER], bench large-survivor PROGRAM [MB], or bench export \
              PROGRAM DISK, with a larger disk"

@@ -1,5 +1,5 @@
-//! Manual restore fixture: a cluster whose `main` etcd cluster has lost all its volumes, several
-//! healthy clusters, and the Lambda functions.
+//! Manual restore fixture: a cluster that has lost its volumes, several healthy clusters, and the
+//! Lambda functions.
 
 use std::sync::Arc;
 
@@ -25,7 +25,8 @@ const NODE_UPTIME_SECS: i64 = 90;
 /// Sets up the fixture and returns the dashboard's URL.
 ///
 /// With `long_history`, there is one healthy cluster, a year of retained recovery points, and
-/// `Recover=on`. Otherwise there are enough clusters for the dashboard to show a search field.
+/// `Recover=on`, and only `main` is lost. Otherwise there are enough clusters for the dashboard to
+/// show a search field.
 pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> DashboardResult<String> {
     let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
     let mut healthy = Vec::new();
@@ -53,6 +54,9 @@ pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> Dashboar
     }
     for member in MEMBERS {
         cluster.destroy_volume("main", member).await;
+        if !long_history {
+            cluster.destroy_volume("events", member).await;
+        }
     }
     drop((cluster, healthy));
     let console = if long_history {
@@ -74,12 +78,16 @@ pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> Dashboar
     server::serve(&account, functions, controls).await
 }
 
-/// Starts the control-plane nodes of `main`, which attach the volumes that have its tags.
+/// Starts the control-plane nodes, which attach the volumes that have etcd tags.
 async fn start_nodes(State(account): State<Arc<LocalAccount>>) {
     let volumes = account.volumes().await;
-    let volumes = volumes
-        .iter()
-        .filter(|volume| volume.tags.contains_key("k8s.io/etcd/main") && volume.instance.is_none());
+    let volumes = volumes.iter().filter(|volume| {
+        volume
+            .tags
+            .keys()
+            .any(|key| key.starts_with("k8s.io/etcd/"))
+            && volume.instance.is_none()
+    });
     let volumes: Vec<&str> = volumes.map(|volume| volume.id.as_str()).collect();
     account.attach_backdated(&volumes, NODE_UPTIME_SECS).await;
 }
