@@ -21,12 +21,13 @@ pub(super) struct SettingsFlags<C, D = SharedConfig> {
 
 impl<C: EnvConfig, D: EnvConfig> SettingsFlags<C, D> {
     /// Returns the variables that have a flag. `MODES` and `PRUNE` have none, because the command
-    /// controls them.
+    /// controls them. `RECOVER_FUNCTION` has none, because the CLI has its own `recover`.
     fn variables() -> impl Iterator<Item = &'static EnvVariable> {
         let used = [C::VARIABLES, D::VARIABLES, SharedConfig::VARIABLES].concat();
-        VARIABLES.iter().filter(move |variable| {
-            used.contains(variable) && ![variable::MODES, variable::PRUNE].contains(variable)
-        })
+        let without_flag = [variable::MODES, variable::PRUNE, variable::RECOVER_FUNCTION];
+        VARIABLES
+            .iter()
+            .filter(move |variable| used.contains(variable) && !without_flag.contains(variable))
     }
 }
 

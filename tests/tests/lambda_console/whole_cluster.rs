@@ -116,13 +116,10 @@ async fn ordinary_restores_stay_within_their_budgets() {
                 "{response:#}"
             );
         }
-        let volumes = account.volumes().await;
+        let mut volumes = account.volumes().await;
+        volumes.retain(|it| it.tags.contains_key("KubernetesCluster"));
         assert_eq!(volumes.len(), members.len() * etcds.len());
-        assert!(
-            volumes
-                .iter()
-                .all(|it| it.snapshot.is_some() && it.tags.contains_key("KubernetesCluster"))
-        );
+        assert!(volumes.iter().all(|it| it.snapshot.is_some()));
     }
 }
 

@@ -10,7 +10,9 @@ const OLDER_POINT: &str = "2026-11-23T01:00:00Z";
 /// Creates three members of `main` and `events`, with two points each. At [`POINT`], `staged` needs
 /// two stages.
 async fn six_volumes<'a>(account: &'a LocalAccount, staged: &str) -> KopsCluster<'a> {
+    account.freeze_clock("2026-11-01T00:00:00Z").await;
     let cluster = KopsCluster::builder(CLUSTER).create(account).await;
+    account.reset_clock().await;
     for etcd in ["main", "events"] {
         cluster.verified_point(etcd, OLDER_POINT).await;
         let point = cluster.verified_point(etcd, POINT);

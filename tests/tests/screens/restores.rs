@@ -219,7 +219,7 @@ async fn list_of_etcd_clusters_is_planned_applied_and_undone_as_one() {
             .run_shell(&format!("etcd-backup plan {parts} --save plan.json"))
             .await;
         for command in [
-            &refused.next_command(),
+            refused.next_command(),
             "etcd-backup apply plan.json --save applied.json",
         ] {
             let output = shell.run_shell(command).await;

@@ -40,8 +40,7 @@ pub struct RestoreConfig {
     pub period: SlotInterval,
     /// The allowed modes, from `MODES`.
     pub modes: AllowedModes,
-    /// Whether `RECOVER_FUNCTION` is set and empty, as in a stack with `Recover=off`. The CLI has its
-    /// own `recover`, and no flag for this.
+    /// Whether `RECOVER_FUNCTION` is set and empty, as in a stack with `Recover=off`.
     pub is_recover_off: bool,
 }
 
@@ -53,6 +52,7 @@ impl EnvConfig for RestoreConfig {
         variable::MAX_SKEW,
         variable::VOLUME_TAGS,
         variable::COPY_LABELS,
+        variable::RECOVER_FUNCTION,
     ];
 
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
@@ -123,6 +123,7 @@ impl EnvConfig for ReadOnlyRestoreConfig {
         variable::MAX_SKEW,
         variable::VOLUME_TAGS,
         variable::COPY_LABELS,
+        variable::RECOVER_FUNCTION,
     ];
 
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {

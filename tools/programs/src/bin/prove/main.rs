@@ -96,7 +96,7 @@ async fn prove() -> ProveResult {
 /// Starts a set of clones in the planned stages, and then with all members together.
 async fn run_trials(lab: &mut EtcdLab, set: &ClonedSet) -> ProveResult<SetResults> {
     let account = LocalAws::real_time_account();
-    let planned = trial::start_as_planned(lab, &account, set).await?;
+    let planned = Box::pin(trial::start_as_planned(lab, &account, set)).await?;
     account.clear_disks().await;
     let simultaneous = trial::start_simultaneously(lab, set).await?;
     Ok(SetResults {
