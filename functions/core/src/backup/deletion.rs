@@ -13,11 +13,11 @@ use super::acceptance::{AcceptancePlan, AcceptanceTarget};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
+use crate::model::ec2::volume::is_blank;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::HealthSignals;
-use crate::model::members::data::is_blank;
 use crate::model::point::deletion::has_only_new_blank_volumes;
 use crate::model::point::recovery_point::RecoveryPoint;
 

@@ -8,12 +8,11 @@ use jiff::Timestamp;
 use super::observed::ObservedCluster;
 use crate::model::catalog::{DataCatalog, DataRequest};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Continuity, Lineage, LineageSources};
-use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::is_within_time_limit;
-use crate::model::snapshot::Snapshot;
 
 /// The etcd cluster without which Kubernetes cannot work.
 pub(super) const MAIN: &str = "main";
@@ -28,17 +27,14 @@ pub(super) struct PointCatalog<'a> {
 }
 
 impl<'a> PointCatalog<'a> {
-    /// Groups `snapshots` into recovery points. The snapshots may include this run's verdicts.
+    /// `snapshots` may include this run's verdicts.
     pub(super) fn new(
         observed: &'a ObservedCluster,
-        snapshots: &[Snapshot],
+        snapshots: &SnapshotListing,
         name: &EtcdCluster,
     ) -> Self {
         let etcd_cluster = observed.etcd_cluster_id(name);
-        let managed = snapshots.iter().filter_map(Snapshot::to_managed).collect();
-        let all = group_points(managed)
-            .remove(&etcd_cluster)
-            .unwrap_or_default();
+        let all = snapshots.points(&etcd_cluster).to_vec();
         Self {
             observed,
             etcd_cluster,
@@ -56,7 +52,8 @@ impl<'a> PointCatalog<'a> {
             let observed = self.observed;
             let members = observed.member_list(self.name());
             let records = observed.records();
-            let copies = CopiedPoints::of(&self.etcd_cluster, &observed.snapshots);
+            let copies =
+                CopiedPoints::of(&self.etcd_cluster, &observed.snapshots.classified().copies);
             members.lineage(
                 &self.all,
                 LineageSources::new(&observed.volumes, &records, &copies),
@@ -82,11 +79,10 @@ impl<'a> PointCatalog<'a> {
 
     /// Lists the data as a manual restore would see it, given this run's verdicts.
     pub(super) fn data(&self, now: Timestamp) -> DataCatalog {
-        let snapshots = self.observed.snapshots.iter().collect();
         DataCatalog::new(
             &self.etcd_cluster,
             &self.all,
-            &snapshots,
+            self.observed.snapshots.classified(),
             &self.observed.volumes,
             now,
         )

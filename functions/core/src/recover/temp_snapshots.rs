@@ -205,7 +205,7 @@ pub(super) fn all_known_volumes(observed: &ObservedCluster) -> BTreeSet<VolumeId
     for volume in observed.all_live_volumes() {
         volumes.insert(volume.id.clone());
     }
-    for snapshot in observed.snapshots.iter().filter_map(Snapshot::to_managed) {
+    for snapshot in observed.snapshots.trusted() {
         volumes.insert(snapshot.volume.id.clone());
     }
     volumes

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::inventory::unmigrated;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::kops::generation::KopsGeneration;
@@ -18,7 +18,7 @@ use crate::model::recovery::record::RebuildIntent;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::restore_tags::retirement::{self, TagChange, placeholder_volume_id};
 use crate::model::settings::RestoreSettings;
-use crate::model::snapshot::{ManagedSnapshot, Snapshot};
+use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 use crate::model::volume_plan::member_plan::{
@@ -42,7 +42,7 @@ pub(super) struct RecoveryVolumePlanner<'a> {
     /// The recovery point.
     pub slot: Slot,
     pub volumes: &'a [Volume],
-    pub snapshots: &'a [Snapshot],
+    pub snapshots: &'a SnapshotListing,
     pub encryption: Option<&'a EbsDefaultEncryption>,
     pub settings: &'a RestoreSettings,
 }
@@ -293,10 +293,8 @@ impl RecoveryVolumePlanner<'_> {
 
     /// Warns about recovery points from version 0.1, which are ignored until migrated.
     fn migration_warnings(&self) -> Vec<Warning> {
-        let sorted: ClassifiedSnapshots = self.snapshots.iter().collect();
-        unmigrated::migration_warnings(&sorted.untrusted, |etcd_cluster| {
-            etcd_cluster == self.etcd_cluster
-        })
+        let untrusted = &self.snapshots.classified().untrusted;
+        unmigrated::migration_warnings(untrusted, |etcd_cluster| etcd_cluster == self.etcd_cluster)
     }
 
     /// Plans the members restored from the point, and appends any blockers to `refusals`.

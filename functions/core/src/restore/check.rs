@@ -48,16 +48,10 @@ impl RollbackCheck {
         id: RestoreId,
     ) -> Result<Self, NoPlanReason> {
         let now = id.planned_at();
-        let snapshots = observed.snapshots.iter().collect();
-        let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots);
-        let catalog = DataCatalog::new(
-            etcd_cluster,
-            &points.newest_first,
-            &snapshots,
-            &observed.volumes,
-            now,
-        );
-        let standby = standby_etcd_clusters(&snapshots, &observed.volumes, now);
+        let snapshots = observed.snapshots.classified();
+        let points = observed.snapshots.points(etcd_cluster);
+        let catalog = DataCatalog::new(etcd_cluster, points, snapshots, &observed.volumes, now);
+        let standby = standby_etcd_clusters(snapshots, &observed.volumes, now);
         let standby = standby.iter().find(|standby| standby.id == *etcd_cluster);
         let copies = match standby {
             Some(standby) => Some(&standby.copies),
@@ -76,7 +70,7 @@ impl RollbackCheck {
         let best = catalog.recommend(&DataRequest::default());
         // A restore may prefer a later quorum. The check cannot follow it past a verification.
         let recommended = best.filter(|best| best.verify.is_none()).and_then(|best| {
-            let mut all = points.newest_first.iter();
+            let mut all = points.iter();
             Some((
                 all.find(|point| Some(point.slot) == best.entry.point)?,
                 best,
@@ -105,7 +99,10 @@ impl RollbackCheck {
             plan: plan_event(event, observed, settings, id)?,
             slot: point.slot,
             is_unverified: point.lacks_verdict(),
-            needs_verification: !has_default_point(&points),
+            needs_verification: !has_default_point(&RecoveryPoints::new(
+                etcd_cluster,
+                &observed.snapshots,
+            )),
         })
     }
 

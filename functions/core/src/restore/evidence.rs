@@ -8,20 +8,18 @@ use super::observed::RestoreObservation;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::model::inventory::account::volume_etcd_cluster;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::{ClusterRemains, is_recent};
+use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::lineage::LineageSources;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::finished::finished_restores;
 use crate::model::restores::in_progress::restores_in_progress;
-use crate::model::volume_plan::point::RecoveryPoints;
 
 /// What is known about the etcd cluster to restore, and the others on its nodes.
 pub(crate) struct ClusterEvidence<'a> {
@@ -163,18 +161,17 @@ pub fn lost_volumes(
     observed: &RestoreObservation,
     etcd_cluster: &EtcdClusterId,
 ) -> BTreeSet<VolumeId> {
-    let points = RecoveryPoints::new(etcd_cluster, &observed.snapshots).newest_first;
+    let points = observed.snapshots.points(etcd_cluster);
     let health = MembershipHealth::assess(
         etcd_cluster,
         HealthSignals::from_volumes(&observed.volumes),
-        &points,
+        points,
     );
-    let snapshots = observed.snapshots.iter();
-    let records: Vec<_> = snapshots.flat_map(RecoveryRecord::parse_all).collect();
-    let members = &health.member_list;
-    let copies = CopiedPoints::of(etcd_cluster, &observed.snapshots);
-    let sources = LineageSources::new(&observed.volumes, &records, &copies);
-    let lineage = members.lineage(&points, sources);
-    let last = health.last_volumes(&points, &lineage, &records).into_iter();
+    let snapshots = observed.snapshots.classified();
+    let records = &snapshots.recoveries;
+    let copies = CopiedPoints::of(etcd_cluster, &snapshots.copies);
+    let sources = LineageSources::new(&observed.volumes, records, &copies);
+    let lineage = health.member_list.lineage(points, sources);
+    let last = health.last_volumes(points, &lineage, records).into_iter();
     last.map(|volume| volume.id).collect()
 }

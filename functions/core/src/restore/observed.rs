@@ -5,7 +5,7 @@ use etcd_backup_contract::warning::Warning;
 
 use crate::model::ec2::ids::{InstanceId, Zone};
 use crate::model::ec2::volume::Volume;
-use crate::model::snapshot::Snapshot;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 
 /// The EC2 resources and settings read before planning a restore.
@@ -16,7 +16,7 @@ pub struct RestoreObservation {
     pub volumes: Vec<Volume>,
     /// The cluster's snapshots that have backup tags or kops tags, and any that the event names.
     /// For an undo, the backups and those that the restored volumes were created from.
-    pub snapshots: Vec<Snapshot>,
+    pub snapshots: SnapshotListing,
     /// The volumes that the event's snapshots were taken of, if nothing else identifies them.
     pub source_volumes: Vec<Volume>,
     /// The lost members' last volumes, if they still exist without their tags.

@@ -29,9 +29,9 @@ pub struct CopyService {
     /// The operation's settings.
     pub config: CopyConfig,
     /// The client for the stack's region, which receives the copies.
-    pub(super) ec2: Ec2Client,
+    ec2: Ec2Client,
     /// The client for the source region, which is only read.
-    pub(super) source: Ec2Client,
+    source: Ec2Client,
 }
 
 impl Operation for CopyService {
@@ -77,7 +77,15 @@ impl Operation for CopyService {
                 metrics_warning = run.sink.totals(&plan.metrics()).err();
             }
             deletions = self.prune(&plan, run.deadline).await;
-            copies = start_copies(self, &plan.copies, run.deadline).await;
+            copies = start_copies(
+                &self.ec2,
+                &self.source,
+                &plan.copies,
+                settings,
+                source_deadline(run.deadline),
+                run.deadline,
+            )
+            .await;
         }
 
         let mut report = copy::report(&plan, &copies, &deletions, &request, settings);
@@ -134,7 +142,7 @@ impl CopyService {
     }
 }
 
-pub(super) fn source_deadline(deadline: Deadline) -> Deadline {
+fn source_deadline(deadline: Deadline) -> Deadline {
     deadline.at_most(deadline.remaining() / SOURCE_TIME_DIVISOR)
 }
 

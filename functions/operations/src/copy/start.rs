@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use etcd_backup_core::copy::{CopyOutcome, DueCopy, NewCopy};
+use etcd_backup_core::copy::{CopyOutcome, CopySettings, DueCopy, NewCopy};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::snapshot::Snapshot;
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::info;
 
-use super::run::{CopyService, source_deadline};
 use crate::Deadline;
 use crate::aws::ec2::{Ec2Client, MAX_FILTER_VALUES};
 use crate::aws::error::{AwsError, AwsErrorKind};
@@ -17,13 +16,17 @@ use crate::aws::error::{AwsError, AwsErrorKind};
 /// The wait while the quota is full or calls are throttled. EC2 allows five calls a second.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
+/// `source_deadline` limits the call that lists the originals.
 pub(super) async fn start_copies(
-    service: &CopyService,
+    ec2: &Ec2Client,
+    source: &Ec2Client,
     due: &[DueCopy],
+    settings: &CopySettings,
+    source_deadline: Deadline,
     deadline: Deadline,
 ) -> Vec<CopyOutcome> {
-    let listing = Box::pin(list_originals(&service.source, due));
-    let listed = timeout_at(source_deadline(deadline).stop_waiting, listing).await;
+    let listing = Box::pin(list_originals(source, due));
+    let listed = timeout_at(source_deadline.stop_waiting, listing).await;
     let originals = match listed.unwrap_or_else(|_| Err(AwsError::no_response("DescribeSnapshots")))
     {
         Ok(originals) => originals,
@@ -32,9 +35,9 @@ pub(super) async fn start_copies(
     let mut outcomes = Vec::new();
     for due in due {
         let original = originals.get(&due.original.id);
-        let prepared = original.and_then(|listed| due.prepare(listed, &service.config.settings));
+        let prepared = original.and_then(|listed| due.prepare(listed, settings));
         outcomes.push(match prepared {
-            Some(copy) => Box::pin(start(&service.ec2, &copy, deadline)).await,
+            Some(copy) => Box::pin(start(ec2, &copy, deadline)).await,
             None => CopyOutcome::Failed("it has just been deleted or changed".to_owned()),
         });
     }

@@ -107,7 +107,7 @@ impl RecoveryRunner<'_> {
         let (groups, launch_sources): (Vec<ScalingGroup>, Vec<_>) = groups.into_iter().unzip();
         self.observed = ObservedCluster {
             volumes,
-            snapshots,
+            snapshots: snapshots.into(),
             encryption_warnings: encryption.warnings(),
             encryption: Some(encryption.defaults),
             groups,

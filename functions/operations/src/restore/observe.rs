@@ -38,7 +38,7 @@ pub(crate) async fn for_restore(
         tokio::try_join!(Box::pin(for_point(ec2, &etcd_cluster)), other_tools)?;
     observed.snapshots.extend(others);
     observed.warnings.extend(named.warnings);
-    observed.snapshots = merge(named.snapshots, observed.snapshots);
+    observed.snapshots = merge(named.snapshots, observed.snapshots.to_vec()).into();
     observed.source_volumes = named.source_volumes;
     if request.apply.is_none() {
         (observed.zones, observed.existing_zones) = tokio::join!(
@@ -141,7 +141,7 @@ async fn for_point(
         tokio::try_join!(tagged, legacy, observe_resources(ec2, etcd_cluster))?;
 
     observed.warnings.extend(unreadable);
-    observed.snapshots = merge(tagged, legacy);
+    observed.snapshots = merge(tagged, legacy).into();
     Ok(observed)
 }
 
@@ -167,7 +167,7 @@ pub(crate) async fn for_undo(
     let lookup = async {
         let (sources, _) = ec2.account_snapshots(&source_snapshots, &permit).await?;
         let (backups, _) = ec2.backup_snapshots(&etcd_cluster.into(), &permit).await?;
-        Ok(merge(sources, backups))
+        Ok(merge(sources, backups).into())
     };
     if request.old_volumes.is_none() {
         observed.snapshots = Box::pin(lookup).await.map_err(listing_error)?;

@@ -133,7 +133,7 @@ impl DashboardFixture {
         };
         let observed = restore::RestoreObservation {
             volumes: self.volumes.clone(),
-            snapshots: self.snapshots.clone(),
+            snapshots: self.snapshots.clone().into(),
             ..restore::RestoreObservation::default()
         };
         let settings = RestoreSettings {

@@ -133,6 +133,12 @@ impl Volume {
     }
 }
 
+/// Returns whether the volume was created blank later than `after`. kops creates such a volume when
+/// it finds none for a member.
+pub(crate) fn is_blank(volume: &Volume, after: Timestamp) -> bool {
+    volume.snapshot.is_none() && volume.created > after
+}
+
 /// Returns whether EC2 accepts an IOPS setting for this volume type.
 pub(crate) fn supports_iops(volume_type: &str) -> bool {
     matches!(volume_type, "gp3" | "gp3a" | "io1" | "io2" | "io2a")

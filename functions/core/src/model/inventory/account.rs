@@ -16,6 +16,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::HealthSignals;
 use crate::model::point::grouping::group_points;
@@ -24,7 +25,6 @@ use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::{UnfinishedRecovery, unfinished_recoveries};
 use crate::model::restores::in_progress::{InProgressRestore, restores_in_progress};
 use crate::model::snapshot::ManagedSnapshot;
-use crate::model::snapshot::backup_tags::ResourceIdentity;
 
 /// An account's volumes, snapshots and unfinished operations for the etcd clusters in scope.
 #[derive(Debug)]
@@ -171,8 +171,4 @@ impl<'a> AccountInventory<'a> {
         }
         states
     }
-}
-
-pub(crate) fn volume_etcd_cluster(volume: &Volume) -> Option<EtcdClusterId> {
-    ResourceIdentity::from_tags(&volume.tags)?.etcd_cluster()
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::account::volume_etcd_cluster;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::MAX_CLOCK_SKEW;
 use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal::removed_volumes;

@@ -7,6 +7,7 @@
 // EC2 listings.
 pub mod classified;
 pub mod listing;
+pub mod snapshot_listing;
 
 // Untrusted and unmigrated snapshots.
 pub mod ignored;

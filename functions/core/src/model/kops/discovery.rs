@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef};
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::backup_tags::ResourceIdentity;
 
 /// Every role tag that kops has configured etcd-manager to look for.
 pub(crate) const ROLE_TAGS: [&str; 2] = [tags::ROLE_CONTROL_PLANE, tags::ROLE_MASTER];
@@ -117,4 +118,9 @@ pub(crate) fn listed_members(
 /// Returns whether `members` contains `name`.
 pub(crate) fn contains_member(members: &BTreeSet<Member>, name: &str) -> bool {
     members.iter().any(|member| member.as_str() == name)
+}
+
+/// Returns the etcd cluster that a volume's tags name.
+pub(crate) fn volume_etcd_cluster(volume: &Volume) -> Option<EtcdClusterId> {
+    ResourceIdentity::from_tags(&volume.tags)?.etcd_cluster()
 }

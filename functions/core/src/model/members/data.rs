@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 
 use super::member_list::MemberList;
 use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::volume::is_blank;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::lineage::{Continuity, Lineage, LineageSources};
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -127,10 +128,4 @@ pub(super) fn volume_cluster_ids(
         .filter_map(ManagedSnapshot::position)
         .map(|position| position.cluster)
         .collect()
-}
-
-/// Returns whether the volume was created blank later than `after`. kops creates such a volume when
-/// it finds none for a member.
-pub(crate) fn is_blank(volume: &Volume, after: Timestamp) -> bool {
-    volume.snapshot.is_none() && volume.created > after
 }

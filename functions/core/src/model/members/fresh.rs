@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::findings::Findings;
 use jiff::SignedDuration;
 
-use super::data::{is_blank, volume_cluster_ids};
+use super::data::volume_cluster_ids;
 use super::member_list::MemberList;
 use super::sample::Sample;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::volume::Volume;
+use crate::model::ec2::volume::{Volume, is_blank};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::symptom::{JOIN_TIMEOUT, MemberSymptom, latest_inspected_snapshot};
 use crate::model::raft::verdict::Verdict;

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::findings::{EtcdId, Layout};
 use jiff::SignedDuration;
 
-use super::data::{is_blank, latest_point_with_data};
+use super::data::latest_point_with_data;
 use super::member_list::MemberList;
 use crate::model::ec2::ids::{Member, VolumeId};
-use crate::model::ec2::volume::Volume;
+use crate::model::ec2::volume::{Volume, is_blank};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::symptom::{latest_inspected_snapshot, may_be_joining};
 use crate::model::snapshot::ManagedSnapshot;

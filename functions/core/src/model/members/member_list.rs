@@ -7,10 +7,9 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use super::data::is_blank;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::tags;
-use crate::model::ec2::volume::Volume;
+use crate::model::ec2::volume::{Volume, is_blank};
 use crate::model::kops::discovery::listed_members;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::deletion::{split_by_cluster, was_deleted};

@@ -22,10 +22,10 @@ use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::listing::Ec2Listing;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::HealthSignals;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::snapshot::Snapshot;
 use crate::model::trial;
 
 /// The warning types that a readiness check reports. The others describe the cost of a rollback,
@@ -167,7 +167,7 @@ pub fn select(
 pub(crate) fn point_to_check(
     id: &EtcdClusterId,
     volumes: &[Volume],
-    snapshots: &[Snapshot],
+    snapshots: &SnapshotListing,
     interval: SlotInterval,
     now: Timestamp,
 ) -> Result<RecoveryPoint, NoPlanReason> {
@@ -177,7 +177,7 @@ pub(crate) fn point_to_check(
     };
     let states = AccountInventory::new(
         HealthSignals::from_volumes(volumes),
-        snapshots.iter().collect(),
+        snapshots.classified().clone(),
         &cluster,
         now,
     )

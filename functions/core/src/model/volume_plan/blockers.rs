@@ -8,11 +8,10 @@ use super::planned_volume::{PlannedVolume, VolumeTemplate};
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
-use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::restore_tags::retirement::{self, placeholder_volume_id};
 use crate::model::restores::in_progress::{concurrent_restore_volumes, restores_in_progress};
-use crate::model::snapshot::Snapshot;
 
 /// Returns a refusal for each volume that a restore other than `id` is creating for the member.
 /// Each explains how to finish or undo that restore.
@@ -20,7 +19,7 @@ pub(crate) fn concurrent_restore_refusals(
     member_ref: &MemberRef,
     id: &RestoreId,
     volumes: &[Volume],
-    snapshots: &[Snapshot],
+    snapshots: &SnapshotListing,
 ) -> Vec<Refusal> {
     let unfinished = restores_in_progress(volumes);
     let mut refusals = Vec::new();
@@ -30,14 +29,13 @@ pub(crate) fn concurrent_restore_refusals(
         }) else {
             continue;
         };
-        let by_trust: ClassifiedSnapshots = snapshots.iter().collect();
         let message = text![
             format!(
                 "restore {} is creating {} for {member_ref}: ",
                 printable::value(other_id),
                 volume.id
             ),
-            other.advice(volumes, &by_trust.trusted),
+            other.advice(volumes, snapshots.trusted()),
         ];
         refusals.push(Refusal::new(RefusalKind::RestoreInProgress, message));
     }

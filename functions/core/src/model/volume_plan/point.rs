@@ -11,10 +11,9 @@ use super::source::{RestoreSource, RestoreSources};
 use super::zones::BackupZones;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::members::TagCorrections;
 use crate::model::members::data::latest_point_with_data;
-use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::verdict::VerdictTag;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
@@ -22,32 +21,16 @@ use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
 /// The recovery points of one etcd cluster.
 pub(crate) struct RecoveryPoints<'a> {
     pub etcd_cluster: EtcdClusterId,
-    pub newest_first: Vec<RecoveryPoint>,
+    pub newest_first: &'a [RecoveryPoint],
     /// The snapshots as EC2 listed them.
     listed: &'a [Snapshot],
 }
 
 impl<'a> RecoveryPoints<'a> {
-    /// Groups the etcd cluster's trusted snapshots into recovery points.
-    pub(crate) fn new(etcd_cluster: &EtcdClusterId, listed: &'a [Snapshot]) -> Self {
-        let managed = listed
-            .iter()
-            // This only saves checking the other etcd clusters' digests.
-            .filter(|snapshot| {
-                tags::has_value(
-                    &snapshot.tags,
-                    tags::SNAPSHOT_ETCD_CLUSTER,
-                    etcd_cluster.name.as_str(),
-                )
-            })
-            .filter_map(Snapshot::to_managed)
-            .filter(|snapshot| snapshot.member_ref.etcd_cluster == *etcd_cluster)
-            .collect();
+    pub(crate) fn new(etcd_cluster: &EtcdClusterId, listed: &'a SnapshotListing) -> Self {
         Self {
             etcd_cluster: etcd_cluster.clone(),
-            newest_first: group_points(managed)
-                .remove(etcd_cluster)
-                .unwrap_or_default(),
+            newest_first: listed.points(etcd_cluster),
             listed,
         }
     }
@@ -55,7 +38,7 @@ impl<'a> RecoveryPoints<'a> {
     /// Returns the recovery point for a slot, or a refusal that gives the range of available
     /// points.
     pub(crate) fn at(&self, slot: Slot) -> Result<&RecoveryPoint, Refusal> {
-        let points = &self.newest_first;
+        let points = self.newest_first;
         if let Some(point) = points.iter().find(|point| point.slot == slot) {
             return Ok(point);
         }
@@ -102,7 +85,7 @@ impl<'a> RecoveryPoints<'a> {
         sources: RestoreSources<'a>,
         selected: &[&ManagedSnapshot],
     ) -> RestoreSources<'a> {
-        let mut backup_zones = BackupZones::from_points(&self.newest_first);
+        let mut backup_zones = BackupZones::from_points(self.newest_first);
         // Another tool's snapshot can be newer than every point.
         for source in &sources.members {
             if let Some(recorded) = &source.recorded
@@ -113,7 +96,7 @@ impl<'a> RecoveryPoints<'a> {
         }
         RestoreSources {
             snapshots_with_data: self.snapshots_with_data(),
-            corrections: TagCorrections::from_points(&self.newest_first),
+            corrections: TagCorrections::from_points(self.newest_first),
             backup_zones,
             full_volume_snapshot: selected
                 .iter()
@@ -124,7 +107,7 @@ impl<'a> RecoveryPoints<'a> {
 
     /// See [`RestoreSources::snapshots_with_data`].
     fn snapshots_with_data(&self) -> BTreeMap<Member, ManagedSnapshot> {
-        let Some(point) = latest_point_with_data(&self.newest_first) else {
+        let Some(point) = latest_point_with_data(self.newest_first) else {
             return BTreeMap::new();
         };
         point

@@ -1,46 +1,52 @@
 //! Assesses each etcd cluster's members from AWS state and the snapshots that this run has read.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use super::ObservedCluster;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::members::fresh::FreshReads;
 use crate::model::members::{HealthSignals, MemberList, MembershipHealth, TagCorrections};
 use crate::model::raft::findings::verdict_tag;
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::Snapshot;
-use crate::model::volume_plan::point::RecoveryPoints;
 
 impl ObservedCluster {
     /// Returns the snapshots with this run's findings applied as verdict tags, in memory only.
     /// Writing the tags would make the `verify` function skip those snapshots and raise no alarm.
-    pub(crate) fn snapshots_with_verdicts(&self) -> Vec<Snapshot> {
-        let mut snapshots = self.snapshots.clone();
-        for snapshot in &mut snapshots {
-            // Drop outdated verdicts. This run reads every snapshot before restoring it anyway.
-            let stored = snapshot.tags.get(tags::VERIFIED);
-            if stored.is_some_and(|stored| verdict::is_outdated(stored)) {
-                snapshot.tags.remove(tags::VERIFIED);
-            }
-            let Some(findings) = self.findings.get(&snapshot.id) else {
+    pub(crate) fn snapshots_with_verdicts(&self) -> Cow<'_, SnapshotListing> {
+        let mut snapshots = Cow::Borrowed(&self.snapshots);
+        for (index, snapshot) in self.snapshots.iter().enumerate() {
+            let verdict = self.current_verdict(snapshot);
+            if verdict.as_ref() == snapshot.tags.get(tags::VERIFIED) {
                 continue;
-            };
-            // Keep a `corrupt` verdict, because `verify` may have read deeper than this run.
-            let tagged = snapshot
-                .tags
-                .get(tags::VERIFIED)
-                .and_then(|value| verdict::parse_verdict(value));
-            if tagged != Some(Verdict::Corrupt) {
-                snapshot.tags.insert(
-                    tags::VERIFIED.to_owned(),
-                    verdict_tag(findings, snapshot.started).to_string(),
-                );
             }
+            let tags = &mut snapshots.to_mut()[index].tags;
+            match verdict {
+                Some(verdict) => tags.insert(tags::VERIFIED.to_owned(), verdict),
+                None => tags.remove(tags::VERIFIED),
+            };
         }
         snapshots
+    }
+
+    /// Returns the value that the snapshot's verdict tag would have after this run's read.
+    fn current_verdict(&self, snapshot: &Snapshot) -> Option<String> {
+        // Drop outdated verdicts. This run reads every snapshot before restoring it anyway.
+        let stored = snapshot.tags.get(tags::VERIFIED);
+        let stored = stored.filter(|stored| !verdict::is_outdated(stored));
+        // Keep a `corrupt` verdict, because `verify` may have read deeper than this run.
+        let is_corrupt = stored.and_then(|it| verdict::parse_verdict(it)) == Some(Verdict::Corrupt);
+        match self.findings.get(&snapshot.id) {
+            Some(findings) if !is_corrupt => {
+                Some(verdict_tag(findings, snapshot.started).to_string())
+            }
+            _ => stored.cloned(),
+        }
     }
 
     pub(crate) fn health_signals(&self) -> HealthSignals<'_> {
@@ -62,12 +68,8 @@ impl ObservedCluster {
 
     pub(crate) fn assess_members(&self, name: &EtcdCluster) -> MembershipHealth<'_> {
         let snapshots = self.snapshots_with_verdicts();
-        let points = RecoveryPoints::new(&self.etcd_cluster_id(name), &snapshots);
-        MembershipHealth::assess(
-            &points.etcd_cluster,
-            self.health_signals(),
-            &points.newest_first,
-        )
+        let id = self.etcd_cluster_id(name);
+        MembershipHealth::assess(&id, self.health_signals(), snapshots.points(&id))
     }
 
     /// Assesses the members of every etcd cluster that has volumes.
@@ -108,20 +110,12 @@ impl ObservedCluster {
     pub(crate) fn member_list(&self, name: &EtcdCluster) -> MemberList<'_> {
         // Fast path: this runs on every poll, and recovery points matter only if the tags disagree
         // or list no peers.
-        let by_tags = MemberList::from_volumes(
-            &self.etcd_cluster_id(name),
-            &self.volumes,
-            &TagCorrections::default(),
-        );
-        if by_tags.members.len() != 1 && by_tags.is_consistent(&self.etcd_cluster_id(name)) {
+        let id = self.etcd_cluster_id(name);
+        let by_tags = MemberList::from_volumes(&id, &self.volumes, &TagCorrections::default());
+        if by_tags.members.len() != 1 && by_tags.is_consistent(&id) {
             return by_tags;
         }
-        let snapshots = self.snapshots_with_verdicts();
-        let points = RecoveryPoints::new(&self.etcd_cluster_id(name), &snapshots);
-        MemberList::from_volumes(
-            &points.etcd_cluster,
-            &self.volumes,
-            &TagCorrections::from_points(&points.newest_first),
-        )
+        let corrections = TagCorrections::from_points(self.snapshots_with_verdicts().points(&id));
+        MemberList::from_volumes(&id, &self.volumes, &corrections)
     }
 }

@@ -21,12 +21,14 @@ use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::{LaunchCapability, ScalingGroup};
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::raft::{RaftPosition, findings};
 use crate::model::recovery::history;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::{BackupSettings, RestoreSettings};
+use crate::model::snapshot::ManagedSnapshot;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::model::store::contents;
 use crate::model::store::contents::UnreadableStore;
@@ -51,7 +53,7 @@ pub struct ObservedCluster {
     /// records](Self::unlisted_volumes).
     pub volumes: Vec<Volume>,
     /// This account's snapshots of the cluster, both recovery points and temporary snapshots.
-    pub snapshots: Vec<Snapshot>,
+    pub snapshots: SnapshotListing,
     /// The default EBS encryption setting, if it could be read.
     pub encryption: Option<EbsDefaultEncryption>,
     /// A warning for each part of that setting that could not be read.
@@ -118,7 +120,7 @@ impl ObservedCluster {
         Self {
             cluster,
             volumes: Vec::new(),
-            snapshots: Vec::new(),
+            snapshots: SnapshotListing::default(),
             encryption: None,
             encryption_warnings: Vec::new(),
             groups: Vec::new(),
@@ -177,7 +179,7 @@ impl ObservedCluster {
     #[must_use]
     pub fn etcd_clusters(&self) -> BTreeSet<EtcdCluster> {
         let mut names = self.live_etcd_clusters();
-        for snapshot in self.snapshots.iter().filter_map(Snapshot::to_managed) {
+        for snapshot in self.snapshots.trusted() {
             let etcd_cluster = &snapshot.member_ref.etcd_cluster;
             if etcd_cluster.cluster == self.cluster {
                 names.insert(etcd_cluster.name.clone());
@@ -250,13 +252,19 @@ impl ObservedCluster {
         self.snapshots.iter().find(|snapshot| snapshot.id == *id)
     }
 
+    /// Looks up one of this tool's trusted snapshots.
+    pub(super) fn backup(&self, id: &SnapshotId) -> Option<&ManagedSnapshot> {
+        let mut trusted = self.snapshots.trusted().iter();
+        trusted.find(|snapshot| snapshot.id == *id)
+    }
+
     /// Returns the cluster's recovery records.
     #[must_use]
     pub fn records(&self) -> Vec<RecoveryRecord> {
-        self.snapshots
-            .iter()
-            .flat_map(RecoveryRecord::parse_all)
+        let records = self.snapshots.classified().recoveries.iter();
+        records
             .filter(|record| record.cluster == self.cluster)
+            .cloned()
             .collect()
     }
 

@@ -125,8 +125,8 @@ pub(super) fn propose_new_recovery(
 /// Refuses a cluster whose `main` has no data here but scheduled copies. A recovery needs the
 /// cluster's nodes and stores, which an operator must first move to this region.
 fn refuse_failover(proposer: &Proposer<'_>) -> Result<(), Refusal> {
-    let snapshots = proposer.snapshots.iter().collect();
-    let standby = standby_etcd_clusters(&snapshots, &proposer.observed.volumes, proposer.now);
+    let snapshots = proposer.snapshots.classified();
+    let standby = standby_etcd_clusters(snapshots, &proposer.observed.volumes, proposer.now);
     let Some(main) = standby
         .into_iter()
         .find(|standby| standby.id.is_main() && !standby.has_local_data)

@@ -8,7 +8,7 @@ use etcd_backup_contract::{links, printable, text};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::slot::Slot;
-use crate::model::members::data::is_blank;
+use crate::model::ec2::volume::is_blank;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::{NewerBackup, RebuildIntent, RestoredEtcdCluster};
 use crate::model::restore_tags::role::VolumeRole;

@@ -1,13 +1,15 @@
 //! The inputs to a recovery proposal.
 
+use std::borrow::Cow;
+
 use jiff::{SignedDuration, Timestamp};
 
 use super::outcome::ProposalError;
 use super::request::RecoveryRequest;
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::model::restore_tags::id::RestoreId;
-use crate::model::snapshot::Snapshot;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::PointCatalog;
 
@@ -26,7 +28,7 @@ pub(super) struct Proposer<'a> {
     /// The cluster's recovery records.
     pub records: Vec<RecoveryRecord>,
     /// The observed snapshots, with the verdicts of this run.
-    pub snapshots: Vec<Snapshot>,
+    pub snapshots: Cow<'a, SnapshotListing>,
     /// Whether unread points are assumed to be usable. The resulting proposal may only be used to
     /// create temporary snapshots.
     pub defer_reads: bool,

@@ -15,7 +15,6 @@ use super::risks::ReplacementRisks;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Zone};
 use crate::model::recovery::record::{Milestone, RecoveryRecord, RestoredEtcdCluster};
-use crate::model::volume_plan::point::RecoveryPoints;
 use crate::model::volume_plan::zones::BackupZones;
 use crate::recover::action::AwsCall;
 use crate::recover::nodes::ControlPlaneView;
@@ -281,8 +280,8 @@ fn with_node_refusals(
 /// etcd cluster, so the smaller etcd clusters need no additional nodes.
 fn member_zones(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Zone> {
     let cluster_zones = |(name, restored): (&EtcdCluster, &RestoredEtcdCluster)| -> Vec<Zone> {
-        let points = RecoveryPoints::new(&observed.etcd_cluster_id(name), &observed.snapshots);
-        let zones = BackupZones::from_points(&points.newest_first);
+        let points = observed.snapshots.points(&observed.etcd_cluster_id(name));
+        let zones = BackupZones::from_points(points);
         let new_volume_zones = restored.members.keys().filter_map(|member| {
             let member_ref = record.member_ref(name, member);
             zones

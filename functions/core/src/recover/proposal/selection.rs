@@ -25,7 +25,7 @@ use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit}
 use crate::model::raft::findings::verdict_tag;
 use crate::model::raft::startup::StartupAssessment;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
-use crate::model::snapshot::{ManagedSnapshot, Snapshot, verdict_warnings};
+use crate::model::snapshot::{ManagedSnapshot, verdict_warnings};
 use crate::recover::points::PointCatalog;
 
 /// Maximum number of newer points to read just to look for an intact quorum. Kept low because the
@@ -274,10 +274,7 @@ impl PointCatalog<'_> {
     /// run.
     pub(super) fn has_verdict_tags(&self, point: &RecoveryPoint) -> bool {
         point.selected_snapshots().values().all(|snapshot| {
-            let listed = self
-                .observed
-                .snapshot(&snapshot.id)
-                .and_then(Snapshot::to_managed);
+            let listed = self.observed.backup(&snapshot.id);
             listed
                 .is_some_and(|listed| listed.verdict().is_some() && !listed.has_outdated_verdict())
         })

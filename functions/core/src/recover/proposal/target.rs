@@ -3,8 +3,7 @@
 use super::outcome::{ProposalError, RequiredRead};
 use super::proposer::Proposer;
 use super::request::RecoveryRequest;
-use crate::model::ec2::volume::Volume;
-use crate::model::members::data::is_blank;
+use crate::model::ec2::volume::{Volume, is_blank};
 use crate::model::members::diagnosis::Treatment;
 use crate::model::members::{MembershipHealth, QuorumState};
 use crate::recover::observed::ObservedCluster;

@@ -20,12 +20,12 @@ const RECENT_REPLACEMENT: SignedDuration = SignedDuration::from_hours(24);
 pub(super) struct MemberBackups<'a> {
     pub observed: &'a ObservedCluster,
     pub member_ref: MemberRef,
-    newest_first: Vec<ManagedSnapshot>,
+    newest_first: Vec<&'a ManagedSnapshot>,
 }
 
 impl<'a> MemberBackups<'a> {
     pub(super) fn new(observed: &'a ObservedCluster, member_ref: MemberRef) -> Self {
-        let managed = observed.snapshots.iter().filter_map(Snapshot::to_managed);
+        let managed = observed.snapshots.trusted().iter();
         let mut newest_first: Vec<_> = managed
             .filter(|snapshot| *snapshot.member_ref == member_ref)
             .collect();
@@ -74,6 +74,7 @@ impl<'a> MemberBackups<'a> {
     pub(super) fn snapshots_of(&self, volume: &VolumeId) -> impl Iterator<Item = &ManagedSnapshot> {
         self.newest_first
             .iter()
+            .copied()
             .filter(move |snapshot| snapshot.volume.id == *volume)
     }
 

@@ -15,7 +15,6 @@ use crate::model::ec2::volume::{Volume, VolumeState, describe_failure};
 use crate::model::members::sample::{Sample, most_current};
 use crate::model::raft::quorum;
 use crate::model::restores::in_progress::restores_in_progress;
-use crate::model::snapshot::Snapshot;
 use crate::model::store::version::EtcdSemver;
 use crate::recover::observed::ObservedCluster;
 use crate::recover::observed::stores::StoreSpec;
@@ -102,11 +101,8 @@ impl ReplacementPlan {
             else {
                 continue;
             };
-            let mut snapshots = observed
-                .snapshots
-                .iter()
-                .filter(|snapshot| snapshot.volume == *id);
-            let owner = match snapshots.find_map(Snapshot::to_managed) {
+            let mut backups = observed.snapshots.trusted().iter();
+            let owner = match backups.find(|backup| backup.volume.id == *id) {
                 Some(backup) => format!("member {}", backup.member_ref.member),
                 None => "another member".to_owned(),
             };

@@ -17,7 +17,7 @@ use crate::model::catalog::LiveData;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::raft::verdict::common_layout;
-use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::ManagedSnapshot;
 use crate::recover::action::{AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::MAIN;
@@ -68,11 +68,11 @@ pub fn check_cluster(
     }
     check_zones(observed)?;
     // Without etcd-manager there is no store, so the store's refusal would mislead.
-    let managed = observed.snapshots.iter().filter_map(Snapshot::to_managed);
+    let managed = observed.snapshots.trusted().iter();
     let last_verified = managed
         .filter(|snapshot| snapshot.position().is_some())
         .max_by_key(|snapshot| snapshot.started);
-    if common_layout(last_verified.map(|snapshot| snapshot.verification_for_display()))
+    if common_layout(last_verified.map(ManagedSnapshot::verification_for_display))
         == Some(Layout::Protokube)
     {
         return Err(protokube_refusal());

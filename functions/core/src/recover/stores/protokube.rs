@@ -13,7 +13,6 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::SnapshotState;
 use crate::recover::observed::ObservedCluster;
-use crate::recover::points::PointCatalog;
 
 /// A recovery point's evidence that protokube runs etcd, given that no trace of etcd-manager was
 /// found.
@@ -85,10 +84,10 @@ fn evidence<'a>(
     observed: &'a ObservedCluster,
     name: &EtcdCluster,
 ) -> impl Iterator<Item = LayoutEvidence<'a>> {
-    let points = PointCatalog::new(observed, &observed.snapshots, name).all;
+    let points = observed.snapshots.points(&observed.etcd_cluster_id(name));
     points
-        .into_iter()
-        .filter_map(|point| point_evidence(observed, &point))
+        .iter()
+        .filter_map(|point| point_evidence(observed, point))
 }
 
 /// Returns one point's evidence, or `None` if it has no etcd data, as with blank volumes.

@@ -14,7 +14,7 @@ use crate::model::inventory::new_snapshot::{BackupRun, BackupTrigger, PlannedSna
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::settings::BackupSettings;
-use crate::model::snapshot::{ManagedSnapshot, Snapshot};
+use crate::model::snapshot::ManagedSnapshot;
 use crate::recover::observed::ObservedCluster;
 
 /// Builds the snapshot requests for these volumes. The snapshots look like those of a manual
@@ -58,9 +58,10 @@ pub(crate) fn saved_snapshots(
     observed: &ObservedCluster,
     record: &RecoveryRecord,
 ) -> Vec<ManagedSnapshot> {
-    let managed = observed.snapshots.iter().filter_map(Snapshot::to_managed);
+    let managed = observed.snapshots.trusted().iter();
     managed
         .filter(|snapshot| snapshot.request == record.id.as_str())
+        .cloned()
         .collect()
 }
 
@@ -104,8 +105,7 @@ pub(crate) fn revisions(
 ) -> Option<RevisionComparison> {
     // If the survivor's volume differs from the one in the point, etcd may have been restored since
     // and reused revision numbers.
-    let mut in_point =
-        source_snapshots(record, survivor).filter_map(|id| observed.snapshot(id)?.to_managed());
+    let mut in_point = source_snapshots(record, survivor).filter_map(|id| observed.backup(id));
     if !in_point.any(|earlier| earlier.volume.id == survivor.volume.id) {
         return None;
     }

@@ -11,7 +11,6 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::recovery::record::RestoredEtcdCluster;
-use crate::model::snapshot::Snapshot;
 use crate::model::volume_plan::new_volume::NewVolume;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::planned_volume::PlannedVolume;
@@ -83,9 +82,9 @@ impl RecoveryVolumes<'_> {
     fn has_survivor_snapshot(self, volume: &VolumeId) -> bool {
         self.observed
             .snapshots
+            .trusted()
             .iter()
-            .filter(|snapshot| snapshot.volume == *volume)
-            .filter_map(Snapshot::to_managed)
+            .filter(|snapshot| snapshot.volume.id == *volume)
             .any(|snapshot| snapshot.request == self.record.id.as_str())
     }
 

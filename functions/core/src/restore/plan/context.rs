@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use crate::model::ec2::volume::Volume;
-use crate::model::snapshot::Snapshot;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::volume_plan::source::RestoreSources;
 use crate::restore::request::validated::RestoreRequest;
 use crate::restore::situation::Situation;
@@ -13,7 +13,7 @@ pub(super) struct RestoreContext<'a> {
     pub request: &'a RestoreRequest,
     pub sources: &'a RestoreSources<'a>,
     pub volumes: &'a [Volume],
-    pub snapshots: &'a [Snapshot],
+    pub snapshots: &'a SnapshotListing,
     pub situation: &'a Situation<'a>,
     pub now: Timestamp,
 }

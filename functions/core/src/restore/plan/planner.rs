@@ -99,8 +99,8 @@ fn plan_part(
 ) -> Result<RestorePlan, Refusal> {
     check_legacy_apply_started(request, &observed.volumes)?;
     let etcd_cluster = target_etcd_cluster(request, observed, settings)?;
-    let snapshots = observed.snapshots.iter().collect();
-    let evidence = ClusterEvidence::collect(&observed.volumes, &snapshots, &etcd_cluster, now);
+    let snapshots = observed.snapshots.classified();
+    let evidence = ClusterEvidence::collect(&observed.volumes, snapshots, &etcd_cluster, now);
     // The recovery point may have been pruned after the restore started.
     let with_undo = |refusal| with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster);
     let history = SelectedHistory::new(request, observed, &etcd_cluster).map_err(with_undo)?;

@@ -17,7 +17,6 @@ use super::selected::RestoreSelection;
 use super::source_volume::SourceVolume;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::tags::Tags;
-use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored_backup::IgnoredBackup;
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::raft::startup::{PositionUnknown, StartupAssessment};
@@ -139,7 +138,7 @@ fn select_within_points<'a>(
     let sources = RestoreSources::new(points.etcd_cluster.clone(), expected, members);
     RestoreSelection {
         rollback: newest
-            .and_then(|slot| find_revision_rollback(&trusted, &points.newest_first, slot)),
+            .and_then(|slot| find_revision_rollback(&trusted, points.newest_first, slot)),
         warnings: warnings.into_iter().collect(),
         ..RestoreSelection::new(points.with_history(sources, &trusted))
     }
@@ -180,8 +179,7 @@ fn unlisted_peers(
     {
         return point.expected_members().into_iter().cloned().collect();
     }
-    let classified: ClassifiedSnapshots = observed.snapshots.iter().collect();
-    let backups = IgnoredBackup::find(&classified, &points.etcd_cluster);
+    let backups = IgnoredBackup::find(observed.snapshots.classified(), &points.etcd_cluster);
     let backed_up_together = backups
         .iter()
         .map(|backup| &backup.0)

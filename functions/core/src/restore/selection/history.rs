@@ -69,7 +69,7 @@ impl<'a> SelectedHistory<'a> {
             };
         }
         history.request.to_mut().source_region = Some(region);
-        history.observed.to_mut().snapshots = copies;
+        history.observed.to_mut().snapshots = copies.into();
         Ok(history)
     }
 }

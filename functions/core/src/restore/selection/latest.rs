@@ -37,7 +37,7 @@ pub(super) fn resolve_latest<'p>(
 ) -> Result<&'p RecoveryPoint, Refusal> {
     let etcd_cluster = &points.etcd_cluster;
     let mut skipped = Vec::new();
-    for point in &points.newest_first {
+    for point in points.newest_first {
         if !is_within_time_limit(point, requirements.at) || is_survivor_point(point) {
             continue;
         }
@@ -122,7 +122,7 @@ fn find_damaged_predecessor(point: &RecoveryPoint, points: &RecoveryPoints<'_>) 
     if point.expected_members().len() > 1 {
         return None;
     }
-    let all = &points.newest_first;
+    let all = points.newest_first;
     let earlier = &all[all.partition_point(|other| other.slot >= point.slot)..];
     last_verified_if_unusable(point, earlier)
 }

@@ -12,13 +12,13 @@ use super::latest::{LatestPointCriteria, earlier_damage_warning, resolve_latest}
 use super::selected::{RestoreSelection, RevisionRollback};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
-use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::inventory::unmigrated;
 use crate::model::point::recovery_point::{RecoveryPoint, position, skew};
 use crate::model::point::time_limit::future_time_warning;
 use crate::model::raft::quorum;
 use crate::model::raft::startup::StartupAssessment;
-use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
+use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 use crate::model::volume_plan::point::{RecoveryPoints, previous_or_best_snapshot};
 use crate::restore::request::validated::{AllowedRisk, RestorePointSelector, RestoreRequest};
 
@@ -28,13 +28,12 @@ pub(super) fn select_point<'a>(
     etcd_cluster: &EtcdClusterId,
     selector: RestorePointSelector,
     requested: Option<&BTreeSet<Member>>,
-    snapshots: &'a [Snapshot],
+    snapshots: &'a SnapshotListing,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
     let points = RecoveryPoints::new(etcd_cluster, snapshots);
-    let by_trust: ClassifiedSnapshots = snapshots.iter().collect();
-    let mut warnings =
-        unmigrated::migration_warnings(&by_trust.untrusted, |other| other == etcd_cluster);
+    let untrusted = &snapshots.classified().untrusted;
+    let mut warnings = unmigrated::migration_warnings(untrusted, |other| other == etcd_cluster);
     let point = match selector {
         RestorePointSelector::Slot(slot) => points.at(slot)?,
         RestorePointSelector::Latest { verified, at } => {
@@ -144,7 +143,7 @@ fn select_members<'a>(
         slot: Some(point.slot),
         skew: skew(selected.iter().map(|snapshot| snapshot.started)),
         start_order: find_start_order(&selected, expected.len()),
-        rollback: find_revision_rollback(&selected, &points.newest_first, point.slot),
+        rollback: find_revision_rollback(&selected, points.newest_first, point.slot),
         superseded,
         refusals,
         ..RestoreSelection::new(sources)

@@ -20,17 +20,17 @@ impl SourceVolume {
     /// Uses the trusted snapshot of the same volume that is closest in time, or else the volume.
     pub(crate) fn find(snapshot: &Snapshot, observed: &RestoreObservation) -> Option<Self> {
         let id = source_volume_id(snapshot)?;
-        let closest = observed
-            .snapshots
-            .iter()
-            .filter(|other| other.volume == *id)
-            .filter_map(|other| Some((other, other.to_managed()?)))
-            .min_by_key(|(other, _)| other.started.duration_since(snapshot.started).abs());
-        if let Some((backup, managed)) = closest {
+        let backups = observed.snapshots.trusted().iter();
+        let closest = backups
+            .filter(|backup| backup.volume.id == *id)
+            .min_by_key(|backup| backup.started.duration_since(snapshot.started).abs());
+        if let Some(managed) = closest {
+            let mut listed = observed.snapshots.iter();
+            let backup = listed.find(|listed| listed.id == managed.id)?;
             return Some(Self {
                 recorded: (*managed.volume).clone(),
                 tags: saved_volume_tags(backup),
-                backup: Some(managed.id),
+                backup: Some(managed.id.clone()),
             });
         }
         let mut volumes = observed.source_volumes.iter().chain(&observed.volumes);

@@ -349,7 +349,7 @@ pub(super) fn replace_request() -> RestoreRequest {
 pub(super) fn observation(volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> RestoreObservation {
     RestoreObservation {
         volumes,
-        snapshots,
+        snapshots: snapshots.into(),
         ..RestoreObservation::default()
     }
 }

@@ -8,14 +8,13 @@ use jiff::Timestamp;
 
 use super::undo_plan::{MemberUndoPlan, UndoPlan, find_old_volumes};
 use crate::model::ec2::commands;
+use crate::model::ec2::volume::is_blank;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::model::lineage::{Lineage, LineageSources};
-use crate::model::members::data::is_blank;
 use crate::model::raft::quorum;
 use crate::model::restores::closing_steps::resume_kops_step;
 use crate::model::snapshot::Snapshot;
 use crate::model::store::before_start::check_store_step;
-use crate::model::volume_plan::point::RecoveryPoints;
 use crate::restore::observed::RestoreObservation;
 
 /// Returns the operator's steps after the undo of one or several etcd clusters, assuming that the
@@ -83,10 +82,10 @@ pub(super) fn describe_empty_etcd(
         );
     }
     let id = &members.first()?.member_ref.etcd_cluster;
-    let points = RecoveryPoints::new(id, &observed.snapshots).newest_first;
+    let points = observed.snapshots.points(id);
     let old = members.iter().flat_map(MemberUndoPlan::old_ids).collect();
-    Lineage::without_volumes(&points, LineageSources::default())
-        .has_new_etcd_on(&points, &old)
+    Lineage::without_volumes(points, LineageSources::default())
+        .has_new_etcd_on(points, &old)
         .then_some("Their data was replaced before the restore, so etcd may start empty")
 }
 

@@ -216,7 +216,7 @@ impl ClusterLifecycle {
     ) -> Result<verify::VerifyReport, String> {
         let sim = &mut self.sim;
         let observed = verify::ObservedSnapshots {
-            snapshots: sim.aws.snapshots.clone(),
+            snapshots: sim.aws.snapshots.to_vec(),
             unreadable: Vec::new(),
         };
         let settings = verify::VerifySettings {

@@ -55,7 +55,7 @@ fn verified_protokube_is_not_blamed_on_its_store() {
     for findings in sim.aws.findings.values_mut() {
         findings.layout = Some(Layout::Protokube);
     }
-    sim.aws.snapshots = sim.aws.snapshots_with_verdicts();
+    sim.aws.snapshots = sim.aws.snapshots_with_verdicts().into_owned();
     sim.clear_stores();
     assert_refused(sim, RefusalKind::MemberNotReplaceable);
 }

@@ -12,7 +12,7 @@ use super::stranded::{StrandedSteps, StrandedVolumes};
 use super::terraform::TerraformStateUpdate;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, VolumeId, Zone};
 use crate::model::ec2::volume::Volume;
-use crate::model::inventory::account::volume_etcd_cluster;
+use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::quorum;
@@ -20,7 +20,6 @@ use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
-use crate::model::volume_plan::point::RecoveryPoints;
 use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::advice::other_clusters::OtherEtcdClusters;
@@ -145,8 +144,8 @@ fn attached_among<'v, 'i>(
 /// Returns the program that will run the restored etcd. It is unknown unless the latest snapshots
 /// agree with the restored ones, because the cluster may have moved to etcd-manager in between.
 fn cluster_layout(observed: &RestoreObservation, sources: &RestoreSources<'_>) -> Option<Layout> {
-    let points = RecoveryPoints::new(&sources.etcd_cluster, &observed.snapshots);
-    let latest = points.newest_first.first()?.snapshots.iter();
+    let points = observed.snapshots.points(&sources.etcd_cluster);
+    let latest = points.first()?.snapshots.iter();
     let restored = sources.members.iter().map(RestoreSource::verification);
     common_layout(restored.chain(latest.map(ManagedSnapshot::verification_for_display)))
 }

@@ -228,7 +228,7 @@ impl Account {
     fn observe(&self, request: &RestoreRequest) -> Result<RestoreObservation, Refusal> {
         let mut observed = RestoreObservation {
             volumes: self.tagged_volumes(),
-            snapshots: self.snapshots.to_vec(),
+            snapshots: self.snapshots.to_vec().into(),
             region: Some(REGION.to_owned()),
             zones: self.zones.clone(),
             ..RestoreObservation::default()
