@@ -197,6 +197,25 @@ async fn status_after_a_one_stage_restore_has_the_remaining_steps() {
 }
 
 #[tokio::test]
+async fn status_starts_no_node_while_another_etcd_cluster_is_lost() {
+    for members in [&ALL_MEMBERS[..1], &ALL_MEMBERS] {
+        let account = LocalAws::account();
+        lose_cluster(&account, members, &BOTH, "etcd-manager").await;
+        let LambdaConsole { plan, restore, .. } = LambdaConsole::start(&account).await;
+        let planned = plan.invoke(json!({"cluster": CLUSTER})).await.unwrap();
+        restore.invoke(planned["apply"].clone()).await.unwrap();
+        let console = TestFunction::named("console").account(&account);
+
+        let steps = status_steps(&console.start().await).await.concat();
+
+        assert!(!steps.contains("rolling-update"), "{steps}");
+        if let Some((before_start, _)) = steps.split_once("Start any") {
+            assert!(before_start.contains("Do not start any node"), "{steps}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn status_between_the_stages_continues_and_undoes_all_parts() {
     let account = LocalAws::account();
     lose_cluster(&account, &ALL_MEMBERS, &BOTH, "etcd-manager").await;

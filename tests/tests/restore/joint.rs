@@ -125,6 +125,111 @@ async fn parts_may_differ_in_points_members_and_stages() {
 }
 
 #[tokio::test]
+async fn second_stage_says_to_replace_a_member_that_was_left_out() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]);
+    let cluster = cluster
+        .members(["a", "b", "c", "d", "e"])
+        .create(&account)
+        .await;
+    cluster
+        .verified_point("main", POINT)
+        .with_staged_start()
+        .await;
+    let restore = start_restore(&account).await;
+    let event = json!({"members": ["a", "b", "c", "d"], "others": "empty", "replace": true});
+    let first = plan_and_apply(&restore, main_event(event)).await;
+
+    let then = with_fields(&first["then"], json!({"allow_unattached": true}));
+    let second = restore.invoke(then).await.unwrap();
+
+    let steps = second["next_steps"].to_string();
+    let position = |phrase| {
+        steps
+            .find(phrase)
+            .unwrap_or_else(|| panic!("{phrase}: {steps}"))
+    };
+    assert!(position("state rm") < position("replace e"));
+    assert!(position("replace e") < position("Replace all nodes"));
+}
+
+#[tokio::test]
+async fn lost_response_of_a_restore_with_mixed_stages_leaves_no_part_behind() {
+    let account = LocalAws::account();
+    six_volumes(&account, "events").await;
+    let before = account.volumes().await;
+    let restore = start_restore(&account).await;
+    plan_and_apply(&restore, rollback_event()).await;
+    let rolls_nodes = |value: &Value| value.to_string().contains("rolling-update");
+    assert!(
+        !account
+            .events()
+            .await
+            .iter()
+            .any(|it| rolls_nodes(&it.detail))
+    );
+
+    let listed = restore.invoke(json!({})).await.unwrap();
+    assert!(!rolls_nodes(&listed), "{listed:#}");
+    let warned = listed["warnings"].to_string();
+    assert_eq!(warned.matches("old_volumes").count(), 2, "{warned}");
+
+    let then = with_fields(&listed["then"], json!({"allow_unattached": true}));
+    let finished = restore.invoke(then).await.unwrap();
+    let steps = &finished["next_steps"];
+    assert!(
+        any_contains_all(steps, &["main was restored too"]),
+        "{steps:#}"
+    );
+
+    let undone = restore.invoke(finished["undo"].clone()).await.unwrap();
+    let rest = text(&undone["next_steps"][0]);
+    let rest = &rest[rest.find('{').unwrap()..=rest.rfind('}').unwrap()];
+    restore
+        .invoke(serde_json::from_str::<Value>(rest).unwrap())
+        .await
+        .unwrap();
+    assert_eq!(live_volumes(&account).await, before);
+}
+
+#[tokio::test]
+async fn joint_undo_is_refused_after_a_later_restore_of_one_part() {
+    let account = LocalAws::account();
+    let mut cluster = six_volumes(&account, "").await;
+    for member in MEMBERS {
+        cluster.destroy_volume("main", member).await;
+    }
+    let restore = start_restore(&account).await;
+    let joint = plan_and_apply(&restore, rollback_event()).await;
+    let later = json!({"recovery_point": OLDER_POINT, "replace": true});
+    plan_and_apply(&restore, main_event(later)).await;
+
+    assert_refused(&account, &restore, &joint["undo"], "NothingToUndo").await;
+}
+
+#[tokio::test]
+async fn undo_before_any_retirement_reports_the_untouched_volumes() {
+    let account = LocalAws::account();
+    six_volumes(&account, "").await;
+    let before = account.volumes().await;
+    let restore = start_restore(&account).await;
+    let apply = plan_restore(&restore, rollback_event()).await;
+    let creations = account.fail_next("CreateVolume").body_lacks("DryRun=true");
+    creations.after(4).execute_then_fail().always().await;
+    let error = restore.invoke(apply).await.unwrap_err();
+
+    let undone = restore
+        .invoke(error.result()["undo"].clone())
+        .await
+        .unwrap();
+
+    assert_eq!(live_volumes(&account).await, before);
+    let old = text(&undone["members"][0]["old_volume"]);
+    assert!(before.iter().any(|volume| volume.id == old));
+    assert_eq!(undone.get("suggestion"), None);
+}
+
+#[tokio::test]
 async fn refused_part_changes_nothing_and_leaves_the_event_for_the_others() {
     let account = LocalAws::account();
     let cluster = six_volumes(&account, "").await;
@@ -196,6 +301,10 @@ async fn invalid_joint_events_name_the_field_and_change_nothing() {
             "also",
         ),
         (json!({"also": [{"etcd_cluster": "events"}]}), "also"),
+        (
+            with_fields(&rollback_event(), json!({"mode": "list"})),
+            "etcd_cluster",
+        ),
     ] {
         let message = assert_refused(&account, &restore, &event, "InvalidRequest").await;
         assert!(message.contains(field), "{event}: {message}");

@@ -69,11 +69,16 @@ impl Event {
         let Some(list) = self.etcd_cluster.as_ref().filter(|_| takes_list) else {
             return vec![self.clone()];
         };
-        let named = |name: &str| Self {
-            etcd_cluster: Some(name.trim().to_owned()),
+        let part = |name: &str| Self {
+            etcd_cluster: Some(name.to_owned()),
             ..self.clone()
         };
-        list.split(',').map(named).collect()
+        let names = list.split(|it: char| it == ',' || it.is_whitespace());
+        let parts: Vec<Self> = names.filter(|name| !name.is_empty()).map(part).collect();
+        if parts.is_empty() {
+            return vec![self.clone()];
+        }
+        parts
     }
 
     fn overrides(&mut self) -> [&mut Option<bool>; 7] {

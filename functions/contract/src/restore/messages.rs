@@ -268,7 +268,8 @@ impl RestoreResult {
                 text!["The volumes for inspecting {etcd} are ready"],
             );
         }
-        if let Some((stage, stages)) = self.unfinished_stages() {
+        // The first stage's event may have been sent again after the second.
+        if let Some((stage, stages)) = self.unfinished_stages().filter(|_| self.then.is_some()) {
             let is = if self.also.is_empty() { "is" } else { "are" };
             let text = text![
                 "Stage {stage} of {stages} is done: {etcd} {is} being restored to ",

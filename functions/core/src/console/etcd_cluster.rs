@@ -20,7 +20,9 @@ use super::recovery::recorded;
 use super::steps;
 use super::timeline::render_timeline;
 use super::view::ViewContext;
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::Member;
+use crate::model::ec2::slot::Slot;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::restores::finished::FinishedRestore;
 use crate::status::{EtcdClusterDetails, MemberHealth, PointDetails, UnfinishedRestore};
@@ -121,11 +123,17 @@ fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore) -> M
 /// resuming it.
 fn resume_event(details: &EtcdClusterDetails, restore: &UnfinishedRestore) -> Option<Value> {
     let id = RestoreId::parse(&restore.id).ok()?;
-    let point = restore.point?;
-    Some(to_payload(&Event {
+    let part = |etcd_cluster: &EtcdClusterId, point: Slot| Event {
         id: Some(id.to_string()),
-        ..plan_event(&details.health.etcd_cluster, point.to_string())
-    }))
+        // The restore may have stopped before it retired anything.
+        replace: Some(true),
+        ..plan_event(etcd_cluster, point.to_string())
+    };
+    let own = part(&details.health.etcd_cluster, restore.point?);
+    let others = restore.other_points.iter();
+    Some(to_payload(&own.with_parts(
+        others.map(|(other, point)| part(other, *point)),
+    )))
 }
 
 fn render_members(members: &[MemberHealth]) -> Markup {

@@ -83,7 +83,9 @@ fn summary(matching: &[&EtcdClusterDetails]) -> String {
         "{urgent} {} attention now",
         if urgent == 1 { "needs" } else { "need" }
     );
+    let has_closing_steps = matching.iter().any(|it| it.health.has_closing_steps);
     match (urgent, others) {
+        (0, 0) if has_closing_steps => format!("{all}: a restore may have steps left"),
         (0, 0) => format!("{all}: nothing to do"),
         (0, others) => format!("{all}: {others} to check"),
         (_, 0) => format!("{all}: {act_now}"),

@@ -2,14 +2,13 @@
 
 use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
 use etcd_backup_contract::error::RefusalKind;
-use etcd_backup_contract::field;
+use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::restore::{
     Acceptance, Event, Headline, NextAction, Outcome, ResolvedRequest, RestoreResult, StepName,
     StepReport, StepState, Tone,
 };
 
 use maud::{Markup, html};
-use serde_json::Value;
 
 use super::action::{ButtonStyle, navigation_event, to_payload};
 use super::badge::Badge;
@@ -172,23 +171,28 @@ fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
 
 /// Lets the operator continue with this point although the suggestion is to restore other data.
 fn replace_button(viewer: &ViewContext, result: &RestoreResult) -> Markup {
-    let replace = field!(restore.replace).as_str();
-    let needs_replace = viewer.event[replace] != true
-        && result
-            .refusals
-            .iter()
-            .any(|refusal| refusal.kind == RefusalKind::MemberClaimed);
-    if !needs_replace || !result.suggests_other_data() {
+    let Ok(event) = serde_json::from_value::<Event>(viewer.event.clone()) else {
+        return html! {};
+    };
+    let mut refusals = result.refusals.iter();
+    let is_claimed = refusals.any(|refusal| refusal.kind == RefusalKind::MemberClaimed);
+    let mut parts = event.parts();
+    let mut replaced = Vec::new();
+    for (part, planned) in parts.iter_mut().zip(result.parts()) {
+        if part.replace != Some(true) {
+            part.replace = Some(true);
+            replaced.push(&planned.etcd_cluster);
+        }
+    }
+    if !is_claimed || replaced.is_empty() || !result.suggests_other_data() {
         return html! {};
     }
-    let mut event = viewer.event.clone();
-    event[replace] = true.into();
-    let also = event.get_mut(field!(restore.also).as_str());
-    for part in also.and_then(Value::as_array_mut).into_iter().flatten() {
-        part[replace] = true.into();
+    let mut label = "Plan to replace the existing volumes".to_owned();
+    if parts.len() > 1 {
+        label = format!("{label} of {}", format_list(replaced));
     }
-    let label = "Plan to replace the existing volumes";
-    viewer.call_button(ViewFunction::Plan, &event, ButtonStyle::Normal, label)
+    let event = to_payload(&Event::join(parts).unwrap_or_default());
+    viewer.call_button(ViewFunction::Plan, &event, ButtonStyle::Normal, &label)
 }
 
 /// Builds the buttons embedded in the checklist. A static HTML file has none.

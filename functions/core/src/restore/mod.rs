@@ -47,7 +47,10 @@ pub use request::validated::{
     AllowedRisk, ApplyParams, ConfirmedPlan, ExplicitSnapshots, ListRequest, RestoreOperation,
     RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector, UndoRequest,
 };
-pub use response::joint::{accept_all, accept_undos, join_applies, join_plans, join_undos};
+pub use response::joint::{
+    RefusedUndo, accept_all, accept_undos, join_applies, join_plans, join_undos,
+    report_applied_parts, report_undo_parts,
+};
 pub use response::report::{
     UndoOutcome, report_applied, report_interrupted, report_plan, report_undo,
 };

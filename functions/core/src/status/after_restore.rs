@@ -1,11 +1,10 @@
-//! Repeats a manual restore's last steps for a day, for an operator who has lost its response. No
-//! tag records which of them were done.
+//! Repeats a manual restore's last steps for a day, for an operator who has lost its response.
 
 use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use super::health_report::HealthReport;
 use crate::model::ec2::ids::MemberRef;
@@ -13,29 +12,24 @@ use crate::model::kops::terraform::import_advice;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::raft::quorum;
 use crate::model::restores::closing_steps::{
-    check_etcd_advice, import_volumes_step, remove_leases_step, replace_nodes_step,
-    restart_external_clients_step, resume_kops_step,
+    check_etcd_advice, import_volumes_step, recently_restored, remove_leases_step,
+    replace_nodes_step, restart_external_clients_step, resume_kops_step,
 };
 use crate::model::store::before_start::check_store_step;
-
-const SHOWN_FOR: SignedDuration = SignedDuration::from_hours(24);
 
 /// Returns the steps to append to the report's. There are none while the etcd cluster needs
 /// anything but its nodes or its first backup, or if a recovery has made the volumes.
 pub(super) fn closing_steps(
     report: &HealthReport,
     diagnosis: &EtcdClusterDiagnosis<'_>,
+    siblings: &[&EtcdClusterDiagnosis<'_>],
     now: Timestamp,
 ) -> Vec<Step> {
     let is_stopped = matches!(report.need, Need::Start | Need::Attach);
     let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
     let recovered_at = report.last_recovery.as_ref().map(|recovery| recovery.at);
-    let mut restored = Vec::from_iter(&diagnosis.health.member_list.volumes);
-    restored.retain(|(_, volume)| {
-        volume.snapshot.is_some()
-            && now.duration_since(volume.created) < SHOWN_FOR
-            && recovered_at.is_none_or(|recovered_at| volume.created > recovered_at)
-    });
+    let mut restored = recently_restored(&diagnosis.health.member_list, now);
+    restored.retain(|(_, volume)| recovered_at.is_none_or(|at| volume.created > at));
     let is_blocked =
         report.lost.is_some() || diagnosis.wait.is_some() || !(is_stopped || is_running);
     let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {
@@ -43,6 +37,21 @@ pub(super) fn closing_steps(
     };
     if is_blocked {
         return Vec::new();
+    }
+
+    // These steps start and replace the shared nodes, and let kops create volumes.
+    let lacks_members = |other: &&&EtcdClusterDiagnosis<'_>| {
+        matches!(
+            other.need,
+            Some(Need::FinishRestore | Need::Restore | Need::Outage | Need::Rejoin)
+        )
+    };
+    if let Some(other) = siblings.iter().find(lacks_members) {
+        let other = &other.health.etcd_cluster;
+        return vec![Step::new(text![
+            "Follow the steps for {other} first. Until it has all its members, replace no other \
+             node, and keep kops paused. This restore's last steps will then appear here"
+        ])];
     }
 
     let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
@@ -67,14 +76,19 @@ pub(super) fn closing_steps(
         steps.extend(id.is_main().then(|| remove_leases_step(etcdctl)));
         steps.push(restart_external_clients_step(etcdctl));
     }
-    let imports = restored.iter().map(|(member, volume)| {
-        let member_ref = MemberRef {
-            etcd_cluster: id.clone(),
-            member: member.clone(),
-        };
-        (member_ref, volume.id.as_str())
-    });
-    steps.push(import_volumes_step(import_advice(imports)));
+    // Terraform must know the other etcd clusters' new volumes too before it runs again.
+    let mut imports = Vec::new();
+    for EtcdClusterDiagnosis { health, .. } in [diagnosis].iter().chain(siblings) {
+        for (member, volume) in recently_restored(&health.member_list, now) {
+            let member_ref = MemberRef {
+                etcd_cluster: health.etcd_cluster.clone(),
+                member,
+            };
+            imports.push((member_ref, volume.id.as_str()));
+        }
+    }
+    imports.sort();
+    steps.push(import_volumes_step(import_advice(imports.into_iter())));
     steps.push(resume_kops_step(&id.cluster, &[].into()));
     steps
 }

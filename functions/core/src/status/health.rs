@@ -132,8 +132,18 @@ impl<'a> HealthAssessor<'a> {
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
             let offer = RestoreOffer::new(diagnosis, &all, self.listing.is_recover_off);
-            report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer);
-            let closing = closing_steps(&report, diagnosis, self.now);
+            let mut siblings = all.clone();
+            siblings.retain(|(other, _)| {
+                other.etcd_cluster.cluster == state.etcd_cluster.cluster
+                    && other.etcd_cluster != state.etcd_cluster
+            });
+            let unready = siblings.iter().find(|(other, diagnosis)| {
+                diagnosis.need == Some(Need::Restore) || other.has_interrupted_restore()
+            });
+            let unready = unready.map(|(other, _)| &other.etcd_cluster);
+            report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, unready);
+            let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
+            let closing = closing_steps(&report, diagnosis, &siblings, self.now);
             report.has_closing_steps = !closing.is_empty();
             // A backup can wait, and is of no use while the nodes are stopped.
             let index = if report.need.is_urgent() {

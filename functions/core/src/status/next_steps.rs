@@ -15,15 +15,17 @@ use crate::model::point::advice::{
 use crate::model::store::before_start::check_store_step;
 
 /// Returns the operator's next steps. `wait` is the advice to deal with another etcd cluster first.
+/// `unready` is another one on the same nodes that lacks the volumes to start.
 pub(super) fn next_steps(
     health: &HealthReport,
     wait: Option<&Text>,
     offer: &RestoreOffer,
+    unready: Option<&EtcdClusterId>,
 ) -> Vec<Step> {
     if let Some(step) = health.verify_first.as_ref().or(wait) {
         return vec![Step::new(step)];
     }
-    let mut steps = steps_for_need(health, offer);
+    let mut steps = steps_for_need(health, offer, unready);
     if let Some(warning) = &health.replaced_before_repair {
         let decide = Step::new(
             "etcd's data was replaced. Unless that was intended, skip the other steps, and restore \
@@ -34,13 +36,17 @@ pub(super) fn next_steps(
     steps
 }
 
-fn steps_for_need(health: &HealthReport, offer: &RestoreOffer) -> Vec<Step> {
+fn steps_for_need(
+    health: &HealthReport,
+    offer: &RestoreOffer,
+    unready: Option<&EtcdClusterId>,
+) -> Vec<Step> {
     let with_details = |summary: &str| {
         let explanation = health.explanation.clone().unwrap_or_default();
         vec![Step::new(summary).with_details(text!["Details: ", explanation])]
     };
     match health.need {
-        Need::FinishRestore => finish_restores(health),
+        Need::FinishRestore => finish_restores(health, unready),
         Need::Restore => vec![offer.step(health)],
         Need::Rejoin => replace_lost_members(health),
         Need::Start
@@ -88,7 +94,7 @@ fn steps_for_need(health: &HealthReport, offer: &RestoreOffer) -> Vec<Step> {
 }
 
 /// One step for the recovery, for each unfinished restore, and for each undo that has begun.
-fn finish_restores(health: &HealthReport) -> Vec<Step> {
+fn finish_restores(health: &HealthReport, unready: Option<&EtcdClusterId>) -> Vec<Step> {
     let mut steps = Vec::new();
     if let Some(recovery) = &health.recovery {
         steps.push(Step::new(recovery.advice(&health.execution)));
@@ -108,6 +114,9 @@ fn finish_restores(health: &HealthReport) -> Vec<Step> {
                 ". ",
                 details
             ];
+            if let Some(other) = unready {
+                details = text!["Do not start any node until {other} is restored. ", details];
+            }
         }
         steps.push(Step::new("Finish the restore, or undo it").with_details(details));
     }

@@ -1,18 +1,16 @@
 //! The restores of an etcd cluster that the operator can still continue or undo.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use etcd_backup_contract::restore::Event;
+use std::collections::BTreeMap;
 
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::recovery::finished::FinishedRecovery;
 use crate::model::restores::finished::{FinishedRestore, finished_restores, trusted_volumes};
 use crate::model::restores::in_progress::{InProgressRestore, NextEvents, restores_in_progress};
+use crate::model::restores::joint::other_undo_events;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// A restore that is not finished.
@@ -22,6 +20,8 @@ pub struct UnfinishedRestore {
     pub id: String,
     /// The recovery point being restored, if its snapshots still exist.
     pub point: Option<Slot>,
+    /// The recovery points of the other unfinished parts, if the restore is a joint one.
+    pub other_points: BTreeMap<EtcdClusterId, Slot>,
     /// The new volumes awaiting cutover, by member.
     pub waiting: BTreeMap<Member, VolumeId>,
     /// The events that resume or undo the restore.
@@ -58,7 +58,7 @@ impl<'a> RestoreIndex<'a> {
             .filter(|restore| {
                 restore.etcd_cluster == state.etcd_cluster && Some(&restore.id) != recovery
             })
-            .map(|restore| self.with_other_parts(restore))
+            .map(|restore| self.describe(restore))
             .collect()
     }
 
@@ -79,79 +79,44 @@ impl<'a> RestoreIndex<'a> {
             restores.retain(|restore| restore.id != recovery.id || restore.is_undo_started);
         }
         for restore in &mut restores {
-            let others = self.other_undo_events(&state.etcd_cluster, &restore.id);
+            let others = other_undo_events(
+                &state.etcd_cluster,
+                &restore.id,
+                self.listed_volumes,
+                self.managed,
+            );
             restore.undo = restore.undo.clone().with_parts(others);
         }
         restores
     }
 
-    /// Describes a restore with events that also cover the other etcd clusters of a joint one.
-    fn with_other_parts(&self, restore: &InProgressRestore) -> UnfinishedRestore {
-        let mut joint = self.describe(restore);
-        let others = self.other_parts_in_progress(&restore.etcd_cluster, &restore.id);
-        let second_stages = others.filter_map(|other| self.describe(other).next.second_stage);
-        joint.next = NextEvents {
-            second_stage: joint
-                .next
-                .second_stage
-                .map(|own| own.with_parts(second_stages)),
-            undo: joint
-                .next
-                .undo
-                .with_parts(self.other_undo_events(&restore.etcd_cluster, &restore.id)),
-        };
-        joint
-    }
-
-    fn other_parts_in_progress(
-        &self,
-        own: &EtcdClusterId,
-        id: &str,
-    ) -> impl Iterator<Item = &InProgressRestore> {
-        self.in_progress.iter().filter(move |other| {
-            other.id == id
-                && other.etcd_cluster.cluster == own.cluster
-                && other.etcd_cluster != *own
-        })
-    }
-
-    /// Returns the events that undo the restore with this ID in the cluster's other etcd clusters.
-    fn other_undo_events(&self, own: &EtcdClusterId, id: &str) -> Vec<Event> {
-        let mut events = BTreeMap::new();
-        let live = self.volumes.iter().filter_map(volume_etcd_cluster);
-        let others: BTreeSet<_> = live
-            .filter(|it| it.cluster == own.cluster && it != own)
-            .collect();
-        for other in others {
-            let mut finished = finished_restores(&other, &self.volumes).into_iter();
-            events.extend(finished.find(|it| it.id == id).map(|it| (other, it.undo)));
-        }
-        for other in self.other_parts_in_progress(own, id) {
-            events.insert(other.etcd_cluster.clone(), self.describe(other).next.undo);
-        }
-        events.into_values().collect()
+    /// Returns the recovery point being restored, if its snapshots still exist.
+    fn point(&self, restore: &InProgressRestore) -> Option<Slot> {
+        let mut backups = self.managed.iter();
+        let source = backups.find(|backup| restore.source_snapshots().any(|id| *id == backup.id));
+        source.map(|backup| backup.slot)
     }
 
     fn describe(&self, restore: &InProgressRestore) -> UnfinishedRestore {
-        let source = self
-            .managed
-            .iter()
-            .find(|snapshot| restore.source_snapshots().any(|id| *id == snapshot.id));
-        let mut next = restore.next_events(&self.volumes, self.managed);
-        if next.undo != restore.next_events(self.listed_volumes, self.managed).undo {
+        let mut next = restore.own_events(&self.volumes, self.managed);
+        if next.undo != restore.own_events(self.listed_volumes, self.managed).undo {
             // No backup confirms a retired volume, such as a blank one. Without the list, the undo
             // asks the operator to check it.
             next.undo.old_volumes = None;
         }
+        let others = restore.other_parts(&self.volumes).into_iter();
         UnfinishedRestore {
             id: restore.id.clone(),
-            point: source.map(|snapshot| snapshot.slot),
+            point: self.point(restore),
+            other_points: others
+                .filter_map(|other| Some((other.etcd_cluster.clone(), self.point(&other)?)))
+                .collect(),
             waiting: restore
                 .waiting
                 .iter()
                 .map(|(member, (volume, _))| (member.clone(), volume.clone()))
                 .collect(),
-            next,
+            next: restore.with_other_parts(next, self.listed_volumes, self.managed),
         }
     }
 }

@@ -104,6 +104,10 @@ fn with_restore_advice(
         newest,
         ..
     } = state;
+    let mut statuses = list.etcd_clusters.iter();
+    if statuses.any(|other| other.cluster != *cluster && other.need == Need::Restore) {
+        summary = summary.with_sentence(&format!("Begin with {cluster}."));
+    }
     let pending = list.recovery_points.iter().find(|point| {
         (&point.cluster, &point.etcd_cluster) == (cluster, etcd_cluster)
             && point.state == PointState::Pending
@@ -118,6 +122,8 @@ fn with_restore_advice(
             "Decide whether to restore another tool's snapshots, as in `suggestion`.",
         ),
         Some(advice) => with_suggestion(summary, advice),
-        None => summary.with_sentence("There is no usable recovery point."),
+        None => summary.with_sentence(&format!(
+            "There is no usable recovery point of {etcd_cluster}."
+        )),
     }
 }

@@ -38,7 +38,7 @@ pub(crate) async fn for_restore(
         tokio::try_join!(Box::pin(for_point(ec2, &etcd_cluster)), other_tools)?;
     observed.snapshots.extend(others);
     observed.warnings.extend(named.warnings);
-    observed.snapshots = merge(named.snapshots, observed.snapshots.to_vec()).into();
+    observed.snapshots = merge(named.snapshots.to_vec(), observed.snapshots.to_vec()).into();
     observed.source_volumes = named.source_volumes;
     if request.apply.is_none() {
         (observed.zones, observed.existing_zones) = tokio::join!(

@@ -272,20 +272,19 @@ impl RestoreRunner<'_> {
             .zip(outcomes.iter().map(|it| &it.progress))
             .collect();
         let mut results = Vec::new();
-        for (plan, progress) in &progress {
-            // The run that finishes the restore reports all of its parts.
-            results.push(if stop_reason.is_some() {
-                restore::report_interrupted(plan, progress)
-            } else {
-                let result = restore::report_applied(plan, progress);
-                self.notify(result, Metric::RestoresApplied, DetailType::RestoreApplied)
-                    .await
-            });
+        if stop_reason.is_some() {
+            // The run that finishes the restore notifies for all of its parts.
+            for (plan, progress) in &progress {
+                results.push(restore::report_interrupted(plan, progress));
+            }
+        } else {
+            for result in restore::report_applied_parts(&progress) {
+                let notified =
+                    self.notify(result, Metric::RestoresApplied, DetailType::RestoreApplied);
+                results.push(notified.await);
+            }
         }
-        self.finish(
-            restore::join_applies(parts, &progress, results),
-            stop_reason,
-        )
+        self.finish(restore::join_applies(parts, results), stop_reason)
     }
 
     /// Plans an undo. If EC2 does not list a restored volume, waits for the propagation timeout
@@ -294,7 +293,7 @@ impl RestoreRunner<'_> {
     async fn plan_undo(
         &self,
         request: &UndoRequest,
-    ) -> Result<Result<PlanWithVolumes<UndoPlan>, Vec<Refusal>>, OperationError> {
+    ) -> Result<Result<PlanWithVolumes<UndoPlan>, restore::RefusedUndo>, OperationError> {
         let mut backoff = PollBackoff::for_volumes();
         loop {
             let observed = observe::for_undo(&self.restore.ec2, request).await?;
@@ -302,7 +301,10 @@ impl RestoreRunner<'_> {
             let volumes = observed.volumes;
             let is_listed = |id: &VolumeId| volumes.iter().any(|volume| volume.id == *id);
             if plan.is_err() || request.volumes.values().all(is_listed) || backoff.is_expired() {
-                return Ok(plan.map(|plan| PlanWithVolumes { plan, volumes }));
+                return Ok(match plan {
+                    Ok(plan) => Ok(PlanWithVolumes { plan, volumes }),
+                    Err(refusals) => Err(restore::RefusedUndo::new(refusals, request, &volumes)),
+                });
             }
             self.run.sink.progress(ProgressUpdate::Waiting(
                 "EC2 does not list all restored volumes",
@@ -327,19 +329,26 @@ impl RestoreRunner<'_> {
             undos.map(|(plan, volumes)| execute::undo(plan, volumes, &self.restore.ec2, self.run));
         let outcomes = join_all(undos).await;
 
-        let mut results = Vec::new();
+        let mut undone = Vec::new();
         for (plan, outcome) in plans.iter().zip(&outcomes) {
-            // A later run skips a finished part, so it is reported now.
-            results.push(if outcome.stop_reason.is_some() {
-                restore::report_undo(plan, &outcome.progress, UndoOutcome::Interrupted)
-            } else {
-                let result = restore::report_undo(plan, &outcome.progress, UndoOutcome::Finished);
-                self.notify(result, Metric::RestoresUndone, DetailType::RestoreUndone)
-                    .await
-            });
+            let end = match outcome.stop_reason {
+                Some(_) => UndoOutcome::Interrupted,
+                None => UndoOutcome::Finished,
+            };
+            undone.push((plan, &outcome.progress, end));
+        }
+        let mut results = Vec::new();
+        for mut result in restore::report_undo_parts(&undone) {
+            // A later run skips a finished part, so it is notified now.
+            if result.outcome == restore::Outcome::Undone {
+                let notified =
+                    self.notify(result, Metric::RestoresUndone, DetailType::RestoreUndone);
+                result = notified.await;
+            }
+            results.push(result);
         }
         let stop_reason = describe_stops(plans.iter().map(|plan| &plan.etcd_cluster), &outcomes);
-        let mut result = restore::join_undos(&Vec::from_iter(&plans), results);
+        let mut result = restore::join_undos(results);
         result.warnings.extend(warnings);
         self.finish(result, stop_reason)
     }

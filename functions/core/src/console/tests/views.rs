@@ -147,6 +147,7 @@ fn next_stage_prompt_lists_waiting_volumes() {
     let restore = UnfinishedRestore {
         id: "20261123T021500.041Z-1a2b3c4d".to_owned(),
         point: None,
+        other_points: [].into(),
         waiting: [(
             Member::parse("c").expect("a member"),
             VolumeId::parse("vol-0123abcd").expect("an id"),

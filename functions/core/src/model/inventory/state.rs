@@ -138,6 +138,11 @@ pub(crate) struct PruneConditions {
 }
 
 impl<'a> EtcdClusterState<'a> {
+    /// Returns whether a restore has stopped before the end of its first stage.
+    pub(crate) fn has_interrupted_restore(&self) -> bool {
+        self.restores.iter().any(|it| !it.is_between_stages)
+    }
+
     pub(super) fn new(
         etcd_cluster: EtcdClusterId,
         listing: EtcdClusterListing<'a>,

@@ -5,10 +5,28 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Step, Text, join};
 use etcd_backup_contract::{links, text};
+use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, Member};
+use crate::model::ec2::volume::Volume;
+use crate::model::members::MemberList;
 use crate::model::raft::etcdctl::EtcdctlVersion;
+
+/// No tag records which steps were done, so they are repeated for this long.
+const REPEATED_FOR: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns the members' volumes whose closing steps may still be open.
+pub(crate) fn recently_restored<'a>(
+    members: &MemberList<'a>,
+    now: Timestamp,
+) -> Vec<(Member, &'a Volume)> {
+    let mut restored = members.volumes.clone();
+    restored.retain(|(_, volume)| {
+        volume.snapshot.is_some() && now.duration_since(volume.created) < REPEATED_FOR
+    });
+    restored
+}
 
 /// Returns the instruction to check the members of the named etcd clusters.
 pub(crate) fn check_etcd_advice(etcdctl: EtcdctlVersion, names: &str) -> Text {

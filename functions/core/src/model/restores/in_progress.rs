@@ -15,6 +15,7 @@ use crate::model::raft::quorum;
 use crate::model::recovery::unfinished::UnfinishedRecovery;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::restores::events::{stage_member_names, volume_id_strings};
+use crate::model::restores::joint::other_undo_events;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// A restore whose new volumes are waiting for the next stage, or for an operator to resume it.
@@ -131,9 +132,40 @@ impl InProgressRestore {
             .advice(self.waiting.keys())
     }
 
-    /// Returns the events that resume or undo the restore.
+    /// Returns the events that resume or undo the restore, with the other parts of a joint one.
     #[must_use]
     pub fn next_events(&self, volumes: &[Volume], managed: &[ManagedSnapshot]) -> NextEvents {
+        self.with_other_parts(self.own_events(volumes, managed), volumes, managed)
+    }
+
+    pub(crate) fn with_other_parts(
+        &self,
+        own: NextEvents,
+        volumes: &[Volume],
+        managed: &[ManagedSnapshot],
+    ) -> NextEvents {
+        let others = self.other_parts(volumes).into_iter();
+        let second_stages = others.filter_map(|it| it.own_events(volumes, managed).second_stage);
+        let undos = other_undo_events(&self.etcd_cluster, &self.id, volumes, managed);
+        NextEvents {
+            second_stage: own.second_stage.map(|own| own.with_parts(second_stages)),
+            undo: own.undo.with_parts(undos),
+        }
+    }
+
+    /// Returns the unfinished parts of the same restore in the cluster's other etcd clusters.
+    pub(crate) fn other_parts(&self, volumes: &[Volume]) -> Vec<Self> {
+        let mut others = restores_in_progress(volumes);
+        others.retain(|other| {
+            other.id == self.id
+                && other.etcd_cluster.cluster == self.etcd_cluster.cluster
+                && other.etcd_cluster != self.etcd_cluster
+        });
+        others
+    }
+
+    /// Returns the events for this etcd cluster alone.
+    pub(crate) fn own_events(&self, volumes: &[Volume], managed: &[ManagedSnapshot]) -> NextEvents {
         let created = find_restored_volumes(volumes, &self.etcd_cluster, &self.id);
         let source = managed
             .iter()

@@ -4,4 +4,5 @@ pub(crate) mod closing_steps;
 pub mod events;
 pub mod finished;
 pub mod in_progress;
+pub(crate) mod joint;
 pub mod volumes;

@@ -11,6 +11,7 @@ use etcd_backup_contract::{humanize, text};
 use jiff::SignedDuration;
 
 use super::{other_history, skipped};
+use crate::model::restores::joint::other_undo_events;
 
 use crate::model::catalog::{DataNeed, LiveData};
 use crate::model::ec2::commands;
@@ -81,7 +82,14 @@ pub(super) fn describe(
     let others = situation.others.iter();
     let lost =
         others.filter(|it| it.is_lost() && !situation.parts.contains(&it.health.etcd_cluster));
-    sentences.extend(lost.map(EtcdClusterDiagnosis::headline));
+    // The first part of a joint plan names those that it leaves out.
+    if situation
+        .parts
+        .first()
+        .is_none_or(|first| *first == own.health.etcd_cluster)
+    {
+        sentences.extend(lost.map(EtcdClusterDiagnosis::headline));
+    }
     diagnosis.highlights.state = Some(sentences.join(" "));
     let missing = own.health.missing_evidence().join(", ");
     diagnosis.not_checked = Some(format!("Not checked: {missing}."));
@@ -233,7 +241,13 @@ fn retired_volumes(
         if !added.is_empty() {
             undo.push(text![", remove the tags of ", join(added), ","]);
         }
-        text![undo, " and ", Remedy::send(restore.undo.clone())]
+        let listed = &situation.observed.volumes;
+        let others = other_undo_events(id, &restore.id, listed, &snapshots.trusted);
+        text![
+            undo,
+            " and ",
+            Remedy::send(restore.undo.clone().with_parts(others))
+        ]
     };
     Some([
         text!["undoing the last restore would bring back writes up to {retired_at}"],

@@ -7,11 +7,12 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::joint_offer::{Joining, explain, joint_event, names};
-use super::offer::{Advisor, Offer};
+use super::offer::{Advisor, Offer, describe};
 use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::volume::Volume;
 use crate::model::point::time_limit::describe_time_limit;
+use crate::model::restores::closing_steps::recently_restored;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::restore::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::restore::selection::selected::RestoreSelection;
@@ -89,6 +90,8 @@ pub(crate) struct OtherEtcdClusters {
     waiting: Vec<(EtcdCluster, Event)>,
     /// The etcd clusters whose restore stopped before the end of its first stage.
     interrupted: Vec<EtcdClusterId>,
+    /// The etcd clusters whose restore ended recently. They may have closing steps of their own.
+    restored: Vec<EtcdClusterId>,
     /// The time after which their points must have no data.
     limit: Option<Timestamp>,
     /// Whether this restore uses scheduled copies.
@@ -112,7 +115,7 @@ impl OtherEtcdClusters {
             let is_part = choice.parts.contains(id);
             let restore = restores.iter().find(|restore| restore.etcd_cluster == *id);
             if let Some(restore) = restore.filter(|_| !is_part) {
-                let next = restore.next_events(volumes, &evidence.snapshots.trusted);
+                let next = restore.own_events(volumes, &evidence.snapshots.trusted);
                 match next.second_stage {
                     Some(event) => others.waiting.push((id.name.clone(), event)),
                     None if !restore.is_between_stages => others.interrupted.push(id.clone()),
@@ -136,6 +139,10 @@ impl OtherEtcdClusters {
             } else if is_lost {
                 let plan = next_plan(other, choice, history, &wanted);
                 others.lost.push((id.name.clone(), plan));
+            } else if !is_part
+                && !recently_restored(&other.health.member_list, choice.advisor.now).is_empty()
+            {
+                others.restored.push(id.clone());
             }
         }
         others
@@ -178,15 +185,26 @@ impl OtherEtcdClusters {
         Some(text!["First restore etcd {names}, which {reason}"])
     }
 
-    /// Returns the step that holds back kops while another restore waits for its second stage.
+    /// Returns the step that holds back kops while another restore has steps left.
     pub(crate) fn finish_step(&self) -> Option<Step> {
-        if self.waiting.is_empty() {
-            return None;
+        if !self.waiting.is_empty() {
+            let names = join(self.waiting.iter().map(|(name, _)| name));
+            return Some(Step::new(format!(
+                "Finish the restore of etcd {names} before you continue"
+            )));
         }
-        let names = join(self.waiting.iter().map(|(name, _)| name));
-        Some(Step::new(format!(
-            "Finish the restore of etcd {names} before you continue"
-        )))
+        let cluster = &self.restored.first()?.cluster;
+        let names = join(self.restored.iter().map(|id| &id.name));
+        let status = Event {
+            mode: Some(Mode::List),
+            cluster: Some(cluster.to_string()),
+            ..Event::default()
+        };
+        Some(Step::new(text![
+            "etcd {names} was restored too. Before you replace a node or run kops, check whether it \
+             has a member to replace or volumes to import: ",
+            Remedy::send(status)
+        ]))
     }
 
     /// Returns the advice to restore the next etcd clusters that have lost quorum.
@@ -335,6 +353,9 @@ fn next_plan(
         return own_plan;
     }
     let mut offer = advisor.offer(&best);
+    if best.members.len() < best.entry.member_count {
+        offer.explanations.insert(0, describe(&best));
+    }
     // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
     let is_lost = other.health.needs_recovery() || history.copies().is_some();

@@ -87,7 +87,7 @@ pub(super) fn enforce_confirmed_plan(
     let refusal = Refusal::new(RefusalKind::PlanChanged, message);
     plan.refusals.push(with_undo_advice(
         refusal,
-        &observed.volumes,
+        observed,
         request,
         &plan.etcd_cluster,
     ));

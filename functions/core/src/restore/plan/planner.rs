@@ -102,7 +102,7 @@ fn plan_part(
     let snapshots = observed.snapshots.classified();
     let evidence = ClusterEvidence::collect(&observed.volumes, snapshots, &etcd_cluster, now);
     // The recovery point may have been pruned after the restore started.
-    let with_undo = |refusal| with_undo_advice(refusal, &observed.volumes, request, &etcd_cluster);
+    let with_undo = |refusal| with_undo_advice(refusal, observed, request, &etcd_cluster);
     let history = SelectedHistory::new(request, observed, &etcd_cluster).map_err(with_undo)?;
     let (request, observed) = (&*history.request, &*history.observed);
     let selection = select(request, observed, settings, now);

@@ -10,8 +10,10 @@ use super::context::RestoreContext;
 use super::phase::{RestorePhase, is_any_volume_missing};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::volume::Volume;
+use crate::model::restores::joint::other_undo_events;
 use crate::model::restores::volumes::{find_restored_volumes, undo_event};
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestoreState};
+use crate::restore::observed::RestoreObservation;
 use crate::restore::request::parse::PLAN_FIRST_HINT;
 use crate::restore::request::validated::{RestoreRequest, SourceSelector};
 
@@ -69,7 +71,7 @@ pub(super) fn check_can_create_volumes(
         let etcd_cluster = &context.sources.etcd_cluster;
         return Err(with_undo_advice(
             missing_plan_refusal(),
-            context.volumes,
+            context.situation.observed,
             request,
             etcd_cluster,
         ));
@@ -120,11 +122,12 @@ fn missing_volume_refusal(members: &[MemberRestorePlan]) -> Option<Refusal> {
 /// Appends undo instructions to a refusal, if the restore has already created volumes.
 pub(super) fn with_undo_advice(
     refusal: Refusal,
-    volumes: &[Volume],
+    observed: &RestoreObservation,
     request: &RestoreRequest,
     etcd_cluster: &EtcdClusterId,
 ) -> Refusal {
-    let created = find_restored_volumes(volumes, etcd_cluster, request.id.as_str());
+    let (volumes, id) = (&observed.volumes, request.id.as_str());
+    let created = find_restored_volumes(volumes, etcd_cluster, id);
     if created.is_empty() {
         return refusal;
     }
@@ -140,13 +143,14 @@ pub(super) fn with_undo_advice(
         // EC2's own records confirm.
         undo.old_volumes = None;
     }
+    let others = other_undo_events(etcd_cluster, id, volumes, observed.snapshots.trusted());
     let message = text![
         refusal.message,
         format!(
             ". However, restore {} has already started. To undo it, ",
             request.id
         ),
-        Remedy::send(undo),
+        Remedy::send(undo.with_parts(others)),
     ];
     Refusal::new(refusal.kind, message)
 }

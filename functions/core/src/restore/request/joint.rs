@@ -44,6 +44,11 @@ impl JointOperation {
     ) -> Result<Self, Text> {
         let parts = event.parts();
         check_parts_agree(&parts)?;
+        let mut names = parts.iter().filter_map(|part| part.etcd_cluster.as_ref());
+        if names.any(|name| name.contains(',')) {
+            let reason = "takes several names only in a plan of recovery points; specify one name";
+            return Err(field_error(field!(restore.etcd_cluster), reason));
+        }
         let (mut restores, mut undos) = (Vec::new(), Vec::new());
         for (index, event) in parts.into_iter().enumerate() {
             let parsed = RestoreOperation::from_event(event.clone(), clusters, fresh.clone());

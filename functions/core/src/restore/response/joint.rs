@@ -8,6 +8,8 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
 
 use super::next_steps::{steps_after_apply, steps_for_plan};
+use super::report::{UndoOutcome, report_applied, report_undo};
+use crate::model::ec2::volume::Volume;
 use crate::restore::advice::joint_plan::JointAdvice;
 use crate::restore::apply::progress::ApplyProgress;
 use crate::restore::plan::restore_plan::RestorePlan;
@@ -39,6 +41,10 @@ pub fn accept_all<R, T>(
     let Some(refusal) = Refusal::combine(&refusals) else {
         return Ok(accepted);
     };
+    // Waiting resolves this, and the second stages belong together.
+    if refusal.kind == RefusalKind::QuorumNotUp {
+        return Err(refusal);
+    }
     let names = format_list(events.iter().map(Event::part_name));
     let others = Event::join(events).map(|event| Event {
         mode: event.mode.or(Some(Mode::Plan)),
@@ -48,29 +54,49 @@ pub fn accept_all<R, T>(
         .and(others.map(|event| text!["To continue with only {names}, ", Remedy::send(event)])))
 }
 
+/// Why one part of an undo has no plan.
+#[derive(Debug)]
+pub struct RefusedUndo {
+    refusals: Vec<Refusal>,
+    /// Whether an earlier attempt has undone the part.
+    is_done: bool,
+}
+
+impl RefusedUndo {
+    /// `volumes` is the listing for which `request` was refused.
+    #[must_use]
+    pub fn new(refusals: Vec<Refusal>, request: &UndoRequest, volumes: &[Volume]) -> Self {
+        let is_restored = |volume: &&Volume| request.volumes.values().any(|id| *id == volume.id);
+        let mut restored = volumes.iter().filter(is_restored);
+        let is_superseded = restored.any(|volume| volume.replacement().is_some());
+        let has_nothing_to_undo = refusals
+            .iter()
+            .all(|it| it.kind == RefusalKind::NothingToUndo);
+        Self {
+            refusals,
+            is_done: has_nothing_to_undo && !is_superseded,
+        }
+    }
+}
+
 /// Returns the plans of the parts that still have something to undo. Skipping the others lets the
 /// same event finish an interrupted undo.
 pub fn accept_undos<T>(
     parts: &[EventPart<UndoRequest>],
-    outcomes: Vec<Result<T, Vec<Refusal>>>,
+    outcomes: Vec<Result<T, RefusedUndo>>,
 ) -> Result<(Vec<T>, Vec<Warning>), Refusal> {
     let has_work = outcomes.iter().any(Result::is_ok);
     let (mut remaining, mut combined, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
     for (part, outcome) in parts.iter().zip(outcomes) {
-        let is_done = |refusals: &[Refusal]| {
-            refusals
-                .iter()
-                .all(|it| it.kind == RefusalKind::NothingToUndo)
-        };
         match outcome {
-            Err(refusals) if has_work && is_done(&refusals) => {
+            Err(refused) if has_work && refused.is_done => {
                 let id = &part.request.etcd_cluster;
-                let messages = refusals.into_iter().map(|refusal| refusal.message);
+                let messages = refused.refusals.into_iter().map(|refusal| refusal.message);
                 warnings.extend(messages.map(|message| id.warning(WarningType::NotFound, message)));
             }
             outcome => {
                 remaining.push(part.clone());
-                combined.push(outcome.map_err(|refusals| combine_undo_refusals(&refusals)));
+                combined.push(outcome.map_err(|refused| combine_undo_refusals(&refused.refusals)));
             }
         }
     }
@@ -112,11 +138,29 @@ pub fn join_plans(plans: &[&RestorePlan], mut results: Vec<RestoreResult>) -> Re
     }
 }
 
+/// Reports each part of a finished apply. Each sends its own notification, so each gets the steps of
+/// all.
+#[must_use]
+pub fn report_applied_parts(parts: &[(&RestorePlan, &ApplyProgress)]) -> Vec<RestoreResult> {
+    let results = parts
+        .iter()
+        .map(|(plan, progress)| report_applied(plan, progress));
+    let mut results: Vec<_> = results.collect();
+    let has_next_stage = results.iter().any(|result| result.then.is_some());
+    let created: Vec<_> = parts
+        .iter()
+        .map(|(plan, progress)| (*plan, &progress.created))
+        .collect();
+    for result in &mut results {
+        result.next_steps = steps_after_apply(&created, has_next_stage);
+    }
+    results
+}
+
 /// Combines the results of these applies, of which there is at least one.
 #[must_use]
 pub fn join_applies(
     events: &[EventPart<RestoreRequest>],
-    parts: &[(&RestorePlan, &ApplyProgress)],
     results: Vec<RestoreResult>,
 ) -> RestoreResult {
     // A finished part repeats its apply, which changes nothing. That keeps it in the next response's
@@ -129,32 +173,48 @@ pub fn join_applies(
     // What comes next depends on the part with the most stages.
     let last_to_finish = results.iter().rev().max_by_key(|result| result.of_stages);
     let suggestion = last_to_finish.and_then(|result| result.suggestion.clone());
+    let next_steps = results[0].next_steps.clone();
     let joint = join_results(results);
     if joint.outcome == Outcome::Interrupted {
         return joint;
     }
-    let created: Vec<_> = parts
-        .iter()
-        .map(|(plan, progress)| (*plan, &progress.created))
-        .collect();
     RestoreResult {
-        next_steps: steps_after_apply(&created, has_next_stage),
+        next_steps,
         then,
         suggestion,
         ..joint
     }
 }
 
+/// Reports each part of an undo. If all are finished, each gets the steps of all.
+#[must_use]
+pub fn report_undo_parts(parts: &[(&UndoPlan, &ApplyProgress, UndoOutcome)]) -> Vec<RestoreResult> {
+    let plans: Vec<&UndoPlan> = parts.iter().map(|(plan, ..)| *plan).collect();
+    let is_finished = parts
+        .iter()
+        .all(|(.., outcome)| *outcome == UndoOutcome::Finished);
+    let mut results = Vec::new();
+    for (plan, progress, outcome) in parts {
+        let mut result = report_undo(plan, progress, *outcome);
+        if is_finished {
+            result.next_steps = steps_after_undo(&plans);
+        }
+        results.push(result);
+    }
+    results
+}
+
 /// Combines the results of these undos, of which there is at least one.
 #[must_use]
-pub fn join_undos(plans: &[&UndoPlan], results: Vec<RestoreResult>) -> RestoreResult {
+pub fn join_undos(results: Vec<RestoreResult>) -> RestoreResult {
     let suggestion = results.iter().find_map(|result| result.suggestion.clone());
+    let next_steps = results[0].next_steps.clone();
     let joint = join_results(results);
     if joint.outcome == Outcome::Interrupted {
         return joint;
     }
     RestoreResult {
-        next_steps: steps_after_undo(plans),
+        next_steps,
         suggestion,
         ..joint
     }

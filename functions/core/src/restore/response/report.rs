@@ -256,7 +256,7 @@ fn undo_member_report(member: &MemberUndoPlan) -> MemberReport {
             .map(|origin| origin.snapshot.to_string()),
         owner: None,
         zone: member.zones().next().map(ToString::to_string),
-        old_volume: member.old_ids().next().map(ToString::to_string),
+        old_volume: member.volumes_after().next().map(ToString::to_string),
         new_volume: member.new.as_ref().map(ToString::to_string),
         stage: None,
     }

@@ -1,6 +1,6 @@
 //! Resolves any kind of snapshot selector, and checks that each selected snapshot is usable.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Text, field_value};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
@@ -14,6 +14,7 @@ use super::selected::RestoreSelection;
 use super::zones::ZoneGuesser;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags;
+use crate::model::kops::discovery::claiming_volumes;
 use crate::model::point::advice::verify_event;
 use crate::model::raft::verdict::{Verdict, VerdictTag};
 use crate::model::settings::RestoreSettings;
@@ -58,6 +59,9 @@ pub(crate) fn select<'a>(
         selection = select_snapshots(&request.with_zones(&moved), observed, settings, now)?;
         selection.moved = moved;
     }
+    if request.is_later_stage() {
+        selection.sources.joining_empty = members_left_out(&selection.sources, observed);
+    }
     let aligned = selection.sources.align_member_lists();
     selection.warnings.extend(aligned);
     let mut verdicts = VerdictWarnings::new();
@@ -93,6 +97,23 @@ pub fn needed_defaults(
         return NeededDefaults::for_snapshots(sources.map(|source| source.snapshot));
     }
     NeededDefaults::default()
+}
+
+/// Returns the members that have neither a snapshot in this restore nor a volume. A later stage's
+/// event does not name them, but its steps must say to replace them.
+fn members_left_out(
+    sources: &RestoreSources<'_>,
+    observed: &RestoreObservation,
+) -> BTreeSet<Member> {
+    let restored = sources.restored_members().cloned().collect();
+    let mut left_out = &sources.expected - &restored;
+    left_out.retain(|member| {
+        let member_ref = sources.member_ref(member);
+        claiming_volumes(&observed.volumes, &member_ref)
+            .next()
+            .is_none()
+    });
+    left_out
 }
 
 fn select_snapshots<'a>(

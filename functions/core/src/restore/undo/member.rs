@@ -85,6 +85,13 @@ pub(super) fn plan_member(
         };
         member.old.push((old.id.clone(), old.zone.clone()));
     }
+    if restored.old.is_empty()
+        && let Some(new) = new_volume
+    {
+        let mut claiming = claiming_volumes(volumes, member_ref);
+        let untouched = claiming.find(|other| other.id != new.id && other.created <= new.created);
+        restored.untouched = untouched.map(|volume| volume.id.clone());
+    }
     Ok(VolumeUndo {
         restored,
         joining_empty: joining_empty.into_values().collect(),
@@ -99,6 +106,7 @@ fn empty_member_plan(member_ref: MemberRef) -> MemberUndoPlan {
         origin: None,
         needs_retirement: false,
         old: Vec::new(),
+        untouched: None,
     }
 }
 

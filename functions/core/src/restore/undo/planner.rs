@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::printable;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::warning::WarningType;
 
 use super::blockers::undo_blockers;
@@ -14,9 +15,12 @@ use super::old_volumes::{
 };
 use super::risks::undo_warnings;
 use super::steps::describe_empty_etcd;
+use super::undo_plan::find_old_volumes;
 use super::undo_plan::{MemberUndoPlan, UndoPlan};
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
+use crate::model::restores::joint::other_undo_events;
 use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::UndoRequest;
@@ -65,11 +69,32 @@ pub fn plan_undo(
         etcd_cluster: etcd_cluster.clone(),
         nodes: AffectedNodes::all(observed, &[]),
         may_start_empty: describe_empty_etcd(observed, &members),
+        other_parts: other_parts(observed, etcd_cluster, &members),
         members,
         requested: request.volumes.clone(),
         requested_old,
         warnings,
     })
+}
+
+/// Returns the events that undo the same restore in the other etcd clusters. The request has no
+/// restore ID, so it comes from the tags of an old volume, or of a new one that is still waiting.
+fn other_parts(
+    observed: &RestoreObservation,
+    own: &EtcdClusterId,
+    members: &[MemberUndoPlan],
+) -> Vec<Event> {
+    let volumes = &observed.volumes;
+    let retired_by =
+        find_old_volumes(members, volumes).find_map(|old| old.role().as_replaced()?.restore);
+    let mut new = volumes
+        .iter()
+        .filter(|volume| members.iter().any(|it| it.is_new(&volume.id)));
+    let created_by = new.find_map(|volume| Some(volume.target_member()?.1.restore));
+    match retired_by.or(created_by) {
+        Some(restore) => other_undo_events(own, restore, volumes, observed.snapshots.trusted()),
+        None => Vec::new(),
+    }
 }
 
 /// The members in an undo request, partitioned by whether they can and need to be undone.

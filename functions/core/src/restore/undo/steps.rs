@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::advice::{Step, Steps, join};
+use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use super::undo_plan::{MemberUndoPlan, UndoPlan, find_old_volumes};
+use super::undo_plan::{MemberUndoPlan, UndoPlan};
 use crate::model::ec2::commands;
 use crate::model::ec2::volume::is_blank;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
@@ -26,10 +29,22 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
     let cluster = &first.etcd_cluster.cluster;
     let members: Vec<&MemberUndoPlan> = plans.iter().flat_map(|plan| &plan.members).collect();
     let restored = join(members.iter().filter_map(|member| member.new.as_ref()));
-    let mut steps = Vec::new();
+    let mut steps = Vec::from_iter(other_parts_step(plans));
+    for plan in plans {
+        let Some(reason) = plan.may_start_empty else {
+            continue;
+        };
+        let name = &plan.etcd_cluster.name;
+        let step = Step::new(format!(
+            "Unless you want what etcd {name} has written to the old volumes, keep kops paused \
+                 and the control-plane nodes stopped, and plan another restore instead of the next \
+                 steps"
+        ));
+        steps.push(step.with_details(reason));
+    }
     if members
         .iter()
-        .any(|member| member.old_ids().next().is_none())
+        .any(|member| member.volumes_after().next().is_none())
     {
         steps.push(Step::new(
             "Keep kops paused and the control-plane nodes stopped, because kops would create \
@@ -38,18 +53,6 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         ));
         steps.push(terraform_step(&members));
     } else {
-        for plan in plans {
-            let Some(reason) = plan.may_start_empty else {
-                continue;
-            };
-            let name = &plan.etcd_cluster.name;
-            let step = Step::new(format!(
-                "Unless you want what etcd {name} has written to the old volumes, keep kops paused \
-                 and the control-plane nodes stopped, and plan another restore instead of the next \
-                 steps"
-            ));
-            steps.push(step.with_details(reason));
-        }
         steps.push(check_store_step());
         let mut start = first.nodes.start_all_step();
         start.what = text![
@@ -71,6 +74,21 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
     steps.into_iter().collect()
 }
 
+/// Returns the step for the parts of a joint restore that this undo leaves out.
+fn other_parts_step(plans: &[&UndoPlan]) -> Option<Step> {
+    let mut left_out = plans.first()?.other_parts.clone();
+    left_out.retain(|other| {
+        let mut undone = plans.iter().map(|plan| plan.etcd_cluster.name.as_str());
+        !undone.any(|name| name == other.part_name())
+    });
+    let names = format_list(left_out.iter().map(Event::part_name));
+    Some(Step::new(text![
+        "The same restore has changed etcd {names}, which is not undone. Unless you want to keep or \
+         finish that part, start no node before you ",
+        Remedy::send(Event::join(left_out)?)
+    ]))
+}
+
 /// Says why the old volumes may not have the data that the operator wants, if there is a reason.
 pub(super) fn describe_empty_etcd(
     observed: &RestoreObservation,
@@ -83,7 +101,10 @@ pub(super) fn describe_empty_etcd(
     }
     let id = &members.first()?.member_ref.etcd_cluster;
     let points = observed.snapshots.points(id);
-    let old = members.iter().flat_map(MemberUndoPlan::old_ids).collect();
+    let old = members
+        .iter()
+        .flat_map(MemberUndoPlan::volumes_after)
+        .collect();
     Lineage::without_volumes(points, LineageSources::default())
         .has_new_etcd_on(points, &old)
         .then_some("Their data was replaced before the restore, so etcd may start empty")
@@ -101,7 +122,12 @@ fn may_old_quorum_be_blank(observed: &RestoreObservation, members: &[MemberUndoP
     let oldest = sources.map(|snapshot| snapshot.started).min();
     // If the snapshots are gone, any volume that was created blank may be newer.
     let backed_up = oldest.unwrap_or(Timestamp::MIN);
-    let blank = find_old_volumes(members, &observed.volumes).filter(|old| is_blank(old, backed_up));
+    let old: BTreeSet<_> = members
+        .iter()
+        .flat_map(MemberUndoPlan::volumes_after)
+        .collect();
+    let volumes = observed.volumes.iter();
+    let blank = volumes.filter(|volume| old.contains(&volume.id) && is_blank(volume, backed_up));
     blank.count() >= quorum(members.len())
 }
 
@@ -109,7 +135,7 @@ fn may_old_quorum_be_blank(observed: &RestoreObservation, members: &[MemberUndoP
 fn terraform_step(members: &[&MemberUndoPlan]) -> Step {
     let mut commands = Vec::new();
     for member in members {
-        match member.old_ids().next() {
+        match member.volumes_after().next() {
             Some(old) => commands.extend(reimport_commands(&member.member_ref, old.as_str())),
             None => commands.push(state_rm_command(&member.member_ref)),
         }

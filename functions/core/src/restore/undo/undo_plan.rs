@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
@@ -35,6 +36,8 @@ pub struct UndoPlan {
     pub(crate) nodes: AffectedNodes,
     /// Why the old volumes may not have the wanted data, if there is a reason.
     pub(crate) may_start_empty: Option<&'static str>,
+    /// The events that undo the same restore in the cluster's other etcd clusters.
+    pub(crate) other_parts: Vec<Event>,
 }
 
 /// The undo plan for one member.
@@ -50,6 +53,8 @@ pub struct MemberUndoPlan {
     pub needs_retirement: bool,
     /// The old volumes to reinstate, each with its zone.
     pub old: Vec<(VolumeId, Zone)>,
+    /// The member's volume, if the restore stopped before it retired that one.
+    pub untouched: Option<VolumeId>,
 }
 
 /// The origin of a restored volume.
@@ -134,6 +139,11 @@ impl MemberUndoPlan {
 
     pub(crate) fn old_ids(&self) -> impl Iterator<Item = &VolumeId> {
         self.old.iter().map(|(id, _)| id)
+    }
+
+    /// Returns the volumes that the member has after the undo.
+    pub(crate) fn volumes_after(&self) -> impl Iterator<Item = &VolumeId> {
+        self.old_ids().chain(&self.untouched)
     }
 
     /// Returns the zones of the old volumes, followed by the zone of the restored one.

@@ -26,8 +26,8 @@ pub(crate) async fn send_with_fallback<T>(
     match send(event).await {
         Err(mut error) if is_joint && is_invalid(&error) => {
             error.message.push(
-                ". A stack before version 0.12 restores one etcd cluster at a time: plan each with \
-                 its own --etcd-cluster, or leave out --invoke",
+                ". If the stack is older than 0.12, it restores one etcd cluster at a time: plan \
+                 each with its own --etcd-cluster, or leave out --invoke",
             );
             Err(error)
         }

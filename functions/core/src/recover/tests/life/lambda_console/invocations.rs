@@ -51,10 +51,7 @@ impl ClusterLifecycle {
                 let plans = restore::accept_all(&parts, checked.collect())?;
                 let progress: Vec<_> = plans.iter().map(|plan| self.apply(plan)).collect();
                 let applied: Vec<_> = plans.iter().zip(&progress).collect();
-                let results = applied
-                    .iter()
-                    .map(|(plan, done)| restore::report_applied(plan, done));
-                restore::join_applies(&parts, &applied, results.collect())
+                restore::join_applies(&parts, restore::report_applied_parts(&applied))
             }
             JointOperation::Undo(parts) => match &parts[..] {
                 [part] => self.undo(&part.request)?,
