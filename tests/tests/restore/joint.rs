@@ -171,7 +171,7 @@ async fn lost_response_of_a_restore_with_mixed_stages_leaves_no_part_behind() {
 
     let listed = restore.invoke(json!({})).await.unwrap();
     assert!(!rolls_nodes(&listed), "{listed:#}");
-    let warned = listed["warnings"].to_string();
+    let warned = text(&listed["warnings"][0]["message"]);
     assert_eq!(warned.matches("old_volumes").count(), 2, "{warned}");
 
     let then = with_fields(&listed["then"], json!({"allow_unattached": true}));
