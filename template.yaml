@@ -80,9 +80,8 @@ Parameters:
     Type: CommaDelimitedList
     Default: "*"
     Description: >-
-      The kops clusters to back up: a comma-separated list of full names, or * for all clusters in this region. If you
-      list names, the functions' IAM roles are restricted to those clusters. IAM's policy size limit allows about 25
-      names.
+      The kops clusters to back up: full names separated by commas, or * for all in this region. Names also restrict the
+      functions' IAM roles, whose size limit allows about 25.
     AllowedPattern: '^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)$'
     ConstraintDescription: must be * or cluster names such as k8s.example.com, separated by commas
   Slot:
@@ -90,25 +89,23 @@ Parameters:
     Default: 1h
     AllowedValues: [15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h, 24h]
     Description: >-
-      The backup interval: 15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 24h. It also determines how old the latest recovery
-      point can be before an alarm fires.
+      The backup interval: 15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h or 24h. The recovery-point-too-old alarm fires after
+      three intervals.
   Schedule:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether backups run on a schedule. "off" disables scheduled backups and copies, the daily readiness check, the
-      quorum-lost alarm, and the verify function's hourly run, which catches up on missed snapshots. With "off",
-      the recovery-point-too-old and copy-too-old alarms do not fire merely because nothing runs. You can still invoke
-      every function manually.
+      "off" disables scheduled backups and copies, the daily readiness check, the quorum-lost alarm, and the verify
+      function's hourly run. The recovery-point-too-old and copy-too-old alarms then do not fire merely because nothing
+      runs. You can still invoke every function manually.
   Retention:
     Type: String
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
     Description: >-
-      Which complete recovery points to keep. The rules work like the options of "restic forget". In addition to those
-      in the default, you can use keep-yearly and keep-within (for example, keep-within=7d or 1y2m3d4h, where m means
-      months, not minutes). Days, weeks and months are in UTC. Your value replaces the whole policy, so include every
-      rule that you want to keep.
+      Which recovery points to keep, as in "restic forget". Your value replaces the whole policy. You can also use
+      keep-yearly and keep-within (such as keep-within=7d or 1y2m3d4h, where m means months). Days, weeks and months are
+      in UTC.
     AllowedPattern: '^\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*(,\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*)*$'
     ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas
   Prune:
@@ -116,23 +113,22 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether the backup and copy functions delete recovery points that have expired under Retention or CopyRetention.
-      With "off", they do not delete any snapshots.
+      Whether the backup and copy functions delete expired recovery points. With "off", they delete no snapshots.
   MaxPrune:
     Type: Number
     Default: 30
     MinValue: 1
     MaxValue: 1000000
     Description: >-
-      The maximum number of snapshots that one backup or copy run deletes per etcd cluster. A run deletes whole recovery
-      points, starting with the oldest expired one.
+      The maximum number of snapshots that one backup or copy run deletes per etcd cluster. It deletes whole recovery
+      points, oldest first.
     ConstraintDescription: must be a whole number from 1 to 1000000
   MaxSkew:
     Type: String
     Default: 5s
     Description: >-
-      The maximum expected time between the first and last snapshot of a recovery point. A point that exceeds it is
-      reported as skewed, but is still a valid backup and can be restored normally.
+      The maximum expected time between a recovery point's first and last snapshot. A point that exceeds it is reported
+      as skewed, but remains valid.
     AllowedPattern: '^[0-9]{1,6}(ms|s|m)$'
     ConstraintDescription: must be a duration such as 500ms, 5s or 1m
   Verify:
@@ -140,30 +136,30 @@ Parameters:
     Default: all
     AllowedValues: [all, 3h, daily, "off"]
     Description: >-
-      Which recovery points are verified automatically, to check that etcd could start from them. "all" verifies every
-      point, "3h" one point every three hours, and "daily" the last point of each day (UTC). "off" disables automatic
-      verification and removes the verified-point-too-old alarm.
+      Which recovery points are checked automatically for whether etcd could start from them: "all", one every three
+      hours ("3h"), the last of each UTC day ("daily"), or none ("off"). "off" also removes the verified-point-too-old
+      alarm.
   Objects:
     Type: String
     Default: "off"
     AllowedValues: ["on", "off"]
     Description: >-
-      "on" deploys the "objects" Lambda function, which returns individual Kubernetes objects from a snapshot. Anyone
-      who can invoke it can read all of the clusters' objects, including Secrets.
+      "on" deploys the objects function, which returns Kubernetes objects from a snapshot. Anyone who can invoke it can
+      read all of the clusters' objects, including Secrets.
   Recover:
     Type: String
     Default: "off"
     AllowedValues: ["on", "off"]
     Description: >-
-      "on" deploys the "recover" Lambda function and a Step Functions state machine that drives it. After you confirm
-      the plan, they replace a lost member, or stop the control-plane nodes, restore etcd, and start new nodes. Anyone
-      who can invoke the function or start the state machine can do this. If you use etcd-manager, also set Store.
+      "on" deploys the recover function and its Step Functions state machine. They replace a lost member, or stop the
+      control-plane nodes, restore etcd, and start new nodes. Anyone who can invoke or start them can do this. If you
+      use etcd-manager, also set Store.
   CopyFromRegion:
     Type: String
     Default: ""
     Description: >-
-      Another region of this account in which this tool takes backups. Setting this deploys the "copy" Lambda function,
-      which copies recovery points from that region to this one. The copies contain the clusters' Secrets.
+      Another region of this account in which this tool takes backups. Setting this deploys the copy function, which
+      copies recovery points from there. The copies contain the clusters' Secrets.
     AllowedPattern: '^$|^[a-z]{2}(-[a-z]+)+-[0-9]$'
     ConstraintDescription: must be a region such as eu-central-1, or empty
   CopyInterval:
@@ -193,10 +189,9 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      The S3 location of etcd-manager's own backups. Use the placeholders {cluster} and {etcd_cluster} for the kops
-      cluster and etcd cluster names. kops uses s3://<state store>/{cluster}/backups/etcd/{etcd_cluster}. Setting this
-      deploys the "export" Lambda function, which can copy the etcd database from a snapshot to this location, and
-      checks etcd-manager's backups there. The recover function checks etcd-manager's control files there.
+      The S3 location of etcd-manager's own backups, with placeholders for the names. kops uses s3://<state
+      store>/{cluster}/backups/etcd/{etcd_cluster}. Setting this deploys the export function, which checks those backups
+      and can add a snapshot's database to them. The recover function checks etcd-manager's control files there.
     # The IAM policies replace the placeholders with *, so each must appear exactly once.
     AllowedPattern: '^$|^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/([A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*|[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*)(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$'
     ConstraintDescription: must be s3://<bucket>/<folders> with {cluster} and {etcd_cluster} in two of the folders, such as s3://state-store/{cluster}/backups/etcd/{etcd_cluster}, or empty
@@ -210,9 +205,8 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      The ARN of the customer managed KMS key that encrypts backups exported to Store. Leave empty to use the bucket's
-      default encryption. If the bucket's default key is customer managed, you must specify it here so that the export
-      function can use it.
+      The ARN of the customer managed KMS key that encrypts exports to Store. Leave empty to use the bucket's default
+      encryption, unless that uses a customer managed key.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
     ConstraintDescription: must be the ARN of a KMS key (not an alias), or empty
   Export:
@@ -245,9 +239,8 @@ Parameters:
     MinValue: 0
     MaxValue: 10080
     Description: >-
-      The store-backup-too-old alarm fires if etcd-manager's latest backup in Store is older than this many minutes. By
-      default, etcd-manager takes a backup every 15 minutes. 0 removes the alarm. Use 0 if your clusters do not run
-      etcd-manager.
+      The store-backup-too-old alarm fires if etcd-manager's latest backup in Store is older than this. By default, it
+      takes one every 15 minutes. Use 0 to remove the alarm, as for clusters without etcd-manager.
     ConstraintDescription: must be a whole number of minutes from 0 to 10080
   RecycleBinDays:
     Type: Number
@@ -255,16 +248,14 @@ Parameters:
     MinValue: 0
     MaxValue: 365
     Description: >-
-      The number of days that Recycle Bin retains this tool's deleted snapshots. You are charged for them during that
-      time. With 0, no Recycle Bin rule is created. If you restore a snapshot from Recycle Bin, add the etcd-backup/keep
-      tag, or the backup function will delete it again.
+      The number of days that Recycle Bin retains this tool's deleted snapshots, at your expense. 0 creates no rule. If
+      you retrieve a snapshot, add the etcd-backup/keep tag, or it is pruned again.
     ConstraintDescription: must be a whole number of days from 0 to 365
   AlarmEmail:
     Type: String
     Default: ""
     Description: >-
-      The email address that receives alarms. You must confirm the subscription with the link that AWS sends to this
-      address. Leave empty for no email subscription.
+      The email address that receives alarms, if any. Confirm the subscription with the link that AWS sends there.
     AllowedPattern: '^$|^[^@\s]+@[^@\s]+\.[^@\s]+$'
     ConstraintDescription: must be an email address, or empty
   AlarmTopicArn:
@@ -305,10 +296,9 @@ Parameters:
     Type: CommaDelimitedList
     Default: ""
     Description: >-
-      The comma-separated ARNs of the customer managed KMS keys that encrypt your etcd volumes. The functions need these
-      keys to read snapshots and create volumes from them. You do not need to list the AWS managed key aws/ebs.
-      With CopyFromRegion, also list the source region's keys, and this region's default EBS key if it is customer
-      managed.
+      The comma-separated ARNs of the customer managed KMS keys that encrypt your etcd volumes. Without them,
+      verification and restores fail. The AWS managed key aws/ebs needs no entry. With CopyFromRegion, also list the
+      source region's keys, and this region's default EBS key if it is customer managed.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
     ConstraintDescription: must be ARNs of KMS keys (not aliases) such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, separated by commas, or empty
   ForeignSnapshots:
@@ -343,15 +333,14 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether an etcd volume's custom tags (those not owned by kops or this tool) are copied to its snapshots and to
-      restored volumes. With "on", both get the tags on creation. With "off", snapshots do not get them, and restored
-      volumes get them only at the end of the restore.
+      Whether an etcd volume's custom tags (those not owned by kops or this tool) are copied to snapshots and restored
+      volumes on creation. With "off", snapshots do not get them, and restored volumes get them at the end of the
+      restore.
   PermissionsBoundaryArn:
     Type: String
     Default: ""
     Description: >-
-      The ARN of an IAM policy to set as the permissions boundary of the stack's roles, if your organization requires a
-      boundary.
+      The ARN of an IAM policy to set as the permissions boundary of the stack's roles.
     AllowedPattern: '^$|^arn:aws[a-z-]*:iam::([0-9]{12}|aws):policy/[A-Za-z0-9+=,.@_/-]+$'
     ConstraintDescription: must be the ARN of an IAM policy, or empty
   CodeSigningConfigArn:
@@ -359,7 +348,7 @@ Parameters:
     Default: ""
     Description: >-
       The ARN of a Lambda code signing configuration in this region. If set, Lambda accepts only code with a signature
-      that this configuration allows. If empty, no signature is required.
+      that it allows.
     AllowedPattern: '^$|^arn:aws[a-z-]*:lambda:[a-z0-9-]+:[0-9]{12}:code-signing-config:csc-[a-z0-9]{17}$'
     ConstraintDescription: must be the ARN of a code signing configuration such as arn:aws:lambda:eu-central-1:123456789012:code-signing-config:csc-0123456789abcdef0, or empty
   Architecture:
@@ -372,8 +361,8 @@ Parameters:
     Default: none
     AllowedValues: [none, "512"]
     Description: >-
-      512 limits every function to 512 MB of memory, which is the most that Lambda allows in some new AWS accounts. The
-      console, verify, export, objects and recover functions then run more slowly. With "none", they get up to 2,048 MB.
+      512 limits every function to 512 MB, the most that Lambda allows in some new AWS accounts. Several functions then
+      run more slowly. With "none", they get up to 2,048 MB.
   Concurrency:
     Type: Number
     Default: 16
@@ -414,16 +403,14 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      This parameter has no effect, and exists only so that version 0.1 stacks can be updated. To tag the stack with
-      its owner, use `aws cloudformation deploy --tags owner=...`.
+      Has no effect, and exists so that version 0.1 stacks can be updated. Use stack tags instead.
     AllowedPattern: ^.{0,256}$
     ConstraintDescription: must be a tag value, or empty
   CostCenterTag:
     Type: String
     Default: ""
     Description: >-
-      This parameter has no effect, and exists only so that version 0.1 stacks can be updated. To tag the stack with
-      its cost center, use `aws cloudformation deploy --tags cost-center=...`.
+      Has no effect, and exists so that version 0.1 stacks can be updated. Use stack tags instead.
     AllowedPattern: ^.{0,256}$
     ConstraintDescription: must be a tag value, or empty
 

@@ -19,7 +19,7 @@ def files() -> list[str]:
 
 FILES = files()
 # The changelog is about the past, and fixtures have documents of their own.
-DOCUMENTS = [file for file in FILES if re.fullmatch(r"docs/.*\.md|functions/README\.md|(?!CHANGELOG)\w+\.md", file)]
+DOCUMENTS = [file for file in FILES if re.fullmatch(r"docs/.*\.md|(functions|tools)/README\.md|(?!CHANGELOG)\w+\.md", file)]
 # The documents for people who use the stack, but do not change it.
 PAGES = [file for file in DOCUMENTS if file == "README.md" or file.startswith("docs/")]
 
