@@ -8,6 +8,7 @@ mod cli;
 mod executions;
 mod handover;
 mod interfaces;
+mod joint;
 mod normalization;
 mod points;
 pub(crate) mod record;

@@ -3,19 +3,23 @@
 The old stack runs RELEASED_PROGRAM if that is set, and otherwise the binary under test.
 """
 
+import json
 import os
 import shlex
 
 from clone import Clone
-from emulator import REGION, STATE_STORE
+from emulator import REGION, STATE_STORE, TWO_DAYS_AGO
 from manual import commands
-from protokube import CLUSTER
+from protokube import CLUSTER, kops_volumes
 from real_etcd import RealEtcdTestCase
 from running_stack import NAME
+from testing import specified
 
 COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
 COMMIT_0_9 = "1c361718ad58d04a11ad86f56ea0eb85f0fe902e"
 COMMIT_0_10 = "07e762577274ab7c1bdf474e90b1e5dfe7fb8fed"
+COMMIT_0_11 = "5cd4911b61511d9f42bde4f81e15f54c84bfff7f"
+SOURCE_REGION = "eu-west-1"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
     "AlarmEmail": "oncall@example.com",
@@ -83,7 +87,46 @@ class Upgrade(RealEtcdTestCase):
         self.assert_all_members_have("after-update", 5)
 
     def test_update_from_0_10_adds_no_standby_and_restores_an_old_point(self) -> None:
-        self.deploy_earlier(COMMIT_0_10)
+        self.update_and_restore_an_old_point(COMMIT_0_10)
+
+    def test_update_from_0_11_adds_no_alarm_and_restores_an_old_point(self) -> None:
+        self.update_and_restore_an_old_point(COMMIT_0_11)
+
+    def test_update_of_a_0_11_standby_keeps_copying_and_restores_an_old_copy(self) -> None:
+        clone = Clone(self, commit=COMMIT_0_11, binary=os.environ.get("RELEASED_PROGRAM"))
+        overrides = "--parameter-overrides Architecture=x86_64 Verify=off"
+        clone.run(
+            f"sam build {overrides} && sam deploy --region {SOURCE_REGION} {overrides} && "
+            f"sam deploy --region {REGION} {overrides} CopyFromRegion={SOURCE_REGION}"
+        )
+        tags = kops_volumes("main")["a"]["tags"] | {"k8s.io/etcd/main": "a/a"}
+        self.set_clock("00:05", TWO_DAYS_AGO)
+        self.aws("ec2", SOURCE_REGION).create_volume(
+            AvailabilityZone=f"{SOURCE_REGION}a", Size=20, **specified("volume", tags)
+        )
+        old_point = self.back_up_source_and_copy("02:00")
+
+        self.update_and_assert_settings_kept()
+
+        new_point = self.back_up_source_and_copy("08:00")
+        [copies] = self.stack.send("plan", {})["copies"]
+        self.assertEqual({point["recovery_point"] for point in copies["recovery_points"]}, {old_point, new_point})
+        self.reset_clock()
+        event = {"cluster": CLUSTER, "source_region": SOURCE_REGION, "recovery_point": old_point, "zone": f"{REGION}a"}
+        self.stack.send("restore", self.stack.send("plan", event)["apply"])
+        [volume] = self.aws("ec2").describe_volumes()["Volumes"]
+        self.assertEqual({tag["Key"]: tag["Value"] for tag in volume["Tags"]}, tags)
+
+    def back_up_source_and_copy(self, hour: str) -> str:
+        point = self.set_clock(hour)
+        event = json.dumps({"scheduled_time": point})
+        backup = self.aws("lambda", SOURCE_REGION).invoke(FunctionName=f"{NAME}-backup", Payload=event)
+        self.assertNotIn("FunctionError", backup)
+        self.stack.send("copy", {})
+        return point
+
+    def update_and_restore_an_old_point(self, commit: str) -> None:
+        self.deploy_earlier(commit)
         self.launch_cluster()
         self.cluster.write("before-update", 10)
         self.assert_all_members_have("before-update", 10)

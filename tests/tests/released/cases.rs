@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::normalization::normalize;
 
 /// The kinds of fixtures, which are also their file names without `.json`.
-const FIXTURE_KINDS: [&str; 25] = [
+const FIXTURE_KINDS: [&str; 26] = [
     // An account with recovery points, and one with the points of version 0.1 after a migration.
     "points",
     "migrated",
@@ -22,6 +22,8 @@ const FIXTURE_KINDS: [&str; 25] = [
     "stopped",
     "between",
     "saved",
+    // A restore of two etcd clusters, before and after its first stage.
+    "joint",
     // Both regions after a scheduled copy, and the standby at each step of a failover.
     "copies",
     "failovers",

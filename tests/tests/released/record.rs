@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::cases::{ReleasedCase, add, cases, find_equivalent, first_case};
 use super::{
-    CLUSTER, MEMBERS, accepted_data, cli, executions, interfaces, load_account, main_event,
+    CLUSTER, MEMBERS, accepted_data, cli, executions, interfaces, joint, load_account, main_event,
     recoveries, replacements, standby, v0_1_points,
 };
 
@@ -113,6 +113,7 @@ async fn record() {
     add("between", [record_between_stages().await]);
     add("migrated", [record_migration().await]);
     add("saved", [record_saved_files().await]);
+    joint::record().await;
     standby::record().await;
     cli::record(&program(), &points["account"]).await;
     recoveries::record(&program()).await;
