@@ -95,10 +95,8 @@ class Upgrade(RealEtcdTestCase):
     def test_update_of_a_0_11_standby_keeps_copying_and_restores_an_old_copy(self) -> None:
         clone = Clone(self, commit=COMMIT_0_11, binary=os.environ.get("RELEASED_PROGRAM"))
         overrides = "--parameter-overrides Architecture=x86_64 Verify=off"
-        clone.run(
-            f"sam build {overrides} && sam deploy --region {SOURCE_REGION} {overrides} && "
-            f"sam deploy --region {REGION} {overrides} CopyFromRegion={SOURCE_REGION}"
-        )
+        clone.run(f"sam build {overrides} && sam deploy --region {SOURCE_REGION} {overrides}")
+        clone.run(f"sam deploy --region {REGION} {overrides} CopyFromRegion={SOURCE_REGION}")
         tags = kops_volumes("main")["a"]["tags"] | {"k8s.io/etcd/main": "a/a"}
         self.set_clock("00:05", TWO_DAYS_AGO)
         self.aws("ec2", SOURCE_REGION).create_volume(
