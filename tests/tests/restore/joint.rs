@@ -270,6 +270,47 @@ async fn healthy_etcd_cluster_neither_joins_a_plan_nor_stays_in_one_unasked() {
 }
 
 #[tokio::test]
+async fn one_lost_member_leads_to_no_plan_for_the_healthy_etcd_cluster() {
+    let account = LocalAws::account();
+    let mut cluster = six_volumes(&account, "").await;
+    cluster.destroy_volume("main", "b").await;
+    let restore = start_restore(&account).await;
+
+    let event = main_event(json!({"etcd_cluster": "main,events"}));
+    let planned = restore.invoke(event).await.unwrap();
+
+    assert_eq!(planned.get("plan"), None, "{planned:#}");
+}
+
+#[tokio::test]
+async fn status_removes_a_stranded_member_from_each_etcd_cluster() {
+    let account = LocalAws::account();
+    let cluster = six_volumes(&account, "").await;
+    let node = cluster.attach("main", "a").await;
+    account
+        .attach(cluster.volume("events", "a"), &node, "/dev/xvdv")
+        .await;
+    let restore = start_restore(&account).await;
+    let options = json!({"members": ["b", "c"], "others": "empty", "allow_attached": true});
+    plan_and_apply(&restore, with_fields(&rollback_event(), options)).await;
+    let live = live_volumes(&account).await;
+    let ids: Vec<&str> = live.iter().map(|volume| volume.id.as_str()).collect();
+    account.attach_backdated(&ids, 90).await;
+
+    let listed = restore.invoke(json!({})).await.unwrap();
+
+    let statuses = listed["etcd_clusters"].as_array().unwrap();
+    assert_eq!(statuses.len(), 2);
+    for status in statuses {
+        let etcdctl = format!("etcdctl for {}", text(&status["etcd_cluster"]));
+        assert!(
+            any_contains_all(&status["next_steps"], &[&etcdctl, "member list"]),
+            "{status:#}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn invalid_joint_events_name_the_field_and_change_nothing() {
     let account = LocalAws::account();
     six_volumes(&account, "").await;

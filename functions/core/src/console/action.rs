@@ -1,6 +1,6 @@
 //! Buttons. CloudWatch binds a `<cwdb-action>` to the element before it.
 
-use etcd_backup_contract::{console, field, restore};
+use etcd_backup_contract::{console, field};
 use jiff::Timestamp;
 use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
@@ -195,17 +195,6 @@ fn base_event(EtcdClusterId { cluster, name }: &EtcdClusterId) -> console::Event
         cluster: Some(cluster.to_string()),
         etcd_cluster: Some(name.to_string()),
         ..console::Event::default()
-    }
-}
-
-/// The event that plans a restore of a point.
-pub(crate) fn plan_event(etcd_cluster: &EtcdClusterId, recovery_point: String) -> restore::Event {
-    restore::Event {
-        mode: Some(restore::Mode::Plan),
-        cluster: Some(etcd_cluster.cluster.to_string()),
-        etcd_cluster: Some(etcd_cluster.name.to_string()),
-        recovery_point: Some(recovery_point),
-        ..restore::Event::default()
     }
 }
 

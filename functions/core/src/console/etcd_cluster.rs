@@ -1,12 +1,10 @@
 //! The view of one etcd cluster: its problems, the progress of a restore, its members, and its
 //! recovery points as a timeline and as a list.
 
-use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::warning::Warning;
 use maud::{Markup, html};
-use serde_json::Value;
 
-use super::action::{ButtonStyle, etcd_cluster_event, plan_event, point_event, to_payload};
+use super::action::{ButtonStyle, etcd_cluster_event, point_event, to_payload};
 use super::badge::Badge;
 use super::confirmation::undo_prompt;
 use super::formatting::{count, format_relative, format_time, render_text, sanitize};
@@ -20,10 +18,7 @@ use super::recovery::recorded;
 use super::steps;
 use super::timeline::render_timeline;
 use super::view::ViewContext;
-use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::Member;
-use crate::model::ec2::slot::Slot;
-use crate::model::restore_tags::id::RestoreId;
 use crate::model::restores::finished::FinishedRestore;
 use crate::status::{EtcdClusterDetails, MemberHealth, PointDetails, UnfinishedRestore};
 
@@ -60,7 +55,7 @@ pub fn render_etcd_cluster(
     let actions = html! { (viewer.refresh_button(&view_event)) (check) (viewer.home_button()) };
     let body = html! {
         (render_state(viewer, details))
-        @for restore in &details.health.restores { (render_interrupted_restore(viewer, details, restore)) }
+        @for restore in &details.health.restores { (render_interrupted_restore(viewer, restore)) }
         @if let Some(recovery) = &details.health.last_recovery {
             // During a new outage, showing a finished recovery would suggest that all is well, so
             // show it only if it can still be undone.
@@ -87,15 +82,11 @@ fn render_state(viewer: &ViewContext, details: &EtcdClusterDetails) -> Markup {
 
 /// Renders the button that resumes an interrupted restore. The button plans the restore again,
 /// because the volumes' tags do not store the original `apply` event.
-fn render_interrupted_restore(
-    viewer: &ViewContext,
-    details: &EtcdClusterDetails,
-    restore: &UnfinishedRestore,
-) -> Markup {
+fn render_interrupted_restore(viewer: &ViewContext, restore: &UnfinishedRestore) -> Markup {
     html! {
-        @if let (None, Some(event)) = (&restore.next.second_stage, resume_event(details, restore)) {
+        @if let (None, Some(event)) = (&restore.next.second_stage, &restore.plan_again) {
             div class="actions" {
-                (viewer.call_button(ViewFunction::Plan, &event, ButtonStyle::Primary, "Continue"))
+                (viewer.call_button(ViewFunction::Plan, &to_payload(event), ButtonStyle::Primary, "Continue"))
                 span class="soft" { "Shows the plan of restore " (sanitize(&restore.id)) " again." }
             }
         }
@@ -117,23 +108,6 @@ fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore) -> M
             }
         }
     }
-}
-
-/// Builds a plan event with an interrupted restore's ID, which shows its progress and allows
-/// resuming it.
-fn resume_event(details: &EtcdClusterDetails, restore: &UnfinishedRestore) -> Option<Value> {
-    let id = RestoreId::parse(&restore.id).ok()?;
-    let part = |etcd_cluster: &EtcdClusterId, point: Slot| Event {
-        id: Some(id.to_string()),
-        // The restore may have stopped before it retired anything.
-        replace: Some(true),
-        ..plan_event(etcd_cluster, point.to_string())
-    };
-    let own = part(&details.health.etcd_cluster, restore.point?);
-    let others = restore.other_points.iter();
-    Some(to_payload(&own.with_parts(
-        others.map(|(other, point)| part(other, *point)),
-    )))
 }
 
 fn render_members(members: &[MemberHealth]) -> Markup {

@@ -47,11 +47,16 @@ pub(super) fn closing_steps(
         )
     };
     if let Some(other) = siblings.iter().find(lacks_members) {
-        let other = &other.health.etcd_cluster;
-        return vec![Step::new(text![
-            "Follow the steps for {other} first. Until it has all its members, replace no other \
-             node, and keep kops paused. This restore's last steps will then appear here"
+        let id = &other.health.etcd_cluster;
+        let mut steps = vec![Step::new(text![
+            "Follow the steps for {id} first. Until it has all its members, replace a node or run \
+             kops only where they say so. This restore's last steps will then appear here"
         ])];
+        if other.need == Some(Need::Rejoin) {
+            // Replacing a member runs kops or Terraform.
+            steps.insert(0, import_step(diagnosis, siblings, now));
+        }
+        return steps;
     }
 
     let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
@@ -76,7 +81,17 @@ pub(super) fn closing_steps(
         steps.extend(id.is_main().then(|| remove_leases_step(etcdctl)));
         steps.push(restart_external_clients_step(etcdctl));
     }
-    // Terraform must know the other etcd clusters' new volumes too before it runs again.
+    steps.push(import_step(diagnosis, siblings, now));
+    steps.push(resume_kops_step(&id.cluster, &[].into()));
+    steps
+}
+
+/// Terraform must know the new volumes of all etcd clusters before it runs again.
+fn import_step(
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    siblings: &[&EtcdClusterDiagnosis<'_>],
+    now: Timestamp,
+) -> Step {
     let mut imports = Vec::new();
     for EtcdClusterDiagnosis { health, .. } in [diagnosis].iter().chain(siblings) {
         for (member, volume) in recently_restored(&health.member_list, now) {
@@ -88,7 +103,5 @@ pub(super) fn closing_steps(
         }
     }
     imports.sort();
-    steps.push(import_volumes_step(import_advice(imports.into_iter())));
-    steps.push(resume_kops_step(&id.cluster, &[].into()));
-    steps
+    import_volumes_step(import_advice(imports.into_iter()))
 }

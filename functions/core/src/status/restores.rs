@@ -2,15 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
-use crate::model::ec2::slot::Slot;
+use etcd_backup_contract::restore::{Event, Mode};
+
+use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::recovery::finished::FinishedRecovery;
+use crate::model::restore_tags::id::RestoreId;
 use crate::model::restores::finished::{FinishedRestore, finished_restores, trusted_volumes};
 use crate::model::restores::in_progress::{InProgressRestore, NextEvents, restores_in_progress};
 use crate::model::restores::joint::other_undo_events;
+use crate::model::restores::volumes::find_restored_volumes;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// A restore that is not finished.
@@ -18,10 +21,9 @@ use crate::model::snapshot::ManagedSnapshot;
 pub struct UnfinishedRestore {
     /// The restore ID from the volume tags. Untrusted, since anyone who can write tags can set it.
     pub id: String,
-    /// The recovery point being restored, if its snapshots still exist.
-    pub point: Option<Slot>,
-    /// The recovery points of the other unfinished parts, if the restore is a joint one.
-    pub other_points: BTreeMap<EtcdClusterId, Slot>,
+    /// The event that plans the restore again, with the other unfinished parts of a joint one.
+    /// `None` unless it restores a recovery point that still exists.
+    pub plan_again: Option<Event>,
     /// The new volumes awaiting cutover, by member.
     pub waiting: BTreeMap<Member, VolumeId>,
     /// The events that resume or undo the restore.
@@ -90,11 +92,21 @@ impl<'a> RestoreIndex<'a> {
         restores
     }
 
-    /// Returns the recovery point being restored, if its snapshots still exist.
-    fn point(&self, restore: &InProgressRestore) -> Option<Slot> {
+    /// Builds a plan event with the restore's ID, which shows its progress and allows resuming it.
+    fn plan_again(&self, restore: &InProgressRestore) -> Option<Event> {
+        let id = RestoreId::parse(&restore.id).ok()?;
         let mut backups = self.managed.iter();
-        let source = backups.find(|backup| restore.source_snapshots().any(|id| *id == backup.id));
-        source.map(|backup| backup.slot)
+        let source =
+            backups.find(|backup| restore.source_snapshots().any(|id| *id == backup.id))?;
+        // A restore that lacks a member's volume may never have been meant to replace that member.
+        let created = find_restored_volumes(&self.volumes, &restore.etcd_cluster, &restore.id);
+        let has_all_members = created.len() >= source.members.len();
+        Some(Event {
+            id: Some(id.to_string()),
+            recovery_point: Some(source.slot.to_string()),
+            replace: has_all_members.then_some(true),
+            ..restore.etcd_cluster.event(Mode::Plan)
+        })
     }
 
     fn describe(&self, restore: &InProgressRestore) -> UnfinishedRestore {
@@ -105,12 +117,10 @@ impl<'a> RestoreIndex<'a> {
             next.undo.old_volumes = None;
         }
         let others = restore.other_parts(&self.volumes).into_iter();
+        let others = others.filter_map(|other| self.plan_again(&other));
         UnfinishedRestore {
             id: restore.id.clone(),
-            point: self.point(restore),
-            other_points: others
-                .filter_map(|other| Some((other.etcd_cluster.clone(), self.point(&other)?)))
-                .collect(),
+            plan_again: self.plan_again(restore).map(|own| own.with_parts(others)),
             waiting: restore
                 .waiting
                 .iter()

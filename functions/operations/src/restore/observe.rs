@@ -163,10 +163,15 @@ pub(crate) async fn for_undo(
     if source_snapshots.is_empty() {
         return Ok(observed);
     }
+    // The other etcd clusters' backups confirm the old volumes of a joint restore's other parts.
+    let cluster = Scope {
+        etcd_cluster: None,
+        ..Scope::from(etcd_cluster)
+    };
     let permit = ec2.permit().await;
     let lookup = async {
         let (sources, _) = ec2.account_snapshots(&source_snapshots, &permit).await?;
-        let (backups, _) = ec2.backup_snapshots(&etcd_cluster.into(), &permit).await?;
+        let (backups, _) = ec2.backup_snapshots(&cluster, &permit).await?;
         Ok(merge(sources, backups).into())
     };
     if request.old_volumes.is_none() {

@@ -146,8 +146,7 @@ fn next_stage_prompt_lists_waiting_volumes() {
     let mut main = account(40).only_etcd_cluster();
     let restore = UnfinishedRestore {
         id: "20261123T021500.041Z-1a2b3c4d".to_owned(),
-        point: None,
-        other_points: [].into(),
+        plan_again: None,
         waiting: [(
             Member::parse("c").expect("a member"),
             VolumeId::parse("vol-0123abcd").expect("an id"),

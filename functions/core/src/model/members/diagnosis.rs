@@ -225,6 +225,11 @@ impl<'a> EtcdClusterDiagnosis<'a> {
         if !self.runs_kops() && self.need != Some(Need::Start) {
             return None;
         }
+        // Each etcd cluster must remove that node's member itself.
+        if self.health.has_stranded_nodes() && matches!(self.need, Some(Need::Start | Need::Rejoin))
+        {
+            return None;
+        }
         let siblings = self.siblings(all);
         if siblings.iter().any(|other| other.awaits_restore()) {
             return None;

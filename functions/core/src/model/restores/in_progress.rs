@@ -15,6 +15,7 @@ use crate::model::raft::quorum;
 use crate::model::recovery::unfinished::UnfinishedRecovery;
 use crate::model::restore_tags::id::RestoreId;
 use crate::model::restores::events::{stage_member_names, volume_id_strings};
+use crate::model::restores::finished::trusted_volumes;
 use crate::model::restores::joint::other_undo_events;
 use crate::model::snapshot::ManagedSnapshot;
 
@@ -144,8 +145,10 @@ impl InProgressRestore {
         volumes: &[Volume],
         managed: &[ManagedSnapshot],
     ) -> NextEvents {
-        let others = self.other_parts(volumes).into_iter();
-        let second_stages = others.filter_map(|it| it.own_events(volumes, managed).second_stage);
+        // A second stage passes its old volumes on to the undo, so a backup must confirm them.
+        let trusted = trusted_volumes(volumes, managed);
+        let others = self.other_parts(&trusted).into_iter();
+        let second_stages = others.filter_map(|it| it.own_events(&trusted, managed).second_stage);
         let undos = other_undo_events(&self.etcd_cluster, &self.id, volumes, managed);
         NextEvents {
             second_stage: own.second_stage.map(|own| own.with_parts(second_stages)),

@@ -32,6 +32,8 @@ pub(crate) struct PlanAdvice {
     pub lacks_permission_check: bool,
     /// What the operator should do before or instead of following the steps.
     pub suggestion: Option<Text>,
+    /// Whether the etcd cluster needs a restore, or the operator has asked for a rollback.
+    pub(super) is_wanted: bool,
     /// The plan that `suggestion` offers, if it offers one.
     pub(super) offer: Option<(Offer, Joining)>,
     /// The event that plans this restore again. It keeps the point, unless that is in doubt.
@@ -67,6 +69,8 @@ impl PlanAdvice {
                 .then(|| CutoverFacts::new(situation, selection, plans, stages, &others)),
             lacks_permission_check: false,
             suggestion,
+            is_wanted: situation.request.replace
+                || situation.evidence.own.needs_restore(situation.copies),
             offer,
             plan_again: if is_in_doubt {
                 situation.request.plan_event()

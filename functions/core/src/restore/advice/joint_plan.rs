@@ -25,7 +25,11 @@ impl JointAdvice<'_> {
             if text.requests().next().is_some() {
                 return Some(text);
             }
-            return Some(text.and(self.plan_only(|other| objection(self.0[other].1).is_none())));
+            let is_kept = |other: usize| {
+                let (_, advice) = self.0[other];
+                advice.is_wanted && objection(advice).is_none()
+            };
+            return Some(text.and(self.plan_only(is_kept)));
         }
         let (_, joining) = self
             .0
