@@ -8,6 +8,7 @@ use jiff::Timestamp;
 
 use super::health_report::HealthReport;
 use crate::model::ec2::ids::MemberRef;
+use crate::model::inventory::state::EtcdClusterState;
 use crate::model::kops::terraform::import_advice;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::raft::quorum;
@@ -21,15 +22,15 @@ use crate::model::store::before_start::check_store_step;
 /// anything but its nodes or its first backup, or if a recovery has made the volumes.
 pub(super) fn closing_steps(
     report: &HealthReport,
+    state: &EtcdClusterState<'_>,
     diagnosis: &EtcdClusterDiagnosis<'_>,
     siblings: &[&EtcdClusterDiagnosis<'_>],
     now: Timestamp,
 ) -> Vec<Step> {
     let is_stopped = matches!(report.need, Need::Start | Need::Attach);
     let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
-    let recovered_at = report.last_recovery.as_ref().map(|recovery| recovery.at);
     let mut restored = recently_restored(&diagnosis.health.member_list, now);
-    restored.retain(|(_, volume)| recovered_at.is_none_or(|at| volume.created > at));
+    restored.retain(|(_, volume)| !state.is_from_recovery(&volume.id));
     let is_blocked =
         report.lost.is_some() || diagnosis.wait.is_some() || !(is_stopped || is_running);
     let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {

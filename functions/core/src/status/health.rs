@@ -143,7 +143,7 @@ impl<'a> HealthAssessor<'a> {
             let unready = unready.map(|(other, _)| &other.etcd_cluster);
             report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, unready);
             let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
-            let closing = closing_steps(&report, diagnosis, &siblings, self.now);
+            let closing = closing_steps(&report, state, diagnosis, &siblings, self.now);
             report.has_closing_steps = !closing.is_empty();
             // A backup can wait, and is of no use while the nodes are stopped.
             let index = if report.need.is_urgent() {

@@ -15,7 +15,7 @@ use super::missing::ClusterRemains;
 use super::prune::{PrunePlan, PruneProtections, plan_prune};
 use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
-use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Lineage, LineageSources};
@@ -138,6 +138,12 @@ pub(crate) struct PruneConditions {
 }
 
 impl<'a> EtcdClusterState<'a> {
+    /// Returns whether any recorded recovery has created the volume.
+    pub(crate) fn is_from_recovery(&self, volume: &VolumeId) -> bool {
+        let mut recorded = self.records.iter().flat_map(RecoveryRecord::new_volumes);
+        recorded.any(|id| id == volume)
+    }
+
     /// Returns whether a restore has stopped before the end of its first stage.
     pub(crate) fn has_interrupted_restore(&self) -> bool {
         self.restores.iter().any(|it| !it.is_between_stages)

@@ -162,7 +162,8 @@ fn slow_zone_survives_a_corrupt_peer_and_reaches_the_next_etcd_cluster() {
     let zones_of_a: Vec<_> = replies
         .filter_map(|reply| reply.result)
         .filter(|result| result.outcome == crate::restore::Outcome::Applied)
-        .map(|result| result.members[0].zone.clone())
+        .flat_map(|result| result.parts().cloned().collect::<Vec<_>>())
+        .map(|part| part.members[0].zone.clone())
         .collect();
     assert_eq!(zones_of_a, [typed.zone.clone(), typed.zone]);
 }
