@@ -167,22 +167,22 @@ Parameters:
     Default: 6h
     AllowedValues: [1h, 2h, 3h, 4h, 6h, 8h, 12h, 24h]
     Description: >-
-      The time between copies of an etcd cluster: 1h, 2h, 3h, 4h, 6h, 8h, 12h or 24h. It should be at least the source
-      region's Slot. The copy-too-old alarm fires if the latest verified copy is older than three intervals.
+      The time between copies of an etcd cluster: 1h, 2h, 3h, 4h, 6h, 8h, 12h or 24h. Use at least the source region's
+      Slot. The copy-too-old alarm fires after three intervals.
   CopyRetention:
     Type: String
     Default: keep-last=4,keep-daily=7,keep-weekly=4
     Description: >-
-      Which copied recovery points to keep, in the same format as Retention. Your value replaces the whole default.
-      Deleting a snapshot in the source region does not delete its copy.
+      Which copies to keep, in the format of Retention. Your value replaces the whole default. Deleting an original does
+      not delete its copy.
     AllowedPattern: '^\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*(,\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*)*$'
     ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas
   CopyKmsKeyArn:
     Type: String
     Default: ""
     Description: >-
-      The ARN of the customer managed KMS key in this region that encrypts the copies of encrypted snapshots. Leave
-      empty to use this region's default EBS key. Copies of unencrypted snapshots do not use this key.
+      The ARN of the customer managed KMS key in this region for copies of encrypted snapshots. Leave empty to use this
+      region's default EBS key.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
     ConstraintDescription: must be the ARN of a KMS key (not an alias), or empty
   Store:
@@ -198,7 +198,8 @@ Parameters:
   StoreRegion:
     Type: String
     Default: ""
-    Description: The region of the Store bucket. It is detected automatically, so set this only if S3 does not report it.
+    Description: >-
+      The region of the Store bucket. Set this only if S3 does not report it.
     AllowedPattern: '^$|^[a-z]{2}(-[a-z]+)+-[0-9]$'
     ConstraintDescription: must be a region such as eu-west-1, or empty
   StoreKmsKeyArn:
@@ -214,15 +215,14 @@ Parameters:
     Default: "off"
     AllowedValues: ["off", daily, all]
     Description: >-
-      Which recovery points are automatically exported after verification. "all" exports every verified point,
-      "daily" each etcd cluster's first verified point of the day (UTC), and "off" none. Automatic exports require
-      Store, and EventBus must be the name (not the ARN) of a bus in this account.
+      Which verified recovery points are exported automatically: "all", each etcd cluster's first of the UTC day
+      ("daily"), or none ("off"). Requires Store, and EventBus must be the name (not the ARN) of a bus in this account.
   ExportStore:
     Type: String
     Default: ""
     Description: >-
-      The S3 location for exports, in the same format as Store. The bucket can be in another region or account. Leave
-      empty to export to Store. Requires Store.
+      The S3 location for exports, in the format of Store, which it requires. The bucket can be in another region or
+      account. Leave empty to export to Store.
     AllowedPattern: '^$|^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/([A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*|[A-Za-z0-9._-]*\{etcd_cluster\}[A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*/[A-Za-z0-9._-]*\{cluster\}[A-Za-z0-9._-]*)(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$'
     ConstraintDescription: must be s3://<bucket>/<folders> with {cluster} and {etcd_cluster} in two of the folders, such as s3://state-store/{cluster}/backups/etcd/{etcd_cluster}, or empty
   ExportStoreKmsKeyArn:
@@ -281,14 +281,14 @@ Parameters:
     Default: "on"
     AllowedValues: ["on", "off"]
     Description: >-
-      With "on", every failed backup attempt sends a message to the alarm topic. Unlike an alarm, the message names the
-      etcd member and the cause. EventBus must be the name (not the ARN) of a bus in this account.
+      With "on", every failed backup attempt sends the alarm topic a message that names the member and the cause.
+      EventBus must be the name (not the ARN) of a bus in this account.
   Docs:
     Type: String
     Default: ""
     Description: >-
-      The base URL of the documentation: the folder that contains docs/. Alarms, responses and notifications use it for
-      their links. If empty, the stack uses the URL that its release template was built with, if any.
+      The URL of the folder that contains docs/, for links in alarms, responses and notifications. If empty, the stack
+      uses its release's URL, if any.
     # The URL is embedded in HTML, and in alarm descriptions, which CloudWatch limits to 1024 characters.
     AllowedPattern: '^$|^https://[A-Za-z0-9._~:/-]{1,200}/$'
     ConstraintDescription: must be a URL that starts with https:// and ends with /, or empty
@@ -312,9 +312,9 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      Tags to add to every snapshot, if your organization requires them, as comma-separated key=value pairs. The tag
-      syntax of SAM and of the AWS CLI also works. Put quotes around a value that contains a comma or looks like another
-      pair. Keys used by kops or this tool are not allowed.
+      Tags that your organization requires on every snapshot, as comma-separated key=value pairs, or in the syntax of
+      SAM or the AWS CLI. Quote a value that contains a comma or looks like another pair. Keys used by kops or this tool
+      are not allowed.
     # Comma-separated pairs, several pairs without commas, or pairs with quotes. The functions check the last two in full.
     AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*\\?["''\u2018\u201C])[\s\S]*$'
     ConstraintDescription: must be tags such as CostCenter=42,team=platform, or empty
@@ -322,9 +322,8 @@ Parameters:
     Type: String
     Default: ""
     Description: >-
-      Tags to add to every volume that a restore creates, if your organization requires them, in the same format as
-      SnapshotTags. The restore removes them when it assigns the volume to its etcd member, because kops would remove
-      them anyway.
+      Tags that your organization requires on every restored volume, in the format of SnapshotTags. The restore removes
+      them at its end, because kops would anyway.
     # Comma-separated pairs, several pairs without commas, or pairs with quotes. The functions check the last two in full.
     AllowedPattern: '^\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?(,\s*([^=,\s][^=,]{0,127}=[^,]{0,256})?)*$|^[^=,]{1,128}=[^=,]*=[^,]*$|^[\s\S]*(["''\u2018\u201C][^=]*=|=\s*\\?["''\u2018\u201C])[\s\S]*$'
     ConstraintDescription: must be tags such as CostCenter=42,team=platform, or empty
@@ -374,8 +373,8 @@ Parameters:
     Type: String
     Default: 100/5
     Description: >-
-      This account's EC2 rate limit for creating snapshots, and likewise for deleting them: the burst size, then the
-      sustained calls per second. Increase these only if AWS has raised your account's limit.
+      This account's EC2 rate limit for creating snapshots, and for deleting them: the burst size, then the calls per
+      second. Increase these only if AWS has raised your limit.
     AllowedPattern: '^[1-9][0-9]{0,4}/[1-9][0-9]{0,2}$'
     ConstraintDescription: must be the burst size, a slash, and the sustained calls per second, such as 100/5
   ReserveConcurrency:
@@ -383,9 +382,8 @@ Parameters:
     Default: "off"
     AllowedValues: ["on", "off"]
     Description: >-
-      Whether the functions get reserved concurrency. "on" reserves three concurrent executions for the verify function
-      and one for each of the others, except console and recover, which several people may use at once. Lambda requires
-      at least 100 of the account's concurrent executions to remain unreserved.
+      "on" reserves three concurrent executions for the verify function, and one for each other function except console
+      and recover. Lambda requires at least 100 of the account's to remain unreserved.
   LogRetentionDays:
     Type: Number
     Default: 90
