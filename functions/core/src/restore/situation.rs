@@ -12,9 +12,11 @@ use super::observed::RestoreObservation;
 use super::request::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
 };
+use super::selection::history::SelectedHistory;
 use super::selection::selected::RestoreSelection;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
+use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -25,6 +27,8 @@ use crate::model::volume_plan::source::RestoreSource;
 pub(crate) struct Situation<'a> {
     /// Has only the snapshots of the history that the request selects.
     pub observed: &'a RestoreObservation,
+    /// This region's snapshots and all copies, as EC2 lists them.
+    pub listed: &'a SnapshotListing,
     pub evidence: &'a ClusterEvidence<'a>,
     pub request: &'a RestoreRequest,
     /// All etcd clusters that the event restores, if it is a joint one.
@@ -48,14 +52,15 @@ pub(crate) struct Situation<'a> {
 
 impl<'a> Situation<'a> {
     pub(crate) fn new(
-        observed: &'a RestoreObservation,
+        history: &'a SelectedHistory<'a>,
+        listed: &'a SnapshotListing,
         evidence: &'a ClusterEvidence<'a>,
-        request: &'a RestoreRequest,
         parts: &'a [EtcdClusterId],
         selection: Option<&RestoreSelection<'_>>,
         settings: &'a RestoreSettings,
         now: Timestamp,
     ) -> Self {
+        let (request, observed) = (&*history.request, &*history.observed);
         let (diagnosis, others) = evidence.diagnose();
         let has_started = request.apply.is_some() || evidence.own.lifecycle == Lifecycle::Restoring;
         let id = &evidence.own.health.etcd_cluster;
@@ -65,6 +70,7 @@ impl<'a> Situation<'a> {
         };
         Self {
             observed,
+            listed,
             evidence,
             request,
             parts,

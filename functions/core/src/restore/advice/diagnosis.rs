@@ -146,8 +146,7 @@ pub(super) fn untagged_volumes(situation: &Situation<'_>) -> Vec<[Text; 2]> {
         let last = last.snapshot;
         if let Some(volume) = volume
             && let Some(snapshot) = situation
-                .observed
-                .snapshots
+                .listed
                 .iter()
                 .find(|snapshot| snapshot.id == last.id)
             && !health.is_untagged_on_purpose(

@@ -40,6 +40,19 @@ pub(super) fn describe(
     {
         sentences.extend(own.describe_skipped(time, wanted));
     }
+    // A source that nobody could stop has copies that are as new as this region's first point.
+    if situation.copies.is_some()
+        && sentences.is_empty()
+        && let Some(copy) = own.lineage.branch(None).restored_copy()
+        && let Some(pending) = own
+            .newer_than(copy.slot.time())
+            .find(|entry| entry.need == DataNeed::Waiting)
+    {
+        let slot = Slot::at(pending.time);
+        sentences.push(text![
+            "This region's recovery point {slot} is pending, so you must wait to use it"
+        ]);
+    }
     sentences.extend(describe_wanted(situation, selection, time));
     if !sentences.is_empty() {
         return Some(format!("{}.", Text::join(sentences, ". ").as_str()));

@@ -104,12 +104,11 @@ fn plan_part(
     // The recovery point may have been pruned after the restore started.
     let with_undo = |refusal| with_undo_advice(refusal, observed, request, &etcd_cluster);
     let history = SelectedHistory::new(request, observed, &etcd_cluster).map_err(with_undo)?;
-    let (request, observed) = (&*history.request, &*history.observed);
-    let selection = select(request, observed, settings, now);
+    let selection = select(&history.request, &history.observed, settings, now);
     let situation = Situation::new(
-        observed,
+        &history,
+        &observed.snapshots,
         &evidence,
-        request,
         parts,
         selection.as_ref().ok(),
         settings,

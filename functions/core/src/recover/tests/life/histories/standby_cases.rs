@@ -11,7 +11,7 @@ use super::operator::Way;
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Step::{
     AbandonFailover, Accept, BackUp, CallOffFailover, Corrupt, DeleteCluster, EndOutage, FailBack,
-    FailOver, Lose, Recover, Restore, Wait, Wipe,
+    FailOver, Lose, LoseTags, Recover, Restore, Wait, Wipe,
 };
 use super::steps::{Cleanup, Ids, Members, Outage, Recovery, Step};
 
@@ -194,4 +194,22 @@ fn point_of_an_abandoned_failover_stays_recommended_once_etcd_has_run_on_it() {
     let fail_over = FailOver(Outage::Planned);
     let rollback = Restore(Way::OldestSnapshot);
     history(1, &[abandon, BACK_UP, fail_over, BACK_UP, rollback]);
+}
+
+#[test]
+fn plan_of_the_copies_names_the_volumes_that_have_lost_their_tags() {
+    history(3, &[FailOver(Outage::Planned), BackUp(Pending), LoseTags]);
+}
+
+#[test]
+fn plan_of_a_running_source_names_the_pending_point_here() {
+    // The pending point gets the slot at which the next copy interval begins.
+    let mut pending = history(1, &[BACK_UP; 3]).then(&[FailOver(Outage::Unreachable)]);
+    assert!(pending.take(BackUp(Pending)));
+    let (rollback, _) = pending.first_event(Way::Rollback).unwrap();
+    let summaries = pending.converse(rollback.into()).summaries;
+    assert!(
+        summaries.contains("This region's recovery point"),
+        "{summaries}"
+    );
 }
