@@ -10,6 +10,8 @@ use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::copies::CopyHistory;
 use crate::model::inventory::prune::{PrunePlan, PruneProtections, plan_prune};
+use crate::model::lineage::Continuity;
+use crate::model::lineage::usable::DataNeed;
 use crate::model::point::recovery_point::PointState;
 
 /// The copies that must not be deleted, whatever the retention policy says.
@@ -62,6 +64,15 @@ fn needed_points(
     }
     if let Some(verified) = history.recommended_verified() {
         needed.insert(verified.slot, KeepReason::NewestVerified);
+    }
+    // The copies do not show a rollback in the source until its next point is copied.
+    let still_wanted = history.usable.iter().find(|copy| {
+        copy.need == DataNeed::Nothing
+            && copy.continuity != Continuity::Replaced
+            && replication.source.has_writes_from(copy.slot)
+    });
+    if let Some(copy) = still_wanted {
+        needed.entry(copy.slot).or_insert(KeepReason::MayBeLastGood);
     }
     // The copies themselves record what has been attempted. Without them, the attempts would start
     // again from zero.

@@ -9,8 +9,8 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::listing::Ec2Listing;
-use crate::model::lineage::Continuity;
 use crate::model::lineage::usable::{DataNeed, UsablePoint};
+use crate::model::lineage::{Continuity, Lineage};
 use crate::model::members::HealthSignals;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
@@ -24,6 +24,7 @@ pub(super) struct SourceEtcdCluster {
     pub points: Vec<RecoveryPoint>,
     /// Newest first, without the data that has been discarded.
     usable: Vec<UsablePoint>,
+    lineage: Option<Lineage>,
     pub is_deleted: bool,
     /// The first point of the last new etcd that counts as accepted.
     pub accepted_data: Option<Slot>,
@@ -51,6 +52,7 @@ pub(super) fn etcd_clusters(listing: Ec2Listing, scope: &Scope, now: Timestamp) 
         let tagged = tagged.map(|point| point.slot);
         let etcd_cluster = SourceEtcdCluster {
             accepted_data: tagged.max(state.lineage().branch(None).accepted_cut()),
+            lineage: Some(state.lineage().clone()),
             points: state.points,
             usable,
             is_deleted,
@@ -76,6 +78,12 @@ impl SourceEtcdCluster {
     /// Returns whether any point holds an empty etcd, or would not start.
     pub(super) fn has_unwanted_points(&self) -> bool {
         !self.usable.iter().all(UsablePoint::is_recommendable)
+    }
+
+    /// Returns whether the source's data has this point's writes. The point may be pruned there.
+    pub(super) fn has_writes_from(&self, slot: Slot) -> bool {
+        let lineage = self.lineage.as_ref();
+        lineage.is_some_and(|lineage| lineage.has_writes_from(slot.time()))
     }
 
     pub(super) fn usable(&self, slot: Slot) -> Option<&UsablePoint> {

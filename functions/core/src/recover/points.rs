@@ -47,13 +47,17 @@ impl<'a> PointCatalog<'a> {
         &self.etcd_cluster.name
     }
 
+    pub(super) fn copies(&self) -> Vec<CopiedPoints> {
+        let snapshots = self.observed.snapshots.classified();
+        CopiedPoints::of(&self.etcd_cluster, &snapshots.copies)
+    }
+
     pub(super) fn lineage(&self) -> &Lineage {
         self.lineage.get_or_init(|| {
             let observed = self.observed;
             let members = observed.member_list(self.name());
             let records = observed.records();
-            let copies =
-                CopiedPoints::of(&self.etcd_cluster, &observed.snapshots.classified().copies);
+            let copies = self.copies();
             members.lineage(
                 &self.all,
                 LineageSources::new(&observed.volumes, &records, &copies),

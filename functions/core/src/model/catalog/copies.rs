@@ -66,6 +66,10 @@ impl DataCatalog {
         self.copies.iter().find(|copies| copies.region == *region)
     }
 
+    pub(crate) fn copied_points(&self) -> impl Iterator<Item = &RecoveryPoint> {
+        self.copies.iter().flat_map(|copies| &copies.points)
+    }
+
     /// Compares this region's data with the copies. Of several regions, the newest copy counts.
     pub(crate) fn choose_history(&self, request: &DataRequest) -> HistoryChoice<'_> {
         let choices = self.copies.iter().filter_map(|copies| {
@@ -123,11 +127,8 @@ impl DataCatalog {
         let branch = self.lineage.branch(request.as_of());
         if branch.restored_copy().is_some() && local.continuity(&branch) == Continuity::Replaced {
             // etcd was wiped straight after a failover, and the new one has run for long.
-            return match request.named {
-                _ if request.limit == Some(local.time) => None,
-                Some(_) => Some(HistoryChoice::Copies(copies)),
-                None => Some(HistoryChoice::Both(copies)),
-            };
+            let is_chosen = request.limit == Some(local.time);
+            return (!is_chosen).then_some(HistoryChoice::Both(copies));
         }
         let source = &copies.catalog.lineage;
         match self
@@ -275,10 +276,12 @@ impl LocalHistory<'_> {
                 let wanted = catalog.lineage.branch(None);
                 let candidates = [wanted.rival(), Some(wanted)].into_iter().flatten();
                 let mut last_writes = candidates.filter_map(|branch| branch.last_writes());
-                live().any(Volume::is_attached)
-                    || !last_writes.any(|last| {
-                        last.slot != restored && catalog.lineage.is_copied_after(last.slot, time)
-                    })
+                let has_later_writes = last_writes.any(|last| {
+                    last.slot != restored && catalog.lineage.is_copied_after(last.slot, time)
+                });
+                let is_discarded_since = catalog.is_discarded(restored, None)
+                    && copies.iter().any(|copy| copy.started > time);
+                live().any(Volume::is_attached) || !(has_later_writes || is_discarded_since)
             });
             let oldest_copy = points.last().map_or(now, RecoveryPoint::started);
             histories.push(CopiedHistory {

@@ -93,16 +93,17 @@ impl Lineage {
         });
         if is_deleted {
             // A failback and a failover that was called off both end with a deletion here.
-            let has_moved_on = own
-                .zip(proven)
-                .is_some_and(|(own, source)| source.after > own.until);
+            // A lower revision there may be a wipe that the copies do not show.
+            let has_moved_on = own.zip(proven).is_some_and(|(own, source)| {
+                source.after > own.until && source.revision >= own.revision
+            });
             return if has_moved_on {
                 WantedRegion::Source
             } else {
                 WantedRegion::Unknown
             };
         }
-        let Some((_, restored_at)) = local.failover_from(region) else {
+        let Some(restored_at) = local.last_restore_since_failover(region) else {
             return WantedRegion::Unknown;
         };
         // Until etcd runs on them, restored volumes only show a choice among the copies of that time.
@@ -165,12 +166,33 @@ impl Lineage {
 
 impl<'a> Branch<'a> {
     /// Returns the copy that the branch descends from, if it is from `region`, and the time of the
-    /// last restore. That restore is the operator's latest choice between the regions.
+    /// last restore.
     pub(crate) fn failover_from(&self, region: &Region) -> Option<(Slot, Timestamp)> {
-        let copy = self.restored_copy().filter(|copy| copy.region == *region)?;
-        let wanted = self.wanted_line();
-        let (time, _) = self.lineage.moves.iter().find(|(_, to)| *to == wanted)?;
-        Some((copy.slot, *time))
+        let time = self.last_restore_since_failover(region)?;
+        Some((self.restored_copy()?.slot, time))
+    }
+
+    /// Returns the time of the operator's latest choice between the regions, if etcd came here from
+    /// `region`. That choice stands when a new etcd is accepted here.
+    fn last_restore_since_failover(&self, region: &Region) -> Option<Timestamp> {
+        let Lineage { lines, moves, .. } = self.lineage;
+        let (mut line, mut last_fork) = (self.wanted_line(), None);
+        loop {
+            line = match lines[line].origin {
+                Origin::Fork { parent, .. } => {
+                    last_fork.get_or_insert(line);
+                    parent
+                }
+                Origin::Cut { parent, .. } => parent,
+                Origin::Start => break,
+            };
+        }
+        lines[line]
+            .copy
+            .as_ref()
+            .filter(|it| it.region == *region)?;
+        let (time, _) = moves.iter().find(|(_, to)| Some(*to) == last_fork)?;
+        Some(*time)
     }
 
     /// Returns `None` if no point has more than the copy that the branch descends from. The writes of
@@ -196,10 +218,14 @@ impl<'a> Branch<'a> {
                 continue;
             }
             let position = point.position.as_deref();
-            let is_restored = last_line
+            let has_moved = last_line
                 .replace(point.line)
-                .is_some_and(|line| line != point.line)
-                && position.is_none_or(|position| Some(position) != last_position);
+                .is_some_and(|line| line != point.line);
+            // The points that showed a move may have been pruned.
+            let is_restored = match position.zip(last_position) {
+                Some((new, old)) => new.has_lost_data_since(old) || (has_moved && new != old),
+                None => has_moved,
+            };
             if is_restored {
                 (known, last_verified) = (None, None);
             }

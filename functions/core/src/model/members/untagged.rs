@@ -53,14 +53,14 @@ impl<'a> LastVolume<'a> {
     }
 
     /// Finds the volume. A tag can name any volume as a replacement, so EC2's own records must show
-    /// that it has the member's data.
-    pub(crate) fn find<'v>(
+    /// that it has the member's data. `points` include the copies.
+    pub(crate) fn find<'v, 'p>(
         &self,
         volumes: &'v [Volume],
-        points: &[RecoveryPoint],
+        points: impl Iterator<Item = &'p RecoveryPoint>,
     ) -> Option<&'v Volume> {
         let volume = volumes.iter().find(|volume| volume.id == self.id)?;
-        let mut backups = points.iter().flat_map(RecoveryPoint::all_snapshots);
+        let mut backups = points.flat_map(RecoveryPoint::all_snapshots);
         let has_members_data = backups.any(|backup| {
             backup.member_ref == self.snapshot.member_ref
                 && (backup.volume.id == volume.id || volume.snapshot.as_ref() == Some(&backup.id))

@@ -16,9 +16,12 @@ pub(super) fn refusals(
 ) -> Result<Vec<Refusal>, ProposalError> {
     let mut refusals = Vec::new();
     let observed = points.observed;
+    let copies = points.copies();
     for last in members.last_volumes(&points.all, points.lineage(), &observed.records()) {
         let snapshot = last.snapshot;
-        if let Some(volume) = last.find(&observed.volumes, &points.all)
+        let copied_points = copies.iter().flat_map(|copies| &copies.points);
+        let saved = points.all.iter().chain(copied_points);
+        if let Some(volume) = last.find(&observed.volumes, saved)
             && let Some(refusal) = untagged_volume_refusal(observed, volume, snapshot)
         {
             // Read the volume's last snapshot again. An earlier run may have found it damaged, but

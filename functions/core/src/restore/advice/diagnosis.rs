@@ -142,7 +142,8 @@ pub(super) fn untagged_volumes(situation: &Situation<'_>) -> Vec<[Text; 2]> {
     let own = &situation.evidence.own;
     let records = &situation.evidence.snapshots.recoveries;
     for last in health.last_volumes(&own.points, &own.catalog.lineage, records) {
-        let volume = last.find(&situation.observed.untagged_volumes, &own.points);
+        let points = own.points.iter().chain(own.catalog.copied_points());
+        let volume = last.find(&situation.observed.untagged_volumes, points);
         let last = last.snapshot;
         if let Some(volume) = volume
             && let Some(snapshot) = situation

@@ -17,6 +17,7 @@ use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::no_copies_refusal;
+use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
 use crate::model::settings::RestoreSettings;
 use crate::restore::evidence::ClusterEvidence;
@@ -81,8 +82,9 @@ pub fn suggest_restore(
         return None;
     }
     // After a failback, the cluster that was deleted in the source lives on here.
-    let is_over =
-        list.source_region.is_none() && catalog.lineage.branch(None).restored_copy().is_none();
+    let lives_on = catalog.lineage.branch(None).restored_copy().is_some()
+        && points.first().and_then(accepted_at).is_none();
+    let is_over = list.source_region.is_none() && !lives_on;
     let suggestion = match history {
         HistoryChoice::Copies(copies) if copies.is_deleted() && is_over => return None,
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise()?,

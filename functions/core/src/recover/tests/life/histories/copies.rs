@@ -5,6 +5,7 @@ use jiff::SignedDuration;
 use super::History;
 use super::regions::OTHER_REGION;
 use super::storage::{is_copy, is_tagged};
+use super::undecidable::Undecidable;
 use crate::copy::{self, CopyObservation, CopyPlan, CopyRequest, CopySettings};
 use crate::model::ec2::ids::{Region, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
@@ -86,6 +87,9 @@ impl History {
         }
         if !plan.copies.is_empty() {
             self.verify_copies();
+            if self.has_uncopied_parent() {
+                self.undecidable.insert(Undecidable::UncopiedParent);
+            }
         }
         let after_pruning = self.last_verified_wanted().map(|it| it.last_write);
         self.leftovers.has_pruned_wanted |= after_pruning < before_pruning;

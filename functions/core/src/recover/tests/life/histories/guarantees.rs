@@ -1,6 +1,7 @@
 //! The guarantees about data, judged by the writes that each volume and snapshot really holds.
 
 use std::collections::BTreeSet;
+use std::iter::successors;
 
 use etcd_backup_contract::advice::{self, Request, Text};
 use etcd_backup_contract::point::Verdict;
@@ -14,7 +15,7 @@ use super::backups::DAYS_KEPT;
 use super::ledger::Writes;
 use super::operator::{Conversation, Way, plan_events};
 use super::steps::{Backup, Step};
-use super::storage::{UsablePoint, slot};
+use super::storage::{UsablePoint, is_copy, slot};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::tags;
 use crate::model::fixtures::main_etcd_cluster;
@@ -92,6 +93,15 @@ impl History {
         options.map(|it| self.converse(it.clone().into())).collect()
     }
 
+    /// Returns every plan to which the conversation's questions can lead.
+    pub(super) fn offered_plans(&self, conversation: &Conversation) -> Vec<RestoreResult> {
+        let mut plans = Vec::from_iter(conversation.plan.clone());
+        for answer in self.answers(conversation) {
+            plans.extend(self.offered_plans(&answer));
+        }
+        plans
+    }
+
     pub(super) fn restored_writes(&self, plan: &RestoreResult) -> Writes {
         let is_restored = |id: &str| {
             let mut members = plan.members.iter();
@@ -151,7 +161,9 @@ impl History {
         let restored = self.restored_writes(plan);
         let mut kinds = Vec::new();
         if let Some(best) = best.filter(|best| !restored.contains(&best.last_write)) {
-            if !self.names_data(conversation, &best) {
+            if !self.names_data(conversation, &best)
+                && !self.names_volume(conversation, Some(best.last_write))
+            {
                 kinds.push(Fault::SilentLoss);
             } else if best.is_pending && !conversation.summaries.contains("wait") {
                 kinds.push(Fault::NoWait);
@@ -218,11 +230,15 @@ impl History {
             return None;
         }
         let answers = self.answers(conversation);
-        let points: BTreeSet<Timestamp> = answers.iter().filter_map(Conversation::point).collect();
+        let points: BTreeSet<Timestamp> = answers
+            .iter()
+            .filter_map(|answer| self.offered_plans(answer).first()?.recovery_point)
+            .collect();
         (points.len() != conversation.options.len()).then_some(Fault::NoAnswer)
     }
 
-    /// Checks that etcd has run here and that the copies differ, and that one answer is right.
+    /// Checks that etcd has run here, that the copies differ or cannot be linked to its data, and that
+    /// one answer is right.
     fn check_choice_of_region(
         &self,
         conversation: &Conversation,
@@ -238,13 +254,31 @@ impl History {
         let is_deleted = self
             .own_snapshots()
             .any(|it| it.tags.contains_key(tags::DELETION_ACCEPTED));
-        if !has_run || (has_all && limit.is_none() && !is_deleted) {
+        let is_linked = answers[0]
+            .plan
+            .as_ref()
+            .is_some_and(|it| self.descends_from_copy(it));
+        if !has_run || (has_all && is_linked && limit.is_none() && !is_deleted) {
             return vec![Fault::NeedlessQuestion];
         }
         let faults = answers
             .iter()
             .map(|it| self.check_conversation(it, way, limit));
         faults.rev().min_by_key(Vec::len).unwrap_or_default()
+    }
+
+    /// Returns whether existing snapshots lead from a plan's data back to a copy.
+    fn descends_from_copy(&self, plan: &RestoreResult) -> bool {
+        let snapshots = &self.life.sim.aws.snapshots;
+        let find = |id: &str| snapshots.iter().find(|it| it.id.as_str() == id);
+        let restored = plan
+            .members
+            .iter()
+            .find_map(|it| find(it.snapshot.as_ref()?));
+        let mut ancestors = successors(restored, |child| {
+            find(child.to_managed()?.volume.source.as_ref()?.as_str())
+        });
+        ancestors.any(is_copy)
     }
 
     /// Returns the writes that nobody has discarded, or that were live at the requested time.
@@ -423,6 +457,11 @@ impl History {
         let said = match self.life.sim.clone().dry_run(&request) {
             ProposalOutcome::Ready(proposal) => {
                 let chosen = proposal.record.intent.etcd[&main_etcd_cluster().name].point;
+                // `recover` reads an unverified point itself, and may find that the data is back.
+                let best = self.best_point(None);
+                if best.is_some_and(|best| best.slot == chosen && !best.is_verified) {
+                    return None;
+                }
                 format!("{chosen} {:?}", proposal.response.warnings)
             }
             ProposalOutcome::Refused(refusals)

@@ -40,6 +40,7 @@ impl History {
             }
             standby.check_failover(recommended)
         });
+        self.undecidable.extend(later.undecidable);
         let mut violations = violations.unwrap_or_default();
         for violation in &mut violations {
             violation.is_in_standby = true;
@@ -67,10 +68,8 @@ impl History {
         let (event, _) = self.first_event(Way::Rollback).unwrap();
         let rollback = self.converse(event.into());
         let mut faults = self.check_conversation(&rollback, Way::Rollback, None);
-        let answers = self.answers(&rollback);
-        let plans = answers.iter().filter_map(|answer| answer.plan.as_ref());
-        let plans = plans.chain(&rollback.plan);
-        if plans.filter_map(|it| self.last_wanted_in(it)).max() < recommended {
+        let plans = self.offered_plans(&rollback);
+        if plans.iter().filter_map(|it| self.last_wanted_in(it)).max() < recommended {
             faults.push(Fault::StandbyBehind);
         }
         if self.leftovers.has_pruned_wanted {
@@ -83,16 +82,15 @@ impl History {
         let empty = self.converse(Event::default().into());
         let is_same =
             (empty.point(), empty.options.len()) == (rollback.point(), rollback.options.len());
-        let is_in_place = rollback
-            .plan
-            .as_ref()
-            .is_some_and(|plan| self.restored_writes(plan) == self.live_data());
-        // The status asks for a repair before a restore of this region's own data.
+        let is_in_place = plans
+            .iter()
+            .any(|it| self.restored_writes(it) == self.live_data());
+        // The status asks for a repair before a restore of the data that this region already has.
         let is_repair = empty.plan.is_none()
-            && rollback
-                .plan
-                .as_ref()
-                .is_some_and(|plan| plan.source_region.is_none());
+            && rollback.plan.as_ref().is_some_and(|plan| {
+                plan.source_region.is_none()
+                    || self.restored_writes(plan).is_subset(&self.live_data())
+            });
         if !is_same && !is_in_place && !is_repair && !self.is_running() && recommended.is_some() {
             violations.push(violation(Fault::TwoAnswers, &empty));
         }

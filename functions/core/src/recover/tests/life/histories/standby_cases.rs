@@ -11,12 +11,22 @@ use super::operator::Way;
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Step::{
     AbandonFailover, Accept, BackUp, CallOffFailover, Corrupt, DeleteCluster, EndOutage, FailBack,
-    FailOver, Lose, LoseTags, Recover, Restore, Wait, Wipe,
+    FailOver, Lose, LoseTags, Recover, Restore, RestoreFromStore, Wait, Wipe,
 };
 use super::steps::{Cleanup, Ids, Members, Outage, Recovery, Step};
 
 fn history(size: usize, steps: &[Step]) -> History {
     History::new(size, Verified).with_standby().then(steps)
+}
+
+/// Checks the guarantees only after the last step, because the standby cannot see some of the others.
+fn check_outcome(size: usize, steps: &[Step]) {
+    let (last, earlier) = steps.split_last().unwrap();
+    let mut history = history(size, &[]);
+    for &step in earlier {
+        assert!(history.take(step), "{step:?} should be possible");
+    }
+    history.then(&[*last]);
 }
 
 #[test]
@@ -198,7 +208,9 @@ fn point_of_an_abandoned_failover_stays_recommended_once_etcd_has_run_on_it() {
 
 #[test]
 fn plan_of_the_copies_names_the_volumes_that_have_lost_their_tags() {
-    history(3, &[FailOver(Outage::Planned), BackUp(Pending), LoseTags]);
+    let pending = history(3, &[FailOver(Outage::Planned), BackUp(Pending)]);
+    pending.clone().then(&[LoseTags]);
+    pending.then(&[Restore(Way::Cluster), Corrupt(Members::AAndC), LoseTags]);
 }
 
 #[test]
@@ -212,4 +224,83 @@ fn plan_of_a_running_source_names_the_pending_point_here() {
         summaries.contains("This region's recovery point"),
         "{summaries}"
     );
+}
+
+#[test]
+fn etcd_that_is_accepted_after_a_failover_wins_over_the_copies() {
+    let fail_over = FailOver(Outage::Dark);
+    check_outcome(1, &[fail_over, BACK_UP, RestoreFromStore, Wait(36)]);
+    // Once the restored point is pruned, no verdict shows the wipe.
+    let rollback = Restore(Way::NewestSnapshot);
+    check_outcome(
+        1,
+        &[
+            fail_over,
+            BACK_UP,
+            rollback,
+            Wipe(Ids::New),
+            BACK_UP,
+            BACK_UP,
+            Wait(36),
+        ],
+    );
+}
+
+#[test]
+fn snapshot_of_a_new_etcd_that_ran_for_days_after_a_failover_does_not_lead_to_the_copy() {
+    history(
+        3,
+        &[FailOver(Outage::Dark), Wipe(Ids::New), BACK_UP, Wait(2)],
+    );
+}
+
+#[test]
+fn acceptance_in_the_source_outdates_an_abandoned_failover() {
+    let abandon = AbandonFailover(Cleanup::Nothing);
+    let wipe = [BACK_UP, Wipe(Ids::New), BACK_UP, BACK_UP];
+    check_outcome(
+        1,
+        &[&wipe[..], &[Wait(2), BACK_UP, Accept, abandon]].concat(),
+    );
+}
+
+#[test]
+fn standby_keeps_the_copy_to_which_the_source_has_rolled_back() {
+    let rollback = Restore(Way::EarlierTime);
+    check_outcome(
+        3,
+        &[
+            Wait(2),
+            rollback,
+            Restore(Way::Empty),
+            BackUp(Pending),
+            BACK_UP,
+        ],
+    );
+}
+
+#[test]
+fn cluster_that_is_deleted_after_a_failback_is_quiet_in_the_standby() {
+    let fail_back = FailBack {
+        accepts_deletion: true,
+    };
+    check_outcome(
+        1,
+        &[FailOver(Outage::Dark), fail_back, BACK_UP, DeleteCluster],
+    );
+}
+
+#[test]
+fn standby_asks_before_it_restores_a_source_that_was_wiped_after_a_failback() {
+    let fail_back = FailBack {
+        accepts_deletion: true,
+    };
+    let mut wiped = history(1, &[FailOver(Outage::Planned), fail_back, Wipe(Ids::Same)]);
+    assert!(wiped.take(BACK_UP));
+    let is_asked = wiped.in_other_region(|standby| {
+        standby.run_copy(true);
+        let (rollback, _) = standby.first_event(Way::Rollback).unwrap();
+        standby.converse(rollback.into()).offers_two_regions()
+    });
+    assert_eq!(is_asked, Some(true));
 }

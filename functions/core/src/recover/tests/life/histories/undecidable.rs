@@ -1,9 +1,12 @@
 //! The only exceptions to the guarantees: pasts that the evidence cannot tell apart.
 
+use etcd_backup_contract::findings::Findings;
+
 use super::History;
-use super::storage::Switch;
+use super::storage::{Switch, is_copy};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::ids::VolumeId;
+use crate::recover::tests::life::etcds::last_write;
 
 /// A reason why two different pasts leave the same evidence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,16 +41,18 @@ pub(super) enum Undecidable {
     /// No usable point shows that etcd ran after a failover, and the source has more writes than the
     /// restored copy. That is how a failover looks that was called off.
     UnrecordedFailover,
-    /// The point from which the members' volumes were restored has been pruned, and only it linked
-    /// them to the copies.
-    PrunedParent,
+    /// The source restored a point that has no copy, and now has an etcd that was once unaccepted.
+    /// The standby cannot tell whether the operator chose that etcd, or it replaced the restored one.
+    UncopiedParent,
+    /// A restored etcd has reached the very position of a point whose writes it lacks.
+    SamePosition,
 }
 
 impl Undecidable {
     pub(super) fn excuses(self, violation: &Violation) -> bool {
         use Fault::{
             DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, PrunedWanted,
-            QuietStatus, SilentLoss, SilentVolume, TwoAnswers, WrongPoint,
+            QuietStatus, SilentLoss, SilentVolume, StandbyBehind, TwoAnswers, WrongPoint,
         };
 
         let is_other_data = matches!(violation.kind, SilentLoss | WrongPoint | DiscardedWrites);
@@ -66,11 +71,26 @@ impl Undecidable {
             Self::LongOutage if violation.kind == SilentLoss => violation.has_limit,
             Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus | PrunedWanted),
             Self::UncopiedSwitch => {
-                (is_other_data || violation.kind == Fault::StandbyBehind)
-                    && violation.is_before_backup
+                let is_unaware = matches!(
+                    violation.kind,
+                    StandbyBehind | NeedlessQuestion | NoAlarm | PrunedWanted
+                );
+                (is_other_data || is_unaware) && violation.is_before_backup
             }
-            Self::UnrecordedFailover => violation.kind == DiscardedWrites,
-            Self::PrunedParent => violation.kind == NeedlessQuestion,
+            Self::UnrecordedFailover => {
+                matches!(violation.kind, DiscardedWrites | WrongPoint | PrunedWanted)
+            }
+            // The other data is still named.
+            Self::UncopiedParent => {
+                violation.is_in_standby
+                    && matches!(
+                        violation.kind,
+                        WrongPoint | DiscardedWrites | StandbyBehind | NoAlarm
+                    )
+            }
+            Self::SamePosition => {
+                violation.is_in_standby && (is_other_data || violation.kind == StandbyBehind)
+            }
             Self::CompleteStoreBackup => is_false_report,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
             Self::UnrecordedSwitch => is_other_data,
@@ -81,7 +101,7 @@ impl Undecidable {
                 is_false_report
                     || matches!(
                         violation.kind,
-                        TwoAnswers | WrongPoint | DiscardedWrites | Fault::StandbyBehind
+                        TwoAnswers | WrongPoint | DiscardedWrites | StandbyBehind
                     )
             }
         }
@@ -101,8 +121,8 @@ impl History {
         if self.is_failover_unrecorded() {
             self.note(Undecidable::UnrecordedFailover);
         }
-        if self.other.is_some() && self.has_pruned_parent() {
-            self.note(Undecidable::PrunedParent);
+        if self.other.is_some() && self.has_repeated_position() {
+            self.note(Undecidable::SamePosition);
         }
         let switches = self.leftovers.switches.clone();
         for switch in &switches {
@@ -118,13 +138,30 @@ impl History {
         }
     }
 
-    fn has_pruned_parent(&self) -> bool {
-        let aws = &self.life.sim.aws;
-        let members = self.member_volumes();
-        let mut parents = members
-            .iter()
-            .filter_map(|id| aws.volume(id)?.snapshot.as_ref());
-        parents.any(|parent| aws.snapshots.iter().all(|it| it.id != *parent))
+    pub(super) fn has_uncopied_parent(&self) -> bool {
+        let snapshots = self.life.sim.aws.snapshots.iter();
+        let copies: Vec<_> = snapshots.filter(|it| is_copy(it)).collect();
+        let originals = copies.iter().filter_map(|copy| copy.copy_description());
+        let originals: Vec<_> = originals.map(|it| it.original).collect();
+        copies.iter().any(|copy| {
+            let parent = copy
+                .to_managed_or_copy()
+                .and_then(|it| it.volume.source.clone());
+            let log = self.log(last_write(&self.life.sim.snapshot_contents[&copy.id]));
+            parent.is_some_and(|parent| !originals.contains(&parent))
+                && !log.is_disjoint(&self.ledger.ever_unaccepted)
+        })
+    }
+
+    fn has_repeated_position(&self) -> bool {
+        let position = |it: &Findings| (it.cluster_id, it.revision, it.commit, it.term);
+        let mut points = self.usable_points();
+        points.pop().is_some_and(|newest| {
+            points.iter().any(|earlier| {
+                position(&earlier.disk) == position(&newest.disk)
+                    && earlier.last_write != newest.last_write
+            })
+        })
     }
 
     fn is_failover_unrecorded(&self) -> bool {
