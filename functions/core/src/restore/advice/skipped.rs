@@ -31,27 +31,30 @@ pub(super) fn describe(
     };
     let (catalog, wanted) = (situation.catalog(), &situation.wanted);
     let mut sentences = Vec::from_iter(catalog.describe_skipped(time, wanted));
-    // After a failover, the copy is the last resort, and this region's points say why.
     let own = &situation.evidence.own.catalog;
-    let has_failed_over = own.lineage.branch(None).restored_copy().is_some();
     if situation.copies.is_some()
-        && has_failed_over
-        && own.recommend(&DataRequest::default()).is_none()
+        && let Some(restored) = own.lineage.branch(None).restored_copy()
     {
-        sentences.extend(own.describe_skipped(time, wanted));
-    }
-    // A source that nobody could stop has copies that are as new as this region's first point.
-    if situation.copies.is_some()
-        && sentences.is_empty()
-        && let Some(copy) = own.lineage.branch(None).restored_copy()
-        && let Some(pending) = own
-            .newer_than(copy.slot.time())
-            .find(|entry| entry.need == DataNeed::Waiting)
-    {
-        let slot = Slot::at(pending.time);
-        sentences.push(text![
-            "This region's recovery point {slot} is pending, so you must wait to use it"
-        ]);
+        // After a failover, the copy is the last resort, and this region's points say why.
+        let is_last_resort = own.recommend(&DataRequest::default()).is_none();
+        if is_last_resort {
+            sentences.extend(own.describe_skipped(time, wanted));
+        }
+        // A source that nobody could stop has copies that are as new as this region's first point.
+        let mut since_failover = own.newer_than(restored.slot.time());
+        if sentences.is_empty()
+            && let Some(pending) = since_failover.find(|entry| entry.need == DataNeed::Waiting)
+        {
+            let slot = Slot::at(pending.time);
+            sentences.push(text![
+                "This region's recovery point {slot} is pending, so you must wait to use it"
+            ]);
+        }
+        // Such a source may also have rolled back, so that a later copy lacks the restored writes.
+        let slot = restored.slot;
+        if is_last_resort && slot.time() < time {
+            sentences.push(text!["The last failover restored the copy of {slot}"]);
+        }
     }
     sentences.extend(describe_wanted(situation, selection, time));
     if !sentences.is_empty() {

@@ -56,10 +56,14 @@ impl History {
         (!self.usable_points_and_copies().is_empty()).then_some(())
     }
 
-    fn back_up_here(&mut self, kind: Backup) {
+    pub(super) fn complete_snapshots(&mut self) {
         for snapshot in &mut self.life.sim.aws.snapshots {
             snapshot.state = SnapshotState::Completed;
         }
+    }
+
+    fn back_up_here(&mut self, kind: Backup) {
+        self.complete_snapshots();
         let is_pending = kind == Backup::Pending;
         self.life.sim.latencies.snapshot = if is_pending { DAY } else { 5 };
         let plan = self.plan_backup();

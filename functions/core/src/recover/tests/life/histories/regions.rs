@@ -196,6 +196,7 @@ impl History {
     pub(super) fn delete_cluster(&mut self) -> Option<()> {
         let has_never_moved = self.other.as_ref()?.leftovers.taken.is_empty();
         (has_never_moved && self.failover.is_none()).then_some(())?;
+        self.complete_snapshots();
         self.life.delete_cluster();
         self.is_deleted = true;
         self.accept_deletion()

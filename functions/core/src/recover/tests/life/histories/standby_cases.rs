@@ -304,3 +304,16 @@ fn standby_asks_before_it_restores_a_source_that_was_wiped_after_a_failback() {
     });
     assert_eq!(is_asked, Some(true));
 }
+
+#[test]
+fn plan_of_a_later_copy_names_the_one_that_the_failover_restored() {
+    let failed_over = history(1, &[FailOver(Outage::Unreachable)]);
+    let restored = failed_over.usable_copies().pop().unwrap().slot;
+    let mut wiped = failed_over.then(&[Wipe(Ids::New)]);
+    for _ in 0..4 {
+        assert!(wiped.take(BACK_UP));
+    }
+    let conversation = wiped.converse(Event::default().into());
+    assert!(conversation.point() > Some(restored));
+    assert!(conversation.summaries.contains(&restored.to_string()));
+}

@@ -69,16 +69,22 @@ impl Undecidable {
             }
             // A plan of the newest data still names the earlier cluster's.
             Self::LongOutage if violation.kind == SilentLoss => violation.has_limit,
+            Self::LongOutage if matches!(violation.kind, NoAlarm | StandbyBehind) => {
+                violation.is_in_standby
+            }
             Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus | PrunedWanted),
             Self::UncopiedSwitch => {
                 let is_unaware = matches!(
                     violation.kind,
-                    StandbyBehind | NeedlessQuestion | NoAlarm | PrunedWanted
+                    StandbyBehind | SilentVolume | NeedlessQuestion | NoAlarm | PrunedWanted
                 );
                 (is_other_data || is_unaware) && violation.is_before_backup
             }
             Self::UnrecordedFailover => {
-                matches!(violation.kind, DiscardedWrites | WrongPoint | PrunedWanted)
+                matches!(
+                    violation.kind,
+                    DiscardedWrites | WrongPoint | SilentVolume | PrunedWanted
+                )
             }
             // The other data is still named.
             Self::UncopiedParent => {
