@@ -15,6 +15,7 @@ use crate::model::point::advice::{unsupported_point_advice, verify_event};
 use crate::model::point::divergence::Divergences;
 use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::point::time_limit::describe_time_limit;
+use crate::model::raft::quorum;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::restore_tags::retirement::was_retired_from;
 use crate::restore::selection::latest::MAX_SKIPPED_SHOWN;
@@ -164,7 +165,14 @@ fn lost_restore_warning(situation: &Situation<'_>) -> Option<Warning> {
     let best = *situation.catalog().best_of_today(None).first()?;
     let is_unknown = |new: &str| {
         let records = situation.evidence.snapshots.recoveries.iter();
-        let backups = own.points.iter().flat_map(|point| &point.snapshots);
+        // If most members had several volumes, a point does not show which were in use.
+        let backups = own
+            .points
+            .iter()
+            .filter(|point| {
+                point.ambiguous_members().len() < quorum(point.expected_members().len())
+            })
+            .flat_map(|point| &point.snapshots);
         let known = volumes.iter().map(|volume| &volume.id);
         let known = known.chain(backups.map(|snapshot| &snapshot.volume.id));
         let mut known = known.chain(records.flat_map(RecoveryRecord::new_volumes));

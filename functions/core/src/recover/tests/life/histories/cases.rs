@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::Need;
+use etcd_backup_contract::warning::WarningType;
 
 use super::History;
 use super::operator::{Way, plan_events};
@@ -326,4 +327,22 @@ fn advice_for_a_named_point_stays_with_the_new_etcd_that_a_restore_had_chosen() 
 fn undone_restore_does_not_hide_the_one_before_it() {
     let restored = history(1, &[Restore(Way::OldestSnapshot), Step::Write, Step::Write]);
     restored.then(&[Restore(Way::Rollback), Undo]);
+}
+
+#[test]
+fn plan_warns_of_a_lost_restore_whose_only_backup_had_a_duplicate() {
+    let steps = [
+        Restore(Way::OldestSnapshot),
+        ToggleDuplicate,
+        BackUp(Unverified),
+    ];
+    let mut lost = history(1, &steps);
+    assert!(lost.take(Lose(Members::All)));
+    let (rollback, _) = lost.first_event(Way::Rollback).unwrap();
+    let warnings = lost.converse(rollback.into()).plan.unwrap().warnings;
+    assert!(
+        warnings
+            .iter()
+            .any(|it| it.kind == WarningType::DataReplaced)
+    );
 }

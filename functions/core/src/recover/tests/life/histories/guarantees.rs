@@ -161,11 +161,15 @@ impl History {
         let restored = self.restored_writes(plan);
         let mut kinds = Vec::new();
         if let Some(best) = best.filter(|best| !restored.contains(&best.last_write)) {
+            // An undo may have revived writes that were discarded at the requested time.
+            let mut moments = self.moments.iter();
+            let was_live =
+                moments.all(|(time, live)| Some(*time) != limit || live.contains(&best.last_write));
             if !self.names_data(conversation, &best)
                 && !self.names_volume(conversation, Some(best.last_write))
             {
                 kinds.push(Fault::SilentLoss);
-            } else if best.is_pending && !conversation.summaries.contains("wait") {
+            } else if best.is_pending && was_live && !conversation.summaries.contains("wait") {
                 kinds.push(Fault::NoWait);
             } else if best.is_verified && limit.is_none() {
                 kinds.push(Fault::WrongPoint);

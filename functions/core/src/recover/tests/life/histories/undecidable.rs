@@ -6,6 +6,8 @@ use super::History;
 use super::storage::{Switch, is_copy};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::tags;
+use crate::model::snapshot::Snapshot;
 use crate::recover::tests::life::etcds::last_write;
 
 /// A reason why two different pasts leave the same evidence.
@@ -27,7 +29,7 @@ pub(super) enum Undecidable {
     /// one of them as current, or the region has no snapshot that says which tags they had.
     UntraceableVolumes,
     /// No volume is left to show at what time between two backups such a step was taken, or the
-    /// volumes are in the other region.
+    /// volumes are in the other region, or no backup followed a restore whose point has been pruned.
     UndatedSwitch,
     /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify` and
     /// the standby, they look like blank volumes on which protokube has started an empty etcd.
@@ -35,6 +37,9 @@ pub(super) enum Undecidable {
     /// An etcd started on blank volumes a week or more after the last usable point. Once the
     /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
     LongOutage,
+    /// The operator restored a new etcd's point that is still unverified. Until `verify` reads that
+    /// point, the etcd may as well have replaced the restored data.
+    UnverifiedParent,
     /// The source has taken no usable backup since a restore, an undo or a retagging. Only its
     /// volumes show that step, and the standby cannot see them.
     UncopiedSwitch,
@@ -98,6 +103,7 @@ impl Undecidable {
                 violation.is_in_standby && (is_other_data || violation.kind == StandbyBehind)
             }
             Self::CompleteStoreBackup => is_false_report,
+            Self::UnverifiedParent => is_false_report || violation.kind == WrongPoint,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
             Self::UnrecordedSwitch => is_other_data,
             Self::UntraceableVolumes => violation.kind == SilentVolume,
@@ -127,6 +133,11 @@ impl History {
         if self.is_failover_unrecorded() {
             self.note(Undecidable::UnrecordedFailover);
         }
+        let kept = &mut self.ledger.kept;
+        kept.undecidable.remove(&Undecidable::UnverifiedParent);
+        if self.has_unverified_parent() {
+            self.note(Undecidable::UnverifiedParent);
+        }
         if self.other.is_some() && self.has_repeated_position() {
             self.note(Undecidable::SamePosition);
         }
@@ -144,6 +155,23 @@ impl History {
         }
     }
 
+    /// Returns the snapshots from which these volumes were restored, if both still exist.
+    fn parents(&self, volumes: &[VolumeId]) -> Vec<&Snapshot> {
+        let aws = &self.life.sim.aws;
+        let parents = volumes.iter().map(|id| aws.volume(id)?.snapshot.as_ref());
+        parents.filter_map(|id| aws.snapshot(id?)).collect()
+    }
+
+    fn has_new_etcd(&self, snapshot: &Snapshot) -> bool {
+        let log = self.log(last_write(&self.life.sim.snapshot_contents[&snapshot.id]));
+        !log.is_disjoint(&self.ledger.ever_unaccepted)
+    }
+
+    fn has_unverified_parent(&self) -> bool {
+        let mut parents = self.parents(&self.member_volumes()).into_iter();
+        parents.any(|parent| !parent.tags.contains_key(tags::VERIFIED) && self.has_new_etcd(parent))
+    }
+
     pub(super) fn has_uncopied_parent(&self) -> bool {
         let snapshots = self.life.sim.aws.snapshots.iter();
         let copies: Vec<_> = snapshots.filter(|it| is_copy(it)).collect();
@@ -153,9 +181,7 @@ impl History {
             let parent = copy
                 .to_managed_or_copy()
                 .and_then(|it| it.volume.source.clone());
-            let log = self.log(last_write(&self.life.sim.snapshot_contents[&copy.id]));
-            parent.is_some_and(|parent| !originals.contains(&parent))
-                && !log.is_disjoint(&self.ledger.ever_unaccepted)
+            parent.is_some_and(|parent| !originals.contains(&parent)) && self.has_new_etcd(copy)
         })
     }
 
@@ -200,7 +226,10 @@ impl History {
         if switch.is_recorded {
             return reasons;
         }
-        if !(has_retired || (switch.is_restore && is_visible)) {
+        let is_parent_pruned = switch.is_restore
+            && self.parents(&switch.volumes).is_empty()
+            && !self.is_backed_up(switch);
+        if !(has_retired || (switch.is_restore && is_visible)) || is_parent_pruned {
             reasons.push(Undecidable::UndatedSwitch);
         }
         if is_visible || self.is_backed_up(switch) {
