@@ -24,6 +24,7 @@ pub(super) struct SourceEtcdCluster {
     pub points: Vec<RecoveryPoint>,
     /// Newest first, without the data that has been discarded.
     usable: Vec<UsablePoint>,
+    /// `None` if the source could not be listed, or lacks the etcd cluster.
     lineage: Option<Lineage>,
     pub is_deleted: bool,
     /// The first point of the last new etcd that counts as accepted.

@@ -126,7 +126,7 @@ impl DataCatalog {
         }
         let branch = self.lineage.branch(request.as_of());
         if branch.restored_copy().is_some() && local.continuity(&branch) == Continuity::Replaced {
-            // etcd was wiped straight after a failover, and the new one has run for long.
+            // etcd was wiped straight after a failover, and the new one has run for over a day.
             let is_chosen = request.limit == Some(local.time);
             return (!is_chosen).then_some(HistoryChoice::Both(copies));
         }
@@ -271,7 +271,7 @@ impl LocalHistory<'_> {
                     && live().any(|volume| volume.snapshot.is_some())
             });
             // The operator has chosen among the copies that existed at the time. Until the nodes start,
-            // a later one is worth another restore.
+            // a later one is worth another restore if it has more writes or discards the restored ones.
             let is_restored = failover.is_some_and(|(restored, time)| {
                 let wanted = catalog.lineage.branch(None);
                 let candidates = [wanted.rival(), Some(wanted)].into_iter().flatten();

@@ -93,7 +93,7 @@ impl Lineage {
         });
         if is_deleted {
             // A failback and a failover that was called off both end with a deletion here.
-            // A lower revision there may be a wipe that the copies do not show.
+            // A lower revision in the source may be a wipe that the copies do not show.
             let has_moved_on = own.zip(proven).is_some_and(|(own, source)| {
                 source.after > own.until && source.revision >= own.revision
             });
