@@ -33,6 +33,7 @@ pub mod clock;
 pub mod contract;
 mod control;
 pub mod control_plane;
+pub mod dashboard;
 pub mod database;
 pub mod disk;
 pub mod events;

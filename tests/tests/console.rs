@@ -1,6 +1,7 @@
 //! Tests the functions' responses to a CloudWatch dashboard. `make test-console` tests them in a
 //! browser.
 
+use scenarios::dashboard::View;
 use scenarios::executions::STEP_TIMEOUT;
 use scenarios::{KopsCluster, LocalAws, RunningFunction, TestFunction, events};
 use serde_json::{Value, json};
@@ -28,17 +29,10 @@ async fn render_with_form(function: &RunningFunction, event: &Value, form: Value
 
 /// Returns the event sent by the button labeled `label`.
 fn button_event(view: &str, label: &str) -> Value {
-    let (_, rest) = view
-        .split_once(&format!(">{label}</button><cwdb-action "))
-        .unwrap_or_else(|| panic!("the view should have a `{label}` button: {view}"));
-    let parameters = rest
-        .split_once('>')
-        .unwrap()
-        .1
-        .split_once("</cwdb-action>")
-        .unwrap()
-        .0;
-    serde_json::from_str(parameters).unwrap()
+    let button = View(view.to_owned()).button(label);
+    let button =
+        button.unwrap_or_else(|| panic!("the view should have a `{label}` button: {view}"));
+    button.event
 }
 
 #[tokio::test]

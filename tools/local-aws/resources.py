@@ -175,7 +175,8 @@ def plant(
 ) -> str:
     # The snapshot is in the region of its volume, if that still exists.
     backend = volume.ec2_backend if volume and not region else ec2_backends[owner.id][region or DEFAULT_REGION]
-    source = volume or SimpleNamespace(id=volume_id, size=size)
+    # The snapshot keeps its size if the volume grows.
+    source = SimpleNamespace(id=volume_id, size=volume.size if volume else size)
     snapshot = Snapshot(backend, id or random_snapshot_id(), source, description, owner_id=owner_id)
     if volume:
         snapshot.encrypted, snapshot.kms_key_id = volume.encrypted, volume.kms_key_id

@@ -60,8 +60,8 @@ explained! {
         /// A member has no completed snapshot, or the recovery point is
         /// [flawed](backup.md#trusted-snapshots).
         IncompleteRecoveryPoint = "IncompleteRecoveryPoint" =>
-            "Choose another point. To restore only the members with snapshots, list them in \
-             `members` with `\"others\": \"empty\"`, or set `allow_partial`",
+            "Choose another point, or set `allow_partial`. If the members with snapshots form a \
+             quorum, the plan suggests restoring only those",
         /// `verify` has not read a member's Raft position, so the safe [start
         /// order](../restore.md#two-stages) is unknown.
         PositionUnknown = "PositionUnknown" =>
@@ -77,7 +77,7 @@ explained! {
         /// attached for a minute.
         QuorumNotUp = "QuorumNotUp" =>
             "Retry once those members are running, or set `allow_unattached`",
-        /// The plan has expired, or something changed after planning.
+        /// The plan has expired, something changed after planning, or the first stage was wiped.
         PlanChanged = "PlanChanged" =>
             "Plan again. If the restore has started, first send the provided `undo` event",
         /// The snapshot was taken by another tool, is a copy, or has modified tags.

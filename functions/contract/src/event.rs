@@ -8,14 +8,23 @@ macro_rules! event {
         Some($crate::defaults::DefaultValue::$variant($value))
     };
     ($(#[$about:meta])* pub struct $event:ident {
-        $($(#[doc = $doc:literal])+ $field:ident: $type:ty $(= $variant:ident($value:expr))?,)+
+        $(
+            $(#[doc = $doc:literal])+
+            $(#[serde($option:meta)])?
+            $field:ident: $type:ty $(= $variant:ident($value:expr))?,
+        )+
     }) => {
         $(#[$about])*
         #[derive(Debug, Clone, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize)]
         #[cfg_attr(test, derive(schemars::JsonSchema))]
         #[serde(default, deny_unknown_fields)]
         pub struct $event {
-            $($(#[doc = $doc])+ #[serde(skip_serializing_if = "Option::is_none")] pub $field: Option<$type>,)+
+            $(
+                $(#[doc = $doc])+
+                $(#[serde($option)])?
+                #[serde(skip_serializing_if = "Option::is_none")]
+                pub $field: Option<$type>,
+            )+
         }
 
         impl $event {

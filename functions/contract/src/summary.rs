@@ -1,6 +1,6 @@
 //! The human-readable summary that a function adds to its response for the Lambda console.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::advice::{Part, Remedy, Span, Text};
 use crate::humanize::count;
@@ -28,7 +28,10 @@ pub struct Summary {
     )]
     pub recover: Option<Recover>,
     /// The next event for the `plan` function. It changes nothing.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(
+        skip_serializing_if = "Option::is_none",
+        serialize_with = "serialize_plan"
+    )]
     #[cfg_attr(
         test,
         schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")
@@ -48,6 +51,15 @@ pub struct Summary {
         schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")
     )]
     pub then: Option<restore::Event>,
+}
+
+#[expect(clippy::ref_option, reason = "serde passes the field by reference")]
+fn serialize_plan<S: Serializer>(
+    plan: &Option<restore::Event>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let plan = plan.as_ref().map(restore::Event::with_name_list);
+    plan.serialize(serializer)
 }
 
 impl Summary {

@@ -239,23 +239,13 @@ impl CommandLine {
     }
 }
 
-/// Returns a plan's flags. Parts that differ only in their names become one list of names.
+/// Returns a plan's flags. `--also` takes JSON.
 fn plan_flags(event: &restore::Event) -> Fields {
-    let Some(also) = &event.also else {
-        return fields(event);
-    };
-    let parts = event.parts();
-    let names: Vec<&str> = parts.iter().map(restore::Event::part_name).collect();
-    let as_list = restore::Event {
-        etcd_cluster: Some(names.join(",")),
-        also: None,
-        ..event.clone()
-    };
-    if as_list.parts() == parts {
-        return fields(&as_list);
+    let event = event.with_name_list();
+    let mut flags = fields(&event);
+    if let Some(also) = &event.also {
+        flags.0[field!(restore.also).as_str()] = json!(also).to_string().into();
     }
-    let mut flags = fields(event);
-    flags.0[field!(restore.also).as_str()] = json!(also).to_string().into();
     flags
 }
 

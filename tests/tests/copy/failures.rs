@@ -54,6 +54,25 @@ async fn one_failed_member_fails_the_run_and_is_retried_alone() {
 }
 
 #[tokio::test]
+async fn failed_member_is_retried_as_promised_after_its_interval() {
+    let account = LocalAws::account();
+    seed_source(&account).await;
+    let copy = start_copy_with(&account, &[("COPY_INTERVAL", "1h")]).await;
+    run_at(&account, &copy, FIRST_RUN).await.unwrap();
+    let failed = standby_snapshots(&account).await.remove(0);
+    account.change_snapshots(&failed.id).state("error").await;
+    account.clear_calls().await;
+
+    let error = expect_incomplete(run_at(&account, &copy, SECOND_RUN).await);
+    assert!(error.summary().contains("retried hourly"), "{error}");
+    // The run that retries may still report the failure.
+    let _ = run_at(&account, &copy, "2026-11-23T03:15:00Z").await;
+
+    assert_eq!(account.calls("CopySnapshot").await.len(), 1);
+    run_at(&account, &copy, THREE_HOURS_LATER).await.unwrap();
+}
+
+#[tokio::test]
 async fn verify_ignores_failed_copy() {
     let account = LocalAws::account();
     seed_source(&account).await;

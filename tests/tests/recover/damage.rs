@@ -131,3 +131,21 @@ async fn refuses_when_damaged_member_is_ahead_of_survivor() {
     let output = skip_recheck_delay(&account, shell.run("recover --yes --json")).await;
     assert_refused_after_inspection(&account, &output, "WritesAtRisk").await;
 }
+
+/// EC2 rejects a snapshot within 15 s of the volume's previous one, which may be the hourly backup.
+#[tokio::test]
+async fn rebuild_waits_out_the_snapshot_rate_limit_each_time() {
+    let account = LocalAws::account();
+    let (plane, shell) = start_damaged_cluster(&account).await;
+    let damaged = plane.kops.volume("main", "a");
+    for description in ["survivor", "stopped"] {
+        let snapshots = account.fail_next("CreateSnapshot").on_volume(damaged);
+        let snapshots = snapshots.body_contains(description).body_lacks("DryRun");
+        let rejected = snapshots.with_error("SnapshotCreationPerVolumeRateExceeded", 400);
+        rejected.times(15).await;
+    }
+
+    let output = shell.run("recover --yes --json").await;
+
+    expect_outcome(&output, "recovered");
+}

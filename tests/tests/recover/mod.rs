@@ -26,6 +26,7 @@ pub(crate) mod replacement;
 mod risks;
 pub(crate) mod survivors;
 mod undo;
+mod wipes;
 
 use jiff::{SignedDuration, Timestamp};
 use scenarios::cli::{CommandOutput, TestShell};

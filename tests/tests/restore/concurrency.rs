@@ -176,7 +176,7 @@ async fn conflicting_volume_during_creation_aborts_restore() {
     assert_eq!(error.error_type, "RestoreInterrupted");
     for expected in [
         format!("{duplicate} now has the tags of member b").as_str(),
-        "was aborted and its new volumes were retired; plan again",
+        "was aborted and its new volumes were retired",
     ] {
         assert!(error.summary().contains(expected), "{error}");
     }

@@ -5,11 +5,11 @@ use scenarios::resources::RecordedCall;
 use super::crashes::{CrashCase, RestoreCrashFixture, for_each_crash_point};
 use super::*;
 
-const OLDER_POINT: &str = "2026-11-23T01:00:00Z";
+pub(super) const OLDER_POINT: &str = "2026-11-23T01:00:00Z";
 
 /// Creates three members of `main` and `events`, with two points each. At [`POINT`], `staged` needs
 /// two stages.
-async fn six_volumes<'a>(account: &'a LocalAccount, staged: &str) -> KopsCluster<'a> {
+pub(super) async fn six_volumes<'a>(account: &'a LocalAccount, staged: &str) -> KopsCluster<'a> {
     account.freeze_clock("2026-11-01T00:00:00Z").await;
     let cluster = KopsCluster::builder(CLUSTER).create(account).await;
     account.reset_clock().await;
@@ -25,12 +25,12 @@ async fn six_volumes<'a>(account: &'a LocalAccount, staged: &str) -> KopsCluster
     cluster
 }
 
-fn rollback_event() -> Value {
+pub(super) fn rollback_event() -> Value {
     main_event(json!({"etcd_cluster": "main,events", "replace": true}))
 }
 
 /// Returns the volumes that a node would use, of both etcd clusters.
-async fn live_volumes(account: &LocalAccount) -> Vec<SimulatedVolume> {
+pub(super) async fn live_volumes(account: &LocalAccount) -> Vec<SimulatedVolume> {
     let mut volumes = account.volumes().await;
     volumes.retain(|volume| {
         volume
@@ -41,7 +41,7 @@ async fn live_volumes(account: &LocalAccount) -> Vec<SimulatedVolume> {
     volumes
 }
 
-async fn restored_count(account: &LocalAccount) -> usize {
+pub(super) async fn restored_count(account: &LocalAccount) -> usize {
     let live = live_volumes(account).await;
     live.iter()
         .filter(|volume| volume.snapshot.is_some())
@@ -350,6 +350,21 @@ async fn invalid_joint_events_name_the_field_and_change_nothing() {
         let message = assert_refused(&account, &restore, &event, "InvalidRequest").await;
         assert!(message.contains(field), "{event}: {message}");
     }
+}
+
+#[tokio::test]
+async fn too_many_parts_are_refused_before_they_take_memory() {
+    const MAX_BYTES: u64 = 150 << 20;
+    let account = LocalAws::account();
+    let restore = start_restore(&account).await;
+    let event = main_event(json!({"also": vec![json!({}); 250_000]}));
+
+    let pasted = json!({"outcome": "planned", "apply": event});
+    restore.invoke(pasted).await.unwrap_err();
+    let message = assert_refused(&account, &restore, &event, "InvalidRequest").await;
+
+    assert!(message.starts_with("also: "), "{message}");
+    assert!(restore.peak_memory().unwrap() < MAX_BYTES);
 }
 
 async fn plan_joint_rollback() -> RestoreCrashFixture {

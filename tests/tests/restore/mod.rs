@@ -2,10 +2,12 @@
 //! their behavior under failures, concurrent restores and restrictive policies. The rules are
 //! tested in `core::restore::tests`.
 
+mod added_fields;
 mod apply;
 mod bad_input;
 mod concurrency;
 mod crashes;
+mod dashboard;
 mod diverged_members;
 mod faults;
 mod foreign;
@@ -24,6 +26,7 @@ mod stage_crashes;
 mod stages;
 mod undo;
 mod verdicts;
+mod wipes;
 
 use std::time::Duration;
 

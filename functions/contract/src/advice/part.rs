@@ -108,15 +108,6 @@ macro_rules! requests {
                 }
             }
         }
-
-        impl fmt::Display for Request {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                match self {
-                    $(Self::$variant(event) => event.fmt(f),)+
-                }
-            }
-        }
-
     };
 }
 
@@ -137,6 +128,19 @@ impl Request {
             Self::Verify(_) => "verify",
             Self::Export(_) => "export",
             Self::Objects(_) => "objects",
+        }
+    }
+}
+
+/// Formats the event as an operator pastes and edits it.
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Backup(event) => event.fmt(f),
+            Self::Restore(event) => event.with_name_list().fmt(f),
+            Self::Verify(event) => event.fmt(f),
+            Self::Export(event) => event.fmt(f),
+            Self::Objects(event) => event.fmt(f),
         }
     }
 }

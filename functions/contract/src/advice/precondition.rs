@@ -17,6 +17,8 @@ pub enum Precondition {
     DataReplacedByMistake,
     /// The cluster was deleted intentionally.
     DeletedOnPurpose,
+    /// The operator wanted to restore an etcd cluster that got no volume. No tag records that.
+    RestoreWasJoint,
     /// etcd has quorum, and the lost members have not rejoined since their last verified snapshot.
     /// Applies to all later steps except the last.
     MajorityIsHealthy,
@@ -43,6 +45,7 @@ impl Precondition {
             Self::DataReplacedOnPurpose => "If the data was replaced on purpose",
             Self::DataReplacedByMistake => "If the data was replaced by mistake",
             Self::DeletedOnPurpose => "If you deleted this etcd on purpose",
+            Self::RestoreWasJoint => "Only if you meant to restore that data too",
             Self::MainWouldLoseQuorum => {
                 "If the healthy members on the other nodes are not a majority, stop here"
             }

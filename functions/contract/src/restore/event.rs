@@ -114,6 +114,7 @@ event! {
         old_volumes: Vec<String>,
         /// The events of the cluster's other etcd clusters, for a [joint
         /// restore](#joint-restores).
+        #[serde(deserialize_with = "super::joint::deserialize_parts")]
         also: Vec<Event>,
     }
 }

@@ -1,7 +1,15 @@
 //! Splits a joint event into one event for each etcd cluster, and joins such events.
 
+use std::fmt;
+
+use serde::Deserializer;
+use serde::de::{Error, SeqAccess, Visitor};
+
 use super::{Event, Mode};
 use crate::defaults;
+
+/// The most etcd clusters in one event. kops creates at most four.
+pub const MAX_PARTS: usize = 10;
 
 impl Event {
     /// Returns each etcd cluster's own event. A part under `also` takes from the first the mode, the
@@ -36,10 +44,13 @@ impl Event {
     }
 
     /// Puts other etcd clusters' events under `also`. A risk that only this event accepts stays
-    /// with it.
+    /// with it. A new restore is new for all parts.
     #[must_use]
     pub fn with_parts(mut self, others: impl IntoIterator<Item = Self>) -> Self {
         for mut part in others {
+            if self.id.is_none() {
+                part.id = None;
+            }
             for (own, inherited) in part.overrides().into_iter().zip(self.overrides()) {
                 if *inherited == Some(true) {
                     own.get_or_insert(false);
@@ -48,6 +59,24 @@ impl Event {
             self.also.get_or_insert_default().push(part);
         }
         self
+    }
+
+    /// Returns the form that an operator edits. A plan whose parts differ only by name lists those
+    /// names, so that a field that is added to it applies to all of them.
+    #[must_use]
+    pub fn with_name_list(&self) -> Self {
+        let parts = self.parts();
+        let names: Vec<&str> = parts.iter().map(Self::part_name).collect();
+        let listed = Self {
+            etcd_cluster: Some(names.join(",")),
+            also: None,
+            ..self.clone()
+        };
+        if self.also.is_some() && listed.parts() == parts {
+            listed
+        } else {
+            self.clone()
+        }
     }
 
     /// Returns the name by which a message refers to this part.
@@ -92,4 +121,48 @@ impl Event {
             &mut self.allow_corrupt,
         ]
     }
+}
+
+/// Reads `also`, and stops at the first part that is too many. An empty part takes 3 bytes in JSON,
+/// but about 900 as an [`Event`].
+pub(super) fn deserialize_parts<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<Event>>, D::Error> {
+    deserializer.deserialize_option(PartsVisitor)
+}
+
+struct PartsVisitor;
+
+impl<'de> Visitor<'de> for PartsVisitor {
+    type Value = Option<Vec<Event>>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of events")
+    }
+
+    fn visit_none<E>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_some<D: Deserializer<'de>>(self, list: D) -> Result<Self::Value, D::Error> {
+        list.deserialize_seq(self)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        let mut parts = Vec::new();
+        while let Some(part) = list.next_element()? {
+            parts.push(part);
+            // The event that has the list is a part too.
+            if parts.len() == MAX_PARTS {
+                return Err(A::Error::custom(too_many_parts()));
+            }
+        }
+        Ok(Some(parts))
+    }
+}
+
+/// Says why an event with more than [`MAX_PARTS`] is refused.
+#[must_use]
+pub fn too_many_parts() -> String {
+    format!("a restore covers at most {MAX_PARTS} etcd clusters")
 }

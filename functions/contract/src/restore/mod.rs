@@ -8,6 +8,7 @@ mod resolved;
 mod result;
 
 pub use event::{Event, Mode};
+pub use joint::{MAX_PARTS, too_many_parts};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 pub use messages::{Headline, NextAction, Tone, foreign_snapshot_caution};
 pub use resolved::ResolvedRequest;

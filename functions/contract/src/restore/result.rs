@@ -116,6 +116,8 @@ pub struct Highlights {
     pub unverified: Option<String>,
     /// How this region's data compares with the scheduled copies, if both are candidates.
     pub other_history: Option<String>,
+    /// The members whose volumes in another etcd cluster stay in another zone.
+    pub split_zones: Option<String>,
 }
 
 /// A member in the response.

@@ -19,21 +19,34 @@ use super::view::ViewContext;
 impl ViewContext {
     /// Renders a message with its buttons and commands.
     pub(crate) fn render_message(&self, message: &Text) -> Markup {
+        self.render_message_with(message, |_| None)
+    }
+
+    /// Like [`Self::render_message`], but `show` may render any span instead.
+    pub(super) fn render_message_with(
+        &self,
+        message: &Text,
+        show: impl Fn(Span<'_>) -> Option<Markup>,
+    ) -> Markup {
         let copyable = |part: &Part| match self.button_for(part) {
             Some(_) => None,
             None => self.copyable(part),
         };
         render_text_with(message, copyable, |span| {
-            let Span::Part { part, rendered } = span else {
-                return None;
-            };
-            if self.can_recover() && *part == Part::Fields(enabled_flag(field!(recover.undo))) {
-                return Some(html! { "the " em { (UNDO_LABEL) } " button" });
-            }
-            let button = self.button_for(part)?;
-            let begins_sentence = rendered.starts_with(char::is_uppercase);
-            Some(html! { @if begins_sentence { "Choose " } @else { "choose " } (button) })
+            show(span).or_else(|| self.render_button(span))
         })
+    }
+
+    fn render_button(&self, span: Span<'_>) -> Option<Markup> {
+        let Span::Part { part, rendered } = span else {
+            return None;
+        };
+        if self.can_recover() && *part == Part::Fields(enabled_flag(field!(recover.undo))) {
+            return Some(html! { "the " em { (UNDO_LABEL) } " button" });
+        }
+        let button = self.button_for(part)?;
+        let begins_sentence = rendered.starts_with(char::is_uppercase);
+        Some(html! { @if begins_sentence { "Choose " } @else { "choose " } (button) })
     }
 
     /// Renders a `status` step as complete sentences. If it suggests `recover` and the stack lacks

@@ -304,9 +304,12 @@ pub fn render_verification(
         (render_startup_order(&result.set))
         (table("Members", &["Member", "Snapshot", "Result"], &rows))
         div class="actions" {
-            (viewer.open_button(&view_event, ButtonStyle::Primary, "Back to the point"))
+            // The point's own plan would cover only this etcd cluster.
             @if let Some(plan) = viewer.event.get(field!(verify.plan).as_str()) {
-                (viewer.call_button(ViewFunction::Plan, plan, ButtonStyle::Normal, "Continue the restore"))
+                (viewer.call_button(ViewFunction::Plan, plan, ButtonStyle::Primary, "Continue the restore"))
+                (viewer.open_button(&view_event, ButtonStyle::Normal, "Back to the point"))
+            } @else {
+                (viewer.open_button(&view_event, ButtonStyle::Primary, "Back to the point"))
             }
         }
         (render_warnings(viewer, &result.warnings))
@@ -327,10 +330,16 @@ fn render_verdict(verdict: Verdict) -> Markup {
 /// Renders a refusal or error. `reason` explains what happened and what to do next.
 #[must_use]
 pub fn render_error(viewer: &ViewContext, reason: &Text) -> String {
-    let reason = html! { p { (render_text(first_line(reason))) } };
+    let reason = first_line(reason);
+    // If the message suggests another event, the same one would fail again.
+    let retry_style = match reason.requests().next() {
+        Some(_) => ButtonStyle::Normal,
+        None => ButtonStyle::Primary,
+    };
+    let reason = html! { p { (viewer.render_message(&reason)) } };
     let body = html! {
         (notice(Badge::Partial, "The request was not completed", &reason))
-        div class="actions" { (viewer.retry_button("Try again", ButtonStyle::Primary)) }
+        div class="actions" { (viewer.retry_button("Try again", retry_style)) }
     };
     render_page(
         viewer,

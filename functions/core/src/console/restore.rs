@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use super::action::{ButtonStyle, navigation_event, to_payload};
 use super::badge::Badge;
 use super::confirmation::{apply_prompt, next_stage_prompt, undo_prompt};
-use super::formatting::{count, format_time, render_text, render_text_with};
+use super::formatting::{count, format_time, render_text};
 use super::functions::ViewFunction;
 use super::notes::render_warnings;
 use super::page::{checklist, render_page, table};
@@ -52,11 +52,28 @@ pub fn render_interrupted(viewer: &ViewContext, reason: &Text, result: &RestoreR
                     (undo_button(viewer, result, ButtonStyle::Normal))
                 }
             } @else {
-                div class="actions" { (undo_button(viewer, result, ButtonStyle::Primary)) }
+                div class="actions" {
+                    @if result.undo.is_some() { (undo_button(viewer, result, ButtonStyle::Primary)) }
+                    @else { (plan_again_button(viewer)) }
+                }
             }
         }
     };
     render_result(viewer, result, &stopped)
+}
+
+/// Renders the button that plans the restore of this view's apply event under a new ID.
+fn plan_again_button(viewer: &ViewContext) -> Markup {
+    let Ok(apply) = serde_json::from_value::<Event>(viewer.event.clone()) else {
+        return html! {};
+    };
+    let plan = to_payload(&apply.to_plan());
+    viewer.call_button(
+        ViewFunction::Plan,
+        &plan,
+        ButtonStyle::Primary,
+        "Plan again",
+    )
 }
 
 fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) -> String {
@@ -161,7 +178,7 @@ fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
     };
     html! {
         h3 { "What blocks the restore" }
-        ul class="notes" { @for refusal in &result.refusals { li { (render_text(&refusal.message)) } } }
+        ul class="notes" { @for refusal in &result.refusals { li { (viewer.render_message(&refusal.message)) } } }
         div class="actions" {
             (viewer.retry_button("Plan again", style))
             (replace_button(viewer, result))
@@ -316,13 +333,7 @@ pub(crate) struct ChecklistButtons {
 }
 
 fn render_checklist_step(viewer: &ViewContext, step: &Step, buttons: &ChecklistButtons) -> Markup {
-    let show = |text: &Text| {
-        render_text_with(
-            text,
-            |part| viewer.copyable(part),
-            |span| button_or_text(span, buttons),
-        )
-    };
+    let show = |text: &Text| viewer.render_message_with(text, |span| button_or_text(span, buttons));
     html! {
         (show(&step.what))
         @if !step.details.is_empty() { span class="more" { (show(&step.details)) } }

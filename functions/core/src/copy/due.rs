@@ -16,8 +16,9 @@ use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 /// A point that turns out corrupt or cannot be finished leaves room for one more.
 const MAX_POINTS_PER_INTERVAL: usize = 2;
 /// The first attempt and three retries.
-pub(super) const MAX_ATTEMPTS: usize = 4;
-/// An hour, less the time by which a run can start early or late.
+const MAX_ATTEMPTS: usize = 4;
+const RETRY_INTERVAL: SignedDuration = SignedDuration::from_hours(1);
+/// That interval, less the time by which a run can start early or late.
 const RETRY_AFTER: SignedDuration = SignedDuration::from_mins(55);
 
 /// One etcd cluster in both regions.
@@ -38,11 +39,8 @@ impl Replication<'_> {
         if self.source.is_deleted && self.history.is_none() {
             return Vec::new();
         }
-        let mut points = Vec::from_iter(self.due_recommended());
-        points.extend(self.due_newest());
-        points.dedup_by_key(|point| point.slot);
         let mut due = Vec::new();
-        for point in points {
+        for point in self.due_points() {
             let originals = self.source.originals(point).into_iter();
             let missing = originals.filter(|original| self.needs_attempt(original));
             due.extend(missing.map(|original| self.copy_of(original)));
@@ -51,6 +49,26 @@ impl Replication<'_> {
             due.extend(self.copy_for_acceptance());
         }
         due
+    }
+
+    fn due_points(&self) -> Vec<&UsablePoint> {
+        let mut points = Vec::from_iter(self.due_recommended());
+        points.extend(self.due_newest());
+        points.dedup_by_key(|point| point.slot);
+        points
+    }
+
+    /// Returns whether a scheduled run will try a failed copy again, if the source stays as it is.
+    pub(super) fn will_retry(&self, failed: &ManagedSnapshot) -> bool {
+        let requested = self.requested(failed).unwrap_or(self.now);
+        let next_attempt = Replication {
+            untrusted: self.untrusted.clone(),
+            is_manual: false,
+            now: self.now.max(requested + RETRY_INTERVAL),
+            ..*self
+        };
+        let due = next_attempt.due_points();
+        self.attempts(failed).len() < MAX_ATTEMPTS && due.iter().any(|it| it.slot == failed.slot)
     }
 
     /// Returns the points that have copies in any state, newest first.
@@ -86,7 +104,10 @@ impl Replication<'_> {
             }
         }
         let newest = self.source.newest()?;
-        let is_newer = self.usable().first().is_none_or(|it| newest.slot > it.slot);
+        // A quorum of copies is usable, but the others are still worth their retries.
+        let is_newer = self.usable().first().is_none_or(|it| {
+            newest.slot > it.slot || (newest.slot == it.slot && self.has_failed_copy(newest))
+        });
         let is_wanted = !self.source.is_deleted || self.lacks_acceptance(newest.slot);
         let has_room = !self.has_untrusted_copy(newest)
             && (self.is_last(newest) || !self.is_interval_filled(newest.slot));
@@ -145,6 +166,13 @@ impl Replication<'_> {
         self.source.originals(point).into_iter().all(|original| {
             let mut attempts = self.attempts(original).into_iter();
             attempts.any(|copy| copy.state == SnapshotState::Completed)
+        })
+    }
+
+    fn has_failed_copy(&self, point: &UsablePoint) -> bool {
+        self.source.originals(point).into_iter().any(|original| {
+            let attempts = self.attempts(original);
+            !attempts.is_empty() && all_failed(&attempts)
         })
     }
 

@@ -4,7 +4,7 @@ use etcd_backup_contract::printable;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::SignedDuration;
 
-use super::due::{MAX_ATTEMPTS, Replication, all_failed};
+use super::due::{Replication, all_failed};
 use super::request::CopySettings;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::inventory::copies::CopyHistory;
@@ -30,7 +30,7 @@ pub(super) fn failed_copies(replication: &Replication<'_>) -> Vec<String> {
         }
         let reason = copy.state_message.as_deref();
         let reason = printable::sentence(reason.unwrap_or("EC2 gave no reason"));
-        let next = if attempts.len() < MAX_ATTEMPTS {
+        let next = if replication.will_retry(copy) {
             "It is retried hourly"
         } else {
             "It is not retried again"

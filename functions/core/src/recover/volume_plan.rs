@@ -255,7 +255,7 @@ impl RecoveryVolumePlanner<'_> {
 
     /// Moves each new volume to the zone where its member's node runs now.
     fn in_current_zones<'s>(&self, mut sources: RestoreSources<'s>) -> RestoreSources<'s> {
-        let zones = &sources.backup_zones;
+        let zones = &sources.last_backups;
         for source in &mut sources.members {
             let member_ref = MemberRef {
                 etcd_cluster: self.etcd_cluster.clone(),

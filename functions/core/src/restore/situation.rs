@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::restore::ResolvedRequest;
+use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_contract::status::Need;
 use jiff::Timestamp;
 
@@ -16,10 +16,12 @@ use super::selection::history::SelectedHistory;
 use super::selection::selected::RestoreSelection;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
+use crate::model::ec2::slot::Slot;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::settings::RestoreSettings;
 use crate::model::volume_plan::source::RestoreSource;
 
@@ -37,6 +39,8 @@ pub(crate) struct Situation<'a> {
     pub wanted: DataRequest,
     /// The scheduled copies that the request selects, if any.
     pub copies: Option<&'a CopiedHistory>,
+    /// The event that plans the request again. It has an ID only if it resumes a restore.
+    pub plan_event: Event,
     /// The operator's request, from which suggested events are derived.
     pub resolved: ResolvedRequest,
     /// `None` where health does not matter: for an inspection, or once any restore of this etcd
@@ -68,6 +72,14 @@ impl<'a> Situation<'a> {
             Some(selection) => selection.sources.restored_members().cloned().collect(),
             None => evidence.own.members(),
         };
+        let mut unfinished = restores_in_progress(&observed.volumes).into_iter();
+        let is_resumed =
+            request.apply.is_none() && unfinished.any(|it| it.id == request.id.as_str());
+        let plan_event = Event {
+            id: is_resumed.then(|| request.id.to_string()),
+            ..request.plan_event()
+        };
+        let point = selection.and_then(RestoreSelection::trusted_slot);
         Self {
             observed,
             listed,
@@ -79,7 +91,13 @@ impl<'a> Situation<'a> {
                 .source_region
                 .as_ref()
                 .and_then(|region| evidence.own.catalog.copies_from(region)),
-            resolved: request.resolve(id, selection.and_then(RestoreSelection::trusted_slot)),
+            resolved: ResolvedRequest::new(
+                plan_event.clone(),
+                id.cluster.as_str(),
+                id.name.as_str(),
+                point.map(Slot::time),
+            ),
+            plan_event,
             diagnosis: (request.cut_over && !has_started).then_some(diagnosis),
             others,
             zones: request.chosen_zones(members),

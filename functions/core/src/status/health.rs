@@ -13,7 +13,7 @@ use super::after_restore::closing_steps;
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
-use super::next_steps::next_steps;
+use super::next_steps::{StageObstacles, next_steps};
 use super::restore_offer::RestoreOffer;
 use super::restores::{RestoreIndex, UnfinishedRestore};
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
@@ -72,7 +72,7 @@ impl<'a> HealthAssessor<'a> {
             period,
             required_tags: Tags::new(),
             now,
-            restores: RestoreIndex::from_listing(listing),
+            restores: RestoreIndex::from_listing(listing, now),
             migrations: unmigrated::advice_by_etcd_cluster(&listing.snapshots.untrusted, in_scope),
         }
     }
@@ -132,16 +132,12 @@ impl<'a> HealthAssessor<'a> {
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
             let offer = RestoreOffer::new(diagnosis, &all, self.listing.is_recover_off);
-            let mut siblings = all.clone();
-            siblings.retain(|(other, _)| {
-                other.etcd_cluster.cluster == state.etcd_cluster.cluster
-                    && other.etcd_cluster != state.etcd_cluster
-            });
-            let unready = siblings.iter().find(|(other, diagnosis)| {
-                diagnosis.need == Some(Need::Restore) || other.has_interrupted_restore()
-            });
-            let unready = unready.map(|(other, _)| &other.etcd_cluster);
-            report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, unready);
+            let mut on_nodes = all.clone();
+            on_nodes.retain(|(other, _)| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
+            let mut siblings = on_nodes.clone();
+            siblings.retain(|(other, _)| other.etcd_cluster != state.etcd_cluster);
+            let obstacles = StageObstacles::find(&on_nodes, &state.etcd_cluster);
+            report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, &obstacles);
             let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
             let closing = closing_steps(&report, state, diagnosis, &siblings, self.now);
             report.has_closing_steps = !closing.is_empty();
@@ -152,10 +148,29 @@ impl<'a> HealthAssessor<'a> {
                 0
             };
             report.steps.splice(index..index, closing);
+            if let Some(step) = self.left_out_step(&on_nodes) {
+                report.steps.insert(0, step);
+            }
             add_failover(&mut report, &standby);
             reports.push(report);
         }
         reports
+    }
+
+    /// Every etcd cluster gets this step, because the steps of each may start the nodes.
+    fn left_out_step(
+        &self,
+        on_nodes: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
+    ) -> Option<Step> {
+        let intact = on_nodes.iter().filter(|(_, diagnosis)| {
+            !matches!(
+                diagnosis.need,
+                Some(Need::FinishRestore | Need::Restore | Need::Deleted)
+            )
+        });
+        let intact = intact.map(|(state, _)| &state.etcd_cluster);
+        let mut states = on_nodes.iter().map(|(state, _)| state);
+        states.find_map(|state| self.restores.left_out_step(state, intact.clone()))
     }
 
     fn last_recovery(&self, state: &EtcdClusterState<'_>) -> Option<FinishedRecovery> {

@@ -7,46 +7,82 @@ use etcd_backup_contract::{backup, humanize, printable, text};
 
 use super::health_report::HealthReport;
 use super::restore_offer::RestoreOffer;
+use super::restores::UnfinishedRestore;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::confirm_fix_step;
+use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::point::advice::{
     accept_members, back_up_and_verify, verify_event, verify_newest,
 };
+use crate::model::restores::wiped::wiped_first_stage_step;
 use crate::model::store::before_start::check_store_step;
 
+/// The etcd clusters that stand in the way of a restore's second stage.
+pub(super) struct StageObstacles<'a> {
+    /// Another one that lacks the volumes to start.
+    unready: Option<&'a EtcdClusterId>,
+    /// One whose first stage has lost the restored data.
+    wiped: Option<&'a EtcdClusterId>,
+}
+
+impl<'a> StageObstacles<'a> {
+    /// `on_nodes` has all etcd clusters of the cluster, including `own`.
+    pub(super) fn find(
+        on_nodes: &[(&'a EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
+        own: &EtcdClusterId,
+    ) -> Self {
+        let unready = on_nodes.iter().find(|(state, diagnosis)| {
+            state.etcd_cluster != *own
+                && (diagnosis.need == Some(Need::Restore) || state.has_interrupted_restore())
+        });
+        let wiped = on_nodes.iter().find(|(state, diagnosis)| {
+            diagnosis.need == Some(Need::FinishRestore)
+                && !state.has_interrupted_restore()
+                && state.lineage().unaccepted_replacement().is_some()
+        });
+        Self {
+            unready: unready.map(|(state, _)| &state.etcd_cluster),
+            wiped: wiped.map(|(state, _)| &state.etcd_cluster),
+        }
+    }
+}
+
 /// Returns the operator's next steps. `wait` is the advice to deal with another etcd cluster first.
-/// `unready` is another one on the same nodes that lacks the volumes to start.
 pub(super) fn next_steps(
     health: &HealthReport,
     wait: Option<&Text>,
     offer: &RestoreOffer,
-    unready: Option<&EtcdClusterId>,
+    obstacles: &StageObstacles<'_>,
 ) -> Vec<Step> {
     if let Some(step) = health.verify_first.as_ref().or(wait) {
         return vec![Step::new(step)];
     }
-    let mut steps = steps_for_need(health, offer, unready);
+    // A repair's steps would say that the data is intact, and advise against a restore.
     if let Some(warning) = &health.replaced_before_repair {
         let decide = Step::new(
-            "etcd's data was replaced. Unless that was intended, skip the other steps, and restore \
-             the last recovery point before the change",
+            "etcd's data was replaced, and no repair brings it back. Unless that was intended, \
+             restore the last recovery point before the change",
         );
-        steps.insert(0, decide.with_details(text!["Details: ", warning]));
+        return vec![decide.with_details(text![
+            "If you accept the new data, the steps of the repair appear here. Details: ",
+            warning
+        ])];
     }
-    steps
+    steps_for_need(health, offer, obstacles)
 }
 
 fn steps_for_need(
     health: &HealthReport,
     offer: &RestoreOffer,
-    unready: Option<&EtcdClusterId>,
+    obstacles: &StageObstacles<'_>,
 ) -> Vec<Step> {
     let with_details = |summary: &str| {
         let explanation = health.explanation.clone().unwrap_or_default();
         vec![Step::new(summary).with_details(text!["Details: ", explanation])]
     };
     match health.need {
-        Need::FinishRestore => finish_restores(health, unready),
+        Need::FinishRestore => finish_restores(health, obstacles),
         Need::Restore => vec![offer.step(health)],
         Need::Rejoin => replace_lost_members(health),
         Need::Start
@@ -94,12 +130,16 @@ fn steps_for_need(
 }
 
 /// One step for the recovery, for each unfinished restore, and for each undo that has begun.
-fn finish_restores(health: &HealthReport, unready: Option<&EtcdClusterId>) -> Vec<Step> {
+fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     if let Some(recovery) = &health.recovery {
         steps.push(Step::new(recovery.advice(&health.execution)));
     }
     for restore in &health.restores {
+        if let Some(step) = obstacles.wiped.and_then(|id| start_over_step(restore, id)) {
+            steps.push(step);
+            continue;
+        }
         let id = printable::value(&restore.id);
         let advice = restore.next.clone().advice(restore.waiting.keys());
         let mut details = text!["Restore {id} is not finished: ", advice];
@@ -114,7 +154,7 @@ fn finish_restores(health: &HealthReport, unready: Option<&EtcdClusterId>) -> Ve
                 ". ",
                 details
             ];
-            if let Some(other) = unready {
+            if let Some(other) = obstacles.unready {
                 details = text!["Do not start any node until {other} is restored. ", details];
             }
         }
@@ -127,6 +167,18 @@ fn finish_restores(health: &HealthReport, unready: Option<&EtcdClusterId>) -> Ve
         }
     }
     steps
+}
+
+/// Returns the step for a restore whose second stage would add members to the `wiped` etcd cluster.
+fn start_over_step(restore: &UnfinishedRestore, wiped: &EtcdClusterId) -> Option<Step> {
+    let mut parts = restore.next.second_stage.as_ref()?.parts().into_iter();
+    parts.find(|part| part.part_name() == wiped.name.as_str())?;
+    let plan = match &restore.plan_again {
+        Some(plan) => plan.to_plan(),
+        None => wiped.event(Mode::Plan),
+    };
+    let undo = restore.next.undo.clone();
+    Some(wiped_first_stage_step(wiped, undo, plan))
 }
 
 fn replace_lost_members(health: &HealthReport) -> Vec<Step> {

@@ -2,17 +2,21 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::restore::{Event, Mode};
+use jiff::Timestamp;
 
-use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::recovery::finished::FinishedRecovery;
 use crate::model::restore_tags::id::RestoreId;
+use crate::model::restores::closing_steps::recently_restored;
 use crate::model::restores::finished::{FinishedRestore, finished_restores, trusted_volumes};
 use crate::model::restores::in_progress::{InProgressRestore, NextEvents, restores_in_progress};
 use crate::model::restores::joint::other_undo_events;
+use crate::model::restores::left_out::StartedRestore;
 use crate::model::restores::volumes::find_restored_volumes;
 use crate::model::snapshot::ManagedSnapshot;
 
@@ -22,7 +26,7 @@ pub struct UnfinishedRestore {
     /// The restore ID from the volume tags. Untrusted, since anyone who can write tags can set it.
     pub id: String,
     /// The event that plans the restore again, with the other unfinished parts of a joint one.
-    /// `None` unless it restores a recovery point that still exists.
+    /// `None` unless it restores a recovery point that still exists, and can still get its volumes.
     pub plan_again: Option<Event>,
     /// The new volumes awaiting cutover, by member.
     pub waiting: BTreeMap<Member, VolumeId>,
@@ -37,10 +41,11 @@ pub(super) struct RestoreIndex<'a> {
     listed_volumes: &'a [Volume],
     in_progress: Vec<InProgressRestore>,
     managed: &'a [ManagedSnapshot],
+    now: Timestamp,
 }
 
 impl<'a> RestoreIndex<'a> {
-    pub(super) fn from_listing(listing: &'a Ec2Listing) -> Self {
+    pub(super) fn from_listing(listing: &'a Ec2Listing, now: Timestamp) -> Self {
         let managed = &listing.snapshots.trusted;
         let volumes = trusted_volumes(&listing.volumes, managed);
         Self {
@@ -48,6 +53,7 @@ impl<'a> RestoreIndex<'a> {
             volumes,
             listed_volumes: &listing.volumes,
             managed,
+            now,
         }
     }
 
@@ -101,12 +107,71 @@ impl<'a> RestoreIndex<'a> {
         // A restore that lacks a member's volume may never have been meant to replace that member.
         let created = find_restored_volumes(&self.volumes, &restore.etcd_cluster, &restore.id);
         let has_all_members = created.len() >= source.members.len();
-        Some(Event {
+        if !has_all_members && id.is_expired(self.now) {
+            return None;
+        }
+        let plan = Event {
             id: Some(id.to_string()),
             recovery_point: Some(source.slot.to_string()),
             replace: has_all_members.then_some(true),
             ..restore.etcd_cluster.event(Mode::Plan)
+        };
+        let waiting = restore.waiting.values();
+        let settings = waiting.filter_map(|(volume, _)| self.chosen_settings(volume));
+        Some(settings.fold(plan, Event::or))
+    }
+
+    /// Returns the fields for the settings in which a new volume differs from the backed-up one. A
+    /// plan without them could not continue with that volume.
+    fn chosen_settings(&self, id: &VolumeId) -> Option<Event> {
+        let new = self.volumes.iter().find(|it| it.id == *id)?.to_recorded();
+        let mut backups = self.managed.iter();
+        let old = &backups
+            .find(|it| Some(&it.id) == new.source.as_ref())?
+            .volume;
+        let has_other_type = new.volume_type != old.volume_type;
+        Some(Event {
+            size: Some(new.size_gib).filter(|size| *size != old.size_gib),
+            iops: new.iops.filter(|_| has_other_type || new.iops != old.iops),
+            throughput: new
+                .throughput
+                .filter(|_| has_other_type || new.throughput != old.throughput),
+            volume_type: has_other_type.then_some(new.volume_type),
+            kms_key: new.kms_key.filter(|key| Some(key) != old.kms_key.as_ref()),
+            ..Event::default()
         })
+    }
+
+    /// Returns the step that names the `others` that this etcd cluster's latest restore has no
+    /// volume for, until a node has attached one of its volumes.
+    pub(super) fn left_out_step<'o>(
+        &self,
+        state: &EtcdClusterState<'_>,
+        others: impl IntoIterator<Item = &'o EtcdClusterId>,
+    ) -> Option<Step> {
+        let id = match self.unfinished(state).pop() {
+            Some(unfinished) => unfinished.id,
+            None if recently_restored(&state.health.member_list, self.now).is_empty() => {
+                return None;
+            }
+            None => {
+                let finished = self.finished(state, None).into_iter().next();
+                finished.filter(|it| !it.is_undo_started)?.id
+            }
+        };
+        let restore = StartedRestore {
+            etcd_cluster: &state.etcd_cluster,
+            id: &RestoreId::parse(&id).ok()?,
+            volumes: &self.volumes,
+            managed: self.managed,
+        };
+        let is_in_use =
+            |volume: &Volume| volume.is_attached() || state.is_from_recovery(&volume.id);
+        let mut new_volumes = restore.new_volumes(&state.etcd_cluster).into_iter();
+        if new_volumes.any(is_in_use) {
+            return None;
+        }
+        restore.left_out_step(others)
     }
 
     fn describe(&self, restore: &InProgressRestore) -> UnfinishedRestore {
@@ -116,8 +181,8 @@ impl<'a> RestoreIndex<'a> {
             // asks the operator to check it.
             next.undo.old_volumes = None;
         }
-        let others = restore.other_parts(&self.volumes).into_iter();
-        let others = others.filter_map(|other| self.plan_again(&other));
+        let others = restore.other_parts(&self.volumes);
+        let others = others.iter().filter_map(|other| self.plan_again(other));
         UnfinishedRestore {
             id: restore.id.clone(),
             plan_again: self.plan_again(restore).map(|own| own.with_parts(others)),

@@ -107,7 +107,9 @@ fn summarize_plan(
     let mut urgent = Vec::from_iter(time_caution);
     urgent.extend(gists(result, &URGENT_CAUTIONS));
     urgent.extend(of_each_part(result, |part| {
-        Vec::from_iter(part.highlights.other_history.clone())
+        let highlights = &part.highlights;
+        let reasons = [&highlights.other_history, &highlights.split_zones];
+        reasons.into_iter().flatten().cloned().collect()
     }));
     let add_fitting = |shown: &mut Vec<String>, sentences: Vec<String>| {
         for sentence in sentences {

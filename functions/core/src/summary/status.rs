@@ -7,6 +7,7 @@ use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{ListResult, Mode};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::warning::WarningType;
 
 use super::events::{suggested_restore, with_suggestion};
 
@@ -50,8 +51,11 @@ pub(super) fn summarize_list(list: &ListResult) -> Summary {
         return summary;
     }
     // Do not suggest a restore if the etcd cluster needs a repair, because a restore would lose
-    // writes.
-    if most_urgent.need.is_urgent() && most_urgent.need != Need::Restore {
+    // writes. After a wipe, the repair would only keep the new etcd.
+    let mut warnings = list.warnings.iter();
+    let is_wiped =
+        list.suggestion.is_some() && warnings.any(|it| it.kind == WarningType::DataReplaced);
+    if most_urgent.need.is_urgent() && most_urgent.need != Need::Restore && !is_wiped {
         return summary;
     }
     with_restore_advice(summary, most_urgent, list)

@@ -21,9 +21,9 @@ use super::retry::SHORT_DELAY;
 use crate::aws::ec2::Permit;
 use crate::aws::error::{AwsError, AwsErrorKind};
 
-/// Maximum attempts at an optional snapshot or a deletion. EC2 rejects a snapshot within 15 s of
-/// the previous one of the same volume.
-const MAX_ATTEMPTS: u32 = 18;
+/// Maximum attempts at one optional snapshot or deletion. They are a second apart, unless another
+/// call has just succeeded. EC2 rejects a snapshot within 15 s of the previous one of the same volume.
+const MAX_ATTEMPTS: u32 = 25;
 
 /// The resource that a call created, if any.
 enum CreatedResource {
@@ -283,6 +283,8 @@ impl RecoveryRunner<'_> {
                     self.retry_state.temp_snapshots.push(snapshot.clone());
                 }
                 self.retry_state.unlisted.insert(snapshot, Timestamp::now());
+                // The volume's next snapshot may have to wait just as long.
+                self.retry_state.failed_snapshots.remove(&new.volume);
             }
             (AwsCall::DeleteSnapshot(temp_snapshot), _) => {
                 self.observed

@@ -18,7 +18,7 @@ pub(super) struct RetryState {
     /// The temporary snapshots that this run created. A stale listing may miss them during cleanup.
     #[serde(rename = "probes")]
     pub(super) temp_snapshots: Vec<SnapshotId>,
-    /// The number of failed attempts at each volume's optional snapshot.
+    /// The number of failed attempts at each volume's next optional snapshot.
     pub(super) failed_snapshots: BTreeMap<VolumeId, u32>,
     /// The number of failed attempts to delete each temporary snapshot.
     pub(super) failed_deletions: BTreeMap<SnapshotId, u32>,

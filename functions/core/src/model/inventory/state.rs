@@ -330,8 +330,8 @@ impl<'a> EtcdClusterState<'a> {
     /// replacement. A restore clears the warning immediately, without waiting for the next recovery
     /// point.
     pub(crate) fn replaced_data_warning(&self) -> Option<Warning> {
-        let replacement = self.lineage().replacement(None)?;
-        (!replacement.is_accepted).then(|| replacement.warning(&self.etcd_cluster))
+        let replacement = self.lineage().unaccepted_replacement()?;
+        Some(replacement.warning(&self.etcd_cluster))
     }
 
     /// Returns the warning about leftover volumes. It is suppressed while a recovery is needed,

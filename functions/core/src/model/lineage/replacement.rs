@@ -36,6 +36,11 @@ pub struct DataReplacement {
 }
 
 impl Lineage {
+    /// Returns the replacement that brought in the current etcd, unless an operator has accepted it.
+    pub(crate) fn unaccepted_replacement(&self) -> Option<DataReplacement> {
+        self.replacement(None).filter(|it| !it.is_accepted)
+    }
+
     /// Returns the replacement that brought in this point's etcd, or else the current one, if that
     /// was less than 30 days earlier. A restore or a repair ends it.
     pub(crate) fn replacement(&self, point: Option<Slot>) -> Option<DataReplacement> {
@@ -104,6 +109,11 @@ fn describe_differences(old: &RaftPosition, new: &RaftPosition) -> String {
 }
 
 impl DataReplacement {
+    /// Returns whether both replacements may have happened at the same time.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.before < other.after && other.before < self.after
+    }
+
     /// Describes the replacement and the remedy in one paragraph.
     fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
         let Self {

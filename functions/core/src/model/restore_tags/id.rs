@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::model::ec2::ids::{EtcdCluster, Member};
@@ -12,6 +12,10 @@ use crate::model::ec2::slot::MAX_CLOCK_SKEW;
 
 const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 const RANDOM_DIGITS: usize = 8;
+
+/// How long a plan stays valid. An event saved in a console must not retire live volumes months
+/// later.
+pub(crate) const MAX_PLAN_AGE: SignedDuration = SignedDuration::from_hours(24);
 
 /// A restore or recovery ID of the form `<planning time>-<eight random hex digits>`, e.g.
 /// `20261123T021500.041Z-1a2b3c4d`. IDs sort by planning time.
@@ -48,6 +52,12 @@ impl RestoreId {
             .split_once('-')
             .and_then(|(time, _)| parse_time(time))
             .unwrap_or(Timestamp::UNIX_EPOCH)
+    }
+
+    /// Returns whether the plan is too old to create volumes.
+    #[must_use]
+    pub fn is_expired(&self, now: Timestamp) -> bool {
+        now.duration_since(self.planned_at()) > MAX_PLAN_AGE
     }
 
     /// Returns the earliest creation time that EC2 can report for a volume of this restore. EC2's

@@ -1,15 +1,17 @@
 //! Finds the other parts of a joint restore. Only the restore ID in the volumes' tags links them, so
-//! a finished part that replaced no volume cannot be found.
+//! a finished part that replaced no volume can only be guessed from its volumes' age.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::restore::Event;
+use jiff::Timestamp;
 
 use super::finished::{finished_restores, trusted_volumes};
-use super::volumes::{find_restored_volumes, old_volumes, undo_event};
+use super::volumes::{find_restored_volumes, member_from_tags, old_volumes, undo_event};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::volume_etcd_cluster;
+use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// Returns the events that undo a restore in the cluster's other etcd clusters.
@@ -31,16 +33,57 @@ pub(crate) fn other_undo_events(
     }
     others.remove(own);
 
-    let mut events = Vec::new();
-    for other in others {
-        let created = find_restored_volumes(volumes, &other, restore);
-        let mut undo = undo_event(&other, &created, volumes);
-        let trusted = trusted_volumes(volumes, managed);
-        if old_volumes(&created, &trusted) != old_volumes(&created, volumes) {
-            // Without the list, the undo asks the operator to check what no backup confirms.
-            undo.old_volumes = None;
+    let undo = |other: &EtcdClusterId| {
+        let created = find_restored_volumes(volumes, other, restore);
+        checked_undo_event(other, &created, volumes, managed)
+    };
+    others.iter().map(undo).collect()
+}
+
+/// Returns the events that take the cluster's other etcd clusters off the volumes that they got by a
+/// manual restore since this time, whether or not a tag links them to `own`.
+pub(crate) fn undo_events_since(
+    own: &EtcdClusterId,
+    since: Timestamp,
+    volumes: &[Volume],
+    managed: &[ManagedSnapshot],
+    recoveries: &[RecoveryRecord],
+) -> Vec<Event> {
+    let is_restored = |volume: &&Volume| {
+        let mut recovered = recoveries.iter().flat_map(RecoveryRecord::new_volumes);
+        volume.snapshot.is_some()
+            && volume.created >= since
+            && !volume.is_retired()
+            && !volume.is_deleting_or_deleted()
+            && recovered.all(|id| *id != volume.id)
+    };
+    let mut restored: BTreeMap<EtcdClusterId, BTreeMap<String, String>> = BTreeMap::new();
+    for volume in volumes.iter().filter(is_restored) {
+        let waiting = volume.target_member().map(|(it, _)| it.etcd_cluster);
+        if let Some(other) = waiting.or_else(|| volume_etcd_cluster(volume))
+            && other.cluster == own.cluster
+            && other != *own
+            && let Some(member) = member_from_tags(&volume.tags, &other)
+        {
+            let created = restored.entry(other).or_default();
+            created.insert(member, volume.id.to_string());
         }
-        events.push(undo);
     }
-    events
+    let undo = |(other, created)| checked_undo_event(other, created, volumes, managed);
+    restored.iter().map(undo).collect()
+}
+
+fn checked_undo_event(
+    etcd_cluster: &EtcdClusterId,
+    created: &BTreeMap<String, String>,
+    volumes: &[Volume],
+    managed: &[ManagedSnapshot],
+) -> Event {
+    let mut undo = undo_event(etcd_cluster, created, volumes);
+    let trusted = trusted_volumes(volumes, managed);
+    if old_volumes(created, &trusted) != old_volumes(created, volumes) {
+        // Without the list, the undo asks the operator to check what no backup confirms.
+        undo.old_volumes = None;
+    }
+    undo
 }

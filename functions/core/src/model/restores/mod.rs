@@ -5,4 +5,6 @@ pub mod events;
 pub mod finished;
 pub mod in_progress;
 pub(crate) mod joint;
+pub(crate) mod left_out;
 pub mod volumes;
+pub(crate) mod wiped;

@@ -77,7 +77,7 @@ impl Encryption {
     /// cluster spec, because kops compares volumes with the spec, and the spec may have changed
     /// since the snapshot. The best source is therefore the volume being replaced, then another
     /// member's volume (kops configures them all alike), and finally the settings recorded with the
-    /// snapshot.
+    /// member's newest snapshot.
     pub(crate) fn before_restore(
         replaced: Option<&Volume>,
         volumes: &[Volume],
@@ -95,7 +95,8 @@ impl Encryption {
                 key: volume.kms_key.clone(),
             });
         }
-        let recorded = source.recorded.as_ref()?;
+        let newest = sources.last_backups.volume(source.member());
+        let recorded = newest.or(source.recorded.as_ref())?;
         // A key of another region says nothing about the spec in this one.
         let is_local = source.snapshot.copied_from.is_none();
         Some(Self {

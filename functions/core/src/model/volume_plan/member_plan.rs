@@ -9,7 +9,7 @@ use super::new_volume::NewVolume;
 use super::old_volumes::OldVolumes;
 use super::planned_volume::PlannedVolume;
 use super::source::{RestoreSource, RestoreSources};
-use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId, Zone};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::ExpectedVolume;
@@ -51,6 +51,8 @@ pub struct MemberRestorePlan {
     pub stage: usize,
     /// The progress made by an earlier attempt.
     pub state: MemberRestoreState,
+    /// The member's zone before the restore, if known. For a copy, that may be in another region.
+    pub previous_zone: Option<Zone>,
     /// The old volume's encryption settings, if known.
     pub encryption: Option<Encryption>,
     /// The program that wrote the snapshot's data, if `verify` has read it.
@@ -84,7 +86,12 @@ impl MemberRestorePlan {
         sources: &RestoreSources<'_>,
         volumes: &[Volume],
     ) -> Self {
+        let recorded_zone = source.recorded.as_ref().map(|recorded| &recorded.zone);
+        let current_zone = sources
+            .last_backups
+            .current_zone(&planned_volume.member_ref, volumes);
         Self {
+            previous_zone: current_zone.or(recorded_zone).cloned(),
             member_ref: planned_volume.member_ref,
             owner: source.snapshot.owner.clone(),
             new: planned_volume.new,

@@ -7,8 +7,8 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::text;
 
+use super::last_backups::LastBackups;
 use super::source::{RestoreSource, RestoreSources};
-use super::zones::BackupZones;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
@@ -85,19 +85,19 @@ impl<'a> RecoveryPoints<'a> {
         sources: RestoreSources<'a>,
         selected: &[&ManagedSnapshot],
     ) -> RestoreSources<'a> {
-        let mut backup_zones = BackupZones::from_points(self.newest_first);
+        let mut last_backups = LastBackups::from_points(self.newest_first);
         // Another tool's snapshot can be newer than every point.
         for source in &sources.members {
             if let Some(recorded) = &source.recorded
                 && !source.snapshot.is_copy()
             {
-                backup_zones.add(source.member(), source.snapshot.started, &recorded.zone);
+                last_backups.add(source.member(), source.snapshot.started, recorded);
             }
         }
         RestoreSources {
             snapshots_with_data: self.snapshots_with_data(),
             corrections: TagCorrections::from_points(self.newest_first),
-            backup_zones,
+            last_backups,
             full_volume_snapshot: selected
                 .iter()
                 .find_map(|managed| self.find_full_volume_snapshot(managed)),

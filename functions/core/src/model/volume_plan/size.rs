@@ -1,5 +1,6 @@
 //! Sizing of new volumes that are larger than the old ones.
 
+use etcd_backup_contract::advice::{Remedy, field_value};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
 
@@ -27,8 +28,8 @@ pub(crate) fn size_increase_if_full(
     let message = text![
         "the volume of {full} was full, so etcd would not start on a new one of the same size. \
          The new volumes will be {size} GiB instead of {old}, and kops will need `volumeSize: \
-         {size}`. To override this, set ",
-        field!(restore.size),
+         {size}`. To keep {old} GiB anyway, ",
+        Remedy::PlanAgain(field_value(field!(restore.size), old)),
     ];
     Some(SizeIncrease {
         size_gib: size,

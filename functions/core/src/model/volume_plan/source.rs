@@ -6,7 +6,7 @@ use etcd_backup_contract::advice::join;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use super::zones::BackupZones;
+use super::last_backups::LastBackups;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
@@ -100,7 +100,7 @@ pub(crate) struct RestoreSources<'a> {
     /// data](crate::model::members::data::latest_point_with_data).
     pub snapshots_with_data: BTreeMap<Member, ManagedSnapshot>,
     pub corrections: TagCorrections,
-    pub backup_zones: BackupZones,
+    pub last_backups: LastBackups,
     /// Another snapshot of the same volume that `verify` found full. Set only if the selected
     /// snapshot is unverified.
     pub full_volume_snapshot: Option<SnapshotId>,
@@ -121,7 +121,7 @@ impl<'a> RestoreSources<'a> {
             members,
             snapshots_with_data: BTreeMap::new(),
             corrections: TagCorrections::default(),
-            backup_zones: BackupZones::default(),
+            last_backups: LastBackups::default(),
             full_volume_snapshot: None,
         }
     }

@@ -4,14 +4,15 @@
 use etcd_backup_contract::advice::{Precondition, Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
+use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
 
-use super::outcome::ProposalError;
+use super::outcome::{ProposalError, refuse_if_any};
+use super::proposer::Proposer;
 use super::target::RecoveryTarget;
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::replacement::DataReplacement;
 use crate::model::point::advice::{accept_data, verify_event};
@@ -20,33 +21,84 @@ use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::recover::points::PointCatalog;
 
+/// An etcd cluster whose data was replaced, which no operator has accepted.
+struct ReplacedData<'a> {
+    points: PointCatalog<'a>,
+    replacement: DataReplacement,
+    /// The newest point with the new data.
+    newest: Slot,
+}
+
 /// Refuses if the data on the members' current volumes recently replaced different data.
 pub(super) fn ensure_live_data_not_replaced(
+    proposer: &Proposer<'_>,
     RecoveryTarget { points, .. }: &RecoveryTarget<'_>,
 ) -> Result<(), ProposalError> {
     match points.newest_restorable(None)? {
-        Some(newest) => ensure_data_not_replaced(points, newest),
+        Some(newest) => ensure_data_not_replaced(proposer, points, newest),
         None => Ok(()),
     }
 }
 
 /// Refuses a point if etcd's data was replaced shortly before it, as shown by earlier points,
-/// unless the operator accepted the replacement.
+/// unless the operator accepted the replacement. The refusal covers the other etcd clusters too,
+/// because whatever wipes one usually wipes all.
 pub(super) fn ensure_data_not_replaced(
+    proposer: &Proposer<'_>,
     points: &PointCatalog<'_>,
     point: &RecoveryPoint,
 ) -> Result<(), ProposalError> {
+    if find_replacement(points, point)?.is_none() {
+        return Ok(());
+    }
+    let mut replaced = Vec::new();
+    for name in proposer.observed.etcd_clusters() {
+        let others = proposer.points(&name);
+        let newest = if name == *points.name() {
+            Some(point)
+        } else {
+            others.newest_restorable(None)?
+        };
+        if let Some(newest) = newest
+            && let Some(replacement) = find_replacement(&others, newest)?
+        {
+            replaced.push(ReplacedData {
+                replacement,
+                newest: newest.slot,
+                points: others,
+            });
+        }
+    }
+    replaced.sort_by_key(|it| !it.points.etcd_cluster.is_main());
+
+    // A recovery has one time for all etcd clusters, so each interval gets its own question.
+    let mut questions: Vec<Vec<ReplacedData<'_>>> = Vec::new();
+    for data in replaced {
+        let is_same_interval = |group: &&mut Vec<ReplacedData<'_>>| {
+            let mut replacements = group.iter().map(|other| &other.replacement);
+            replacements.all(|other| other.overlaps(&data.replacement))
+        };
+        match questions.iter_mut().find(is_same_interval) {
+            Some(group) => group.push(data),
+            None => questions.push(vec![data]),
+        }
+    }
+    refuse_if_any(questions.iter().filter_map(|it| question(it)).collect())
+}
+
+/// Reads what it takes to tell whether the data was replaced before `point`, and when.
+fn find_replacement(
+    points: &PointCatalog<'_>,
+    point: &RecoveryPoint,
+) -> Result<Option<DataReplacement>, ProposalError> {
     // A new etcd that started on blank volumes passes verification, so the data loss can be
     // detected only by comparing this point with an earlier point.
     if let Some(before) = last_before_blank_volumes(points, point) {
         points.read(before)?;
     }
-    let Some(replacement) = points.lineage().replacement(None) else {
-        return Ok(());
+    let Some(replacement) = points.lineage().unaccepted_replacement() else {
+        return Ok(None);
     };
-    if replacement.is_accepted {
-        return Ok(());
-    }
     // Read the unverified points in between, because one of them may be the last point before the
     // data was replaced.
     for between in points
@@ -56,38 +108,46 @@ pub(super) fn ensure_data_not_replaced(
     {
         points.read_unless_archived(between)?;
     }
-    let EtcdClusterId { cluster, name } = &points.etcd_cluster;
+    Ok(Some(replacement))
+}
+
+/// Asks which data the operator wants for etcd clusters that were replaced in the same interval.
+fn question(group: &[ReplacedData<'_>]) -> Option<Refusal> {
+    let before = group.iter().map(|it| it.replacement.before).max()?;
+    let after = group.iter().map(|it| it.replacement.after).min()?;
+    let newest = group.iter().map(|it| it.newest).max()?;
+    let cluster = &group.first()?.points.etcd_cluster.cluster;
+    let names: Vec<&str> = group.iter().map(|it| it.points.name().as_str()).collect();
     let roll_back_to = |slot: Slot| Recover {
-        etcd_cluster: Some(name.to_string()),
+        etcd_cluster: Some(names.join(",")),
         at: Some(slot.time()),
         replace: true,
         ..commands::recover(cluster)
     };
     let message = text![
-        format!(
-            "the data of {name} was replaced between {} and {}. ",
-            replacement.before, replacement.after
-        ),
-        accept_data_advice(points, &replacement),
+        "the data of ",
+        format_list(&names),
+        " was replaced between {before} and {after}. ",
+        Precondition::DataReplacedOnPurpose,
+        ", accept the new data, and a recovery will keep it. ",
+        Text::join(group.iter().map(accept_data_advice), ". "),
         ". ",
         Precondition::DataReplacedByMistake,
         ", ",
         field!(recover.at),
         " must specify which data you want. ",
         "For the newest point, which has the new data, ",
-        roll_back_to(point.slot),
+        roll_back_to(newest),
         ". For the last point before the change, ",
-        roll_back_to(replacement.before),
+        roll_back_to(before),
     ];
-    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).into())
+    Some(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
 }
 
-fn accept_data_advice(points: &PointCatalog<'_>, replacement: &DataReplacement) -> Text {
+fn accept_data_advice(data: &ReplacedData<'_>) -> Text {
+    let (points, replacement) = (&data.points, &data.replacement);
     let etcd_cluster = &points.etcd_cluster;
-    let mut advice = text![
-        Precondition::DataReplacedOnPurpose,
-        ", accept the new data, and a recovery will keep it. "
-    ];
+    let mut advice = Text::default();
     // Advise running `verify` first on points without verdict tags. To accept the new data,
     // `backup` relies on those tags instead of reading snapshots, and this run does not write them.
     for point in &points.all {
@@ -102,15 +162,20 @@ fn accept_data_advice(points: &PointCatalog<'_>, replacement: &DataReplacement) 
             ]);
         }
     }
-    text![advice, "To accept it, ", accept_data(etcd_cluster)]
+    let name = &etcd_cluster.name;
+    text![
+        advice,
+        "To accept it for {name}, ",
+        accept_data(etcd_cluster)
+    ]
 }
 
 /// Warns if the members run a new etcd that nobody has accepted.
 pub(super) fn replaced_data_warning(
     RecoveryTarget { points, .. }: &RecoveryTarget<'_>,
 ) -> Option<Warning> {
-    let replacement = points.lineage().replacement(None)?;
-    (!replacement.is_accepted).then(|| replacement.warning(&points.etcd_cluster))
+    let replacement = points.lineage().unaccepted_replacement()?;
+    Some(replacement.warning(&points.etcd_cluster))
 }
 
 /// Warns if the plan relies on an accepted data replacement, because a node could forge the

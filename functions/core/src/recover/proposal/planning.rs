@@ -53,7 +53,7 @@ pub(super) fn plan(
         return plan_rollback(proposer, target, None);
     }
     let points = &target.points;
-    proposer.allow_deferred_read(ensure_live_data_not_replaced(target))?;
+    proposer.allow_deferred_read(ensure_live_data_not_replaced(proposer, target))?;
     let is_damaged = target.members.quorum() == QuorumState::Damaged;
     let mut planned = match try_rebuild(proposer, target)? {
         RebuildAttempt::Planned(rebuild_plan) => plan_rebuild(proposer, target, rebuild_plan)?,
@@ -205,7 +205,7 @@ fn plan_rollback(
     }
     // A readiness check treats the point as if it had been requested explicitly.
     if request.at.is_none() && !request.is_check {
-        ensure_data_not_replaced(points, point)?;
+        ensure_data_not_replaced(proposer, points, point)?;
     }
     let checked = check_volume_plan(proposer, etcd_cluster, point.slot, None)?;
 

@@ -15,7 +15,7 @@ use super::risks::ReplacementRisks;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdCluster, Zone};
 use crate::model::recovery::record::{Milestone, RecoveryRecord, RestoredEtcdCluster};
-use crate::model::volume_plan::zones::BackupZones;
+use crate::model::volume_plan::last_backups::LastBackups;
 use crate::recover::action::AwsCall;
 use crate::recover::nodes::ControlPlaneView;
 use crate::recover::observed::ObservedCluster;
@@ -281,7 +281,7 @@ fn with_node_refusals(
 fn member_zones(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Zone> {
     let cluster_zones = |(name, restored): (&EtcdCluster, &RestoredEtcdCluster)| -> Vec<Zone> {
         let points = observed.snapshots.points(&observed.etcd_cluster_id(name));
-        let zones = BackupZones::from_points(points);
+        let zones = LastBackups::from_points(points);
         let new_volume_zones = restored.members.keys().filter_map(|member| {
             let member_ref = record.member_ref(name, member);
             zones

@@ -23,7 +23,7 @@ use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
 use crate::model::inventory::missing::ClusterRemains;
 use crate::model::members::{QuorumState, would_not_survive_restart};
 use crate::model::raft::quorum;
-use crate::model::volume_plan::zones::BackupZones;
+use crate::model::volume_plan::last_backups::LastBackups;
 use crate::recover::outage::ZoneOutage;
 use crate::recover::points::{MAIN, PointCatalog};
 
@@ -95,6 +95,10 @@ pub(super) fn select_targets<'a>(
 
     let requests_intact_cluster = !request.etcd_clusters.is_empty() && !intact.is_empty();
     if restored.is_empty() || requests_intact_cluster {
+        // After a wipe, a repair would only keep the new etcd.
+        if let Some(wiped) = intact.iter().find(|it| replaced_data_warning(it).is_some()) {
+            ensure_live_data_not_replaced(proposer, wiped)?;
+        }
         refuse_if_unhealthy(proposer, &intact)?;
         return Err(nothing_lost_refusal(proposer, &intact)?.into());
     }
@@ -192,7 +196,9 @@ fn nothing_lost_refusal(
     let request = proposer.request;
     let cluster = &proposer.observed.cluster;
     // All volumes exist, but they may be blank replacements running a new etcd.
-    intact.iter().try_for_each(ensure_live_data_not_replaced)?;
+    for target in intact {
+        ensure_live_data_not_replaced(proposer, target)?;
+    }
 
     let mut roll_back = Recover {
         at: request.at,
@@ -274,7 +280,7 @@ fn plan_without_zone(proposer: &Proposer<'_>, zone: &Zone) -> Option<Event> {
         &primary_etcd_cluster(request)?,
     );
     let point = points.newest_up_to(request.at)?;
-    let zones = BackupZones::from_points(&points.all);
+    let zones = LastBackups::from_points(&points.all);
     let mut elsewhere: Vec<Member> = Vec::new();
     for (member, snapshot) in point.selected_snapshots() {
         if zones.current_zone(&snapshot.member_ref, &observed.volumes) != Some(zone) {

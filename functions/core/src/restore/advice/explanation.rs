@@ -13,7 +13,7 @@ use super::offer::{Offer, Suggestion};
 use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
 use super::steps::facts::CutoverFacts;
 use super::suggestion::{suggest, suggest_without_plan};
-use super::{other_history, skipped};
+use super::{other_history, skipped, split_zones};
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::selection::selected::RestoreSelection;
@@ -37,7 +37,9 @@ pub(crate) struct PlanAdvice {
     /// The plan that `suggestion` offers, if it offers one.
     pub(super) offer: Option<(Offer, Joining)>,
     /// The event that plans this restore again. It keeps the point, unless that is in doubt.
-    pub(super) plan_again: Event,
+    pub plan_again: Event,
+    /// The advice to plan this part in the same zones as the others, if it is not.
+    pub zone_correction: Option<Text>,
 }
 
 impl PlanAdvice {
@@ -62,8 +64,10 @@ impl PlanAdvice {
         };
         let is_in_doubt = suggestion.is_some() || other_history::refusal(situation).is_some();
         let cut_over = situation.request.cut_over;
+        let mut diagnosis = diagnosis::describe(situation, selection);
+        diagnosis.highlights.split_zones = split_zones::gist(situation, &plans.restored);
         Self {
-            diagnosis: diagnosis::describe(situation, selection),
+            diagnosis,
             repair_steps: situation.repair_steps(),
             cutover: cut_over
                 .then(|| CutoverFacts::new(situation, selection, plans, stages, &others)),
@@ -73,10 +77,11 @@ impl PlanAdvice {
                 || situation.evidence.own.needs_restore(situation.copies),
             offer,
             plan_again: if is_in_doubt {
-                situation.request.plan_event()
+                situation.plan_event.clone()
             } else {
                 situation.resolved.plan()
             },
+            zone_correction: None,
         }
     }
 }

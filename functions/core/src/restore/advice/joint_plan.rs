@@ -1,8 +1,7 @@
-//! Combines the advice for the parts of a joint plan, so that each event in it keeps the other parts.
+//! Combines the suggestions for the parts of a joint plan into one.
 
-use etcd_backup_contract::advice::{Part, Remedy, Request, Text};
-use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::{text, verify};
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::text;
 
 use super::explanation::PlanAdvice;
 use super::joint_offer::{describe_offers, joint_event, names};
@@ -13,7 +12,8 @@ use crate::model::ec2::ids::EtcdClusterId;
 pub(crate) struct JointAdvice<'a>(pub Vec<(&'a EtcdClusterId, &'a PlanAdvice)>);
 
 impl JointAdvice<'_> {
-    /// Returns the first advice against a part, or else one plan with every part's offer.
+    /// Returns the first advice against a part, or else one plan with every part's offer, or
+    /// else the plan that keeps each node's volumes in one zone.
     pub(crate) fn suggestion(&self) -> Option<Text> {
         let objection =
             |advice: &PlanAdvice| advice.suggestion.clone().filter(|_| advice.offer.is_none());
@@ -31,10 +31,10 @@ impl JointAdvice<'_> {
             };
             return Some(text.and(self.plan_only(is_kept)));
         }
-        let (_, joining) = self
-            .0
-            .iter()
-            .find_map(|(_, advice)| advice.offer.as_ref())?;
+        let mut all = self.0.iter().map(|(_, advice)| advice);
+        let Some((_, joining)) = all.clone().find_map(|advice| advice.offer.as_ref()) else {
+            return all.find_map(|advice| advice.zone_correction.clone());
+        };
         let offers = self
             .0
             .iter()
@@ -61,49 +61,10 @@ impl JointAdvice<'_> {
         ])
     }
 
-    /// Names the part that a message is about, and adds the other parts to the plans that it suggests.
+    /// Names the part that a message is about.
     pub(crate) fn for_part(&self, index: usize, message: &Text) -> Text {
         let name = &self.0[index].0.name;
-        let message = message.map_parts(|part| {
-            if let Part::Do(Remedy::Send(request)) = part
-                && let Some(joint) = self.with_other_parts(index, request)
-            {
-                return Remedy::send(joint).into();
-            }
-            part.clone()
-        });
         text!["For {name}: ", message]
-    }
-
-    fn with_other_parts(&self, index: usize, request: &Request) -> Option<Request> {
-        let (id, advice) = self.0[index];
-        let is_own =
-            |name: &Option<String>| name.as_ref().is_none_or(|name| name == id.name.as_str());
-        let in_its_place = |plan: &Event| {
-            let is_part = plan.mode == Some(Mode::Plan)
-                && is_own(&plan.etcd_cluster)
-                && plan.also.is_none()
-                && plan.cut_over == advice.plan_again.cut_over;
-            let mut events: Vec<Event> =
-                self.0.iter().map(|(_, it)| it.plan_again.clone()).collect();
-            events[index] = plan.clone();
-            Event::join(events).filter(|_| is_part)
-        };
-        match request {
-            Request::Restore(plan) => in_its_place(plan).map(Request::from),
-            Request::Verify(event) if is_own(&event.etcd_cluster) => {
-                let default = Event {
-                    recovery_point: event.recovery_point.clone(),
-                    ..id.event(Mode::Plan)
-                };
-                let plan = in_its_place(event.plan.as_deref().unwrap_or(&default))?;
-                Some(Request::from(verify::Event {
-                    plan: Some(Box::new(plan)),
-                    ..event.clone()
-                }))
-            }
-            _ => None,
-        }
     }
 
     fn unchanged(&self, index: usize) -> Offer {

@@ -38,7 +38,7 @@ pub fn suggest_restore(
     let standby = urgent_standby(listing, statuses, list, now);
     let (id, newest) = match &standby {
         Some(standby) => (standby.id.clone(), None),
-        None => most_urgent(statuses, list)?,
+        None => most_urgent(statuses)?,
     };
     let trusted = listing.snapshots.trusted.iter();
     let own = trusted.filter(|snapshot| snapshot.member_ref.etcd_cluster == id);
@@ -46,6 +46,9 @@ pub fn suggest_restore(
         .remove(&id)
         .unwrap_or_default();
     let catalog = DataCatalog::new(&id, &points, &listing.snapshots, &listing.volumes, now);
+    if standby.is_none() && comes_before_restore(statuses.first()?.need, list, &catalog) {
+        return None;
+    }
     let wanted = DataRequest::default();
     let history = match &list.source_region {
         Some(region) if here.region == Some(region.as_str()) => HistoryChoice::Local,
@@ -166,17 +169,21 @@ fn urgent_standby(
     })
 }
 
-/// Returns the first etcd cluster and its newest point, unless it needs a repair.
-fn most_urgent(
-    statuses: &[EtcdClusterStatus],
-    list: &ListRequest,
-) -> Option<(EtcdClusterId, Option<Timestamp>)> {
-    let status = statuses.first()?;
-    // Whoever names a region wants a restore, even of volumes that only need a repair.
-    let is_wanted = list.source_region.is_some() && status.need != Need::FinishRestore;
-    if status.need.is_urgent() && status.need != Need::Restore && !is_wanted {
-        return None;
+/// Returns whether the operator should deal with `need` instead of planning a restore.
+fn comes_before_restore(need: Need, list: &ListRequest, catalog: &DataCatalog) -> bool {
+    if need == Need::FinishRestore {
+        return true;
     }
+    let needs_repair = need.is_urgent() && need != Need::Restore;
+    // Whoever names a region wants a restore, and a repair brings back no data after a wipe.
+    needs_repair
+        && list.source_region.is_none()
+        && catalog.lineage.unaccepted_replacement().is_none()
+}
+
+/// Returns the first etcd cluster and its newest point.
+fn most_urgent(statuses: &[EtcdClusterStatus]) -> Option<(EtcdClusterId, Option<Timestamp>)> {
+    let status = statuses.first()?;
     let id = EtcdClusterId {
         cluster: Cluster::parse(&status.cluster).ok()?,
         name: EtcdCluster::parse(&status.etcd_cluster).ok()?,

@@ -10,5 +10,6 @@ pub(super) mod offer;
 mod other_clusters;
 pub(super) mod other_history;
 mod skipped;
+pub(super) mod split_zones;
 pub(super) mod steps;
 mod suggestion;

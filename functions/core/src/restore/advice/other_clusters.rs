@@ -11,6 +11,7 @@ use super::offer::{Advisor, Offer, describe};
 use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::volume::Volume;
+use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::closing_steps::recently_restored;
 use crate::model::restores::in_progress::restores_in_progress;
@@ -92,6 +93,8 @@ pub(crate) struct OtherEtcdClusters {
     interrupted: Vec<EtcdClusterId>,
     /// The etcd clusters whose restore ended recently. They may have closing steps of their own.
     restored: Vec<EtcdClusterId>,
+    /// The etcd clusters that need no restore, and that the event leaves out.
+    pub intact: Vec<EtcdClusterId>,
     /// The time after which their points must have no data.
     limit: Option<Timestamp>,
     /// Whether this restore uses scheduled copies.
@@ -139,10 +142,11 @@ impl OtherEtcdClusters {
             } else if is_lost {
                 let plan = next_plan(other, choice, history, &wanted);
                 others.lost.push((id.name.clone(), plan));
-            } else if !is_part
-                && !recently_restored(&other.health.member_list, choice.advisor.now).is_empty()
-            {
-                others.restored.push(id.clone());
+            } else if !is_part && other.lifecycle == Lifecycle::Running {
+                others.intact.push(id.clone());
+                if !recently_restored(&other.health.member_list, choice.advisor.now).is_empty() {
+                    others.restored.push(id.clone());
+                }
             }
         }
         others

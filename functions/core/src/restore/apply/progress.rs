@@ -19,6 +19,8 @@ pub struct ApplyProgress {
     pub last_completed: Option<StepName>,
     /// Whether protokube, etcd-manager and kops would accept the volumes.
     pub acceptance: Option<Acceptance>,
+    /// Whether the restore gave up its new volumes before any cutover, which leaves nothing to undo.
+    pub is_withdrawn: bool,
     /// Problems that do not keep a volume from being used.
     pub warnings: Vec<Warning>,
 }

@@ -6,10 +6,24 @@ use super::lookup::{find_volume, has_work_for};
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::restore_tags::retirement::{self, TagChange, discovery_tags};
-use crate::model::volume_plan::member_plan::NewVolumeIds;
+use crate::model::volume_plan::member_plan::{MemberRestoreState, NewVolumeIds};
 use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
+    /// Returns whether an earlier attempt has begun to retire a volume or has cut a member over.
+    /// `volumes` is the listing that the plan was built from.
+    #[must_use]
+    pub fn has_begun_cutover(&self, volumes: &[Volume]) -> bool {
+        let is_retired = |volume: &Volume| {
+            volume
+                .role()
+                .replaced_by_restore(self.id.as_str())
+                .is_some()
+        };
+        let mut states = self.members.iter().map(|member| member.state);
+        volumes.iter().any(is_retired) || states.any(|state| state == MemberRestoreState::Live)
+    }
+
     /// Returns the tag changes that withdraw this restore's volumes, so that they claim no member.
     /// A later stage withdraws only its own volumes, and the first-stage members keep running.
     #[must_use]

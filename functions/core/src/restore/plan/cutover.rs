@@ -22,6 +22,7 @@ use crate::model::volume_plan::source::RestoreSources;
 use crate::model::volume_plan::warnings::{
     changed_settings_warnings, encryption_warnings, volume_difference_warnings,
 };
+use crate::restore::advice::split_zones;
 use crate::restore::advice::steps::stranded::StrandedVolumes;
 use crate::restore::request::validated::AllowedRisk;
 
@@ -93,9 +94,10 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
         );
     }
     warnings.extend(blank_volume_warning(context));
+    warnings.extend(split_zones::warnings(context.situation, &plans.restored));
     warnings.extend(volume_difference_warnings(sources, volumes, overrides));
     warnings.extend(changed_settings_warnings(
-        &sources.etcd_cluster,
+        sources,
         &plans.restored,
         volumes,
         overrides,

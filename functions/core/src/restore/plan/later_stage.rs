@@ -7,7 +7,9 @@ use etcd_backup_contract::{field, text};
 use jiff::SignedDuration;
 
 use super::context::RestoreContext;
+use super::resume::started_undo_event;
 use crate::model::restore_tags::id::RestoreId;
+use crate::model::restores::wiped::wiped_first_stage_step;
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestoreState};
 use crate::restore::request::validated::AllowedRisk;
 
@@ -37,6 +39,10 @@ pub(super) fn refusals(
         return Vec::new();
     }
 
+    if let Some(refusal) = wiped_refusal(context) {
+        return vec![refusal];
+    }
+
     let mut refusals = Vec::new();
     for member in stage_members {
         if member.state < MemberRestoreState::Available {
@@ -55,6 +61,17 @@ pub(super) fn refusals(
         refusals.push(quorum_not_up_refusal(&not_running));
     }
     refusals
+}
+
+/// Refuses to add members to a new etcd that has taken the place of the restored one.
+fn wiped_refusal(context: &RestoreContext<'_>) -> Option<Refusal> {
+    let (situation, id) = (context.situation, &context.sources.etcd_cluster);
+    let lineage = &situation.evidence.own.catalog.lineage;
+    lineage.unaccepted_replacement()?;
+    let undo = started_undo_event(situation.observed, context.request, id)?;
+    let step = wiped_first_stage_step(id, undo, situation.resolved.plan());
+    let message = step.what.and(Some(step.details));
+    Some(Refusal::new(RefusalKind::PlanChanged, message))
 }
 
 fn no_waiting_volume_refusal(id: &RestoreId, member: &MemberRestorePlan) -> Refusal {

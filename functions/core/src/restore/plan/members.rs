@@ -231,10 +231,7 @@ fn member_claimed_refusal(
     member_ref: &MemberRef,
     volume: &Volume,
 ) -> Refusal {
-    let replace = text![
-        Remedy::PlanAgain(enabled_flag(field!(restore.replace))),
-        ", which retires this volume"
-    ];
+    let replace = Remedy::PlanAgain(enabled_flag(field!(restore.replace)));
     let advice = if context.request.is_later_stage() {
         text![
             "This stage does not retire volumes. Remove the volume's etcd and `Name` tags, and ",
@@ -246,13 +243,14 @@ fn member_claimed_refusal(
         ]
     } else if context.situation.is_lost() {
         text![
-            "Too few members still have their data to form a quorum. To restore all members, ",
+            "Too few members still have their data to form a quorum. To retire this volume and \
+             restore all members, ",
             replace
         ]
     } else {
         text![
             "Restore only if you need to roll etcd back, or if too few members still have their \
-             data to form a quorum. In that case, ",
+             data to form a quorum. In that case, to retire this volume, ",
             replace
         ]
     };

@@ -12,10 +12,12 @@ use jiff::Timestamp;
 use super::confirmation::{confirmed_plan, enforce_confirmed_plan};
 use super::context::RestoreContext;
 use super::events::{apply_event, next_stage_event, with_confirmed_plan};
+use super::joint_events::{JointEvents, JointPart};
 use super::members::{plan_restored_members, plan_retire_only_members};
 use super::phase::RestorePhase;
 use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
+use super::shared_zones::refuse_split_nodes;
 use super::stages::{StagePlan, plan_stages};
 use super::{cutover, later_stage, zones};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
@@ -74,6 +76,29 @@ pub fn plan_parts(
             Some(refusal) => Err(refusal),
             None => plan_part(observed, request, &all, settings, now),
         });
+    }
+    if parts.len() == 1 {
+        return plans;
+    }
+
+    let mut joint = JointEvents(Vec::new());
+    for ((target, plan), (_, request)) in targets.into_iter().zip(&plans).zip(parts) {
+        joint
+            .0
+            .push(JointPart::new(target, plan, request.plan_event()));
+    }
+    for (index, plan) in plans.iter_mut().enumerate() {
+        joint.rewrite(index, plan);
+    }
+    // An apply does what its plan showed, even if an earlier version made that plan.
+    let is_plan = parts.iter().all(|(_, request)| request.apply.is_none());
+    if is_plan
+        && let Ok(mut plans) = plans
+            .iter_mut()
+            .map(Result::as_mut)
+            .collect::<Result<Vec<_>, _>>()
+    {
+        refuse_split_nodes(&mut plans);
     }
     plans
 }

@@ -3,8 +3,8 @@
 
 use etcd_backup_contract::advice::{Remedy, field_error};
 use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{field, links, text};
-use jiff::SignedDuration;
 
 use super::context::RestoreContext;
 use super::phase::{RestorePhase, is_any_volume_missing};
@@ -16,10 +16,6 @@ use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestoreSta
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::parse::PLAN_FIRST_HINT;
 use crate::restore::request::validated::{RestoreRequest, SourceSelector};
-
-/// How long a plan stays valid. An event saved in a console must not retire live volumes months
-/// later.
-const MAX_PLAN_AGE: SignedDuration = SignedDuration::from_hours(24);
 
 /// Returns whether this is an apply event from version 0.1, whose plans did not record what the
 /// apply would do. Such an event may only resume a restore that already has all its volumes.
@@ -67,24 +63,19 @@ pub(super) fn check_can_create_volumes(
     {
         return Err(refusal);
     }
-    if is_legacy_apply(request) {
-        let etcd_cluster = &context.sources.etcd_cluster;
-        return Err(with_undo_advice(
-            missing_plan_refusal(),
-            context.situation.observed,
-            request,
-            etcd_cluster,
-        ));
-    }
-    let age = context.now.duration_since(request.id.planned_at());
-    if phase == RestorePhase::CreatingVolumes && age > MAX_PLAN_AGE {
+    let refusal = if is_legacy_apply(request) {
+        missing_plan_refusal()
+    } else if phase == RestorePhase::CreatingVolumes && request.id.is_expired(context.now) {
         let reason = text![
             format!("plan {} is more than a day old; ", request.id),
             Remedy::plan_again()
         ];
-        return Err(Refusal::invalid(field_error(field!(restore.id), reason)));
-    }
-    Ok(())
+        Refusal::invalid(field_error(field!(restore.id), reason))
+    } else {
+        return Ok(());
+    };
+    let (observed, etcd_cluster) = (context.situation.observed, &context.sources.etcd_cluster);
+    Err(with_undo_advice(refusal, observed, request, etcd_cluster))
 }
 
 /// Returns a refusal if one member is cut over while another has no volume. A restore creates all
@@ -126,10 +117,27 @@ pub(super) fn with_undo_advice(
     request: &RestoreRequest,
     etcd_cluster: &EtcdClusterId,
 ) -> Refusal {
+    let id = &request.id;
+    refusal.and(
+        started_undo_event(observed, request, etcd_cluster).map(|undo| {
+            text![
+                "However, restore {id} has already started. To undo it, ",
+                Remedy::send(undo)
+            ]
+        }),
+    )
+}
+
+/// Returns the event that undoes the request's restore, if it has created volumes.
+pub(super) fn started_undo_event(
+    observed: &RestoreObservation,
+    request: &RestoreRequest,
+    etcd_cluster: &EtcdClusterId,
+) -> Option<Event> {
     let (volumes, id) = (&observed.volumes, request.id.as_str());
     let created = find_restored_volumes(volumes, etcd_cluster, id);
     if created.is_empty() {
-        return refusal;
+        return None;
     }
     // Restore tags can be forged, so an apply trusts only the volumes listed in its plan.
     let is_trusted = |volume: &&Volume| match &request.apply {
@@ -144,13 +152,5 @@ pub(super) fn with_undo_advice(
         undo.old_volumes = None;
     }
     let others = other_undo_events(etcd_cluster, id, volumes, observed.snapshots.trusted());
-    let message = text![
-        refusal.message,
-        format!(
-            ". However, restore {} has already started. To undo it, ",
-            request.id
-        ),
-        Remedy::send(undo.with_parts(others)),
-    ];
-    Refusal::new(refusal.kind, message)
+    Some(undo.with_parts(others))
 }

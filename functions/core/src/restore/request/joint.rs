@@ -1,16 +1,13 @@
 //! Validates an event that may cover several etcd clusters, one part for each.
 
 use etcd_backup_contract::advice::{Text, field_error};
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::{Event, MAX_PARTS, Mode, too_many_parts};
 use etcd_backup_contract::{field, printable, text};
 
 use super::parse::default_mode;
 use super::validated::{ListRequest, RestoreOperation, RestoreRequest, UndoRequest};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::restore_tags::id::RestoreId;
-
-/// kops creates at most four etcd clusters.
-const MAX_PARTS: usize = 10;
 
 /// One etcd cluster's share of an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,9 +79,7 @@ fn check_parts_agree(parts: &[Event]) -> Result<(), Text> {
     };
     let invalid = |reason: String| Err(field_error(field!(restore.also), reason));
     if parts.len() > MAX_PARTS {
-        return invalid(format!(
-            "a restore covers at most {MAX_PARTS} etcd clusters"
-        ));
+        return invalid(too_many_parts());
     }
     let mode = |event: &Event| event.mode.unwrap_or_else(|| default_mode(event));
     let is_inspection = |event: &Event| event.cut_over == Some(false);

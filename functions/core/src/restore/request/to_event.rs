@@ -3,25 +3,14 @@
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
+use etcd_backup_contract::restore::{Event, Mode};
 
 use super::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector,
 };
-use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
-use crate::model::ec2::slot::Slot;
+use crate::model::ec2::ids::{Member, Zone};
 
 impl RestoreRequest {
-    /// Returns the request from which the suggested events are derived.
-    pub(crate) fn resolve(&self, id: &EtcdClusterId, point: Option<Slot>) -> ResolvedRequest {
-        ResolvedRequest::new(
-            self.plan_event(),
-            id.cluster.as_str(),
-            id.name.as_str(),
-            point.map(Slot::time),
-        )
-    }
-
     /// Returns the zones that the operator chose, given the members that the request restores.
     pub(crate) fn chosen_zones(&self, members: BTreeSet<Member>) -> BTreeMap<Member, Zone> {
         match &self.zone {
@@ -45,13 +34,16 @@ impl RestoreRequest {
     pub(crate) fn plan_event(&self) -> Event {
         let allowed = |risk| self.allows(risk).then_some(true);
         let overrides = self.overrides.clone();
+        // A later stage has no `replace`, but lists what the first stage has retired.
+        let later_stage = self.apply.as_ref().filter(|apply| apply.is_later_stage());
+        let has_replaced = later_stage.is_some_and(|apply| !apply.confirmed.retire.is_empty());
         Event {
             mode: Some(Mode::Plan),
             next_at: self.next_at.map(|at| at.to_string()),
             source_region: self.source_region.as_ref().map(ToString::to_string),
             zone: self.zone.as_ref().map(ToString::to_string),
             zones: (!self.zones.is_empty()).then(|| to_string_map(&self.zones)),
-            replace: self.replace.then_some(true),
+            replace: (self.replace || has_replaced).then_some(true),
             cut_over: (!self.cut_over).then_some(false),
             others: self.empty_others.then(|| "empty".to_owned()),
             allow_partial: allowed(AllowedRisk::Partial),

@@ -15,7 +15,7 @@ use crate::restore::apply::progress::ApplyProgress;
 use crate::restore::plan::restore_plan::RestorePlan;
 use crate::restore::request::joint::EventPart;
 use crate::restore::request::validated::{RestoreRequest, UndoRequest};
-use crate::restore::undo::steps::steps_after_undo;
+use crate::restore::undo::steps::{describe_left_out, steps_after_undo};
 use crate::restore::undo::undo_plan::UndoPlan;
 
 /// Returns every part's value, unless a part is refused. The refusal then has the event for the
@@ -198,6 +198,12 @@ pub fn report_undo_parts(parts: &[(&UndoPlan, &ApplyProgress, UndoOutcome)]) -> 
         let mut result = report_undo(plan, progress, *outcome);
         if is_finished {
             result.next_steps = steps_after_undo(&plans);
+            // An operator who follows the suggestion may never read the steps.
+            if let Some(left_out) = describe_left_out(&plans)
+                && let Some(suggestion) = &mut result.suggestion
+            {
+                *suggestion = text![left_out, ": see the first step. ", &*suggestion];
+            }
         }
         results.push(result);
     }

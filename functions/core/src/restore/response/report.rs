@@ -122,7 +122,7 @@ fn report_apply(plan: &RestorePlan, progress: &ApplyProgress, outcome: Outcome) 
     }
     result.stage = Some(plan.stage);
     result.of_stages = Some(plan.stages.len());
-    if !progress.created.is_empty() {
+    if !progress.created.is_empty() && !progress.is_withdrawn {
         let created = volumes_by_member(&progress.created);
         result.undo = Some(build_undo_event(&plan.etcd_cluster, created, &plan.retire));
     }

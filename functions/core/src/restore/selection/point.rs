@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{field_error, field_value, join};
+use etcd_backup_contract::advice::{field_error, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, text};
@@ -251,11 +251,7 @@ fn missing_snapshot_refusals(
             Refusal::new(RefusalKind::IncompleteRecoveryPoint, message)
         } else {
             let message = text![
-                "{snapshot} is missing. Choose another point; or list the other members in ",
-                field!(restore.members),
-                " (at least a quorum) with ",
-                field_value(field!(restore.others), "empty"),
-                ", and replace this member afterwards; or set ",
+                "{snapshot} is missing. Choose another point, or set ",
                 field!(restore.allow_partial),
             ];
             Refusal::new(RefusalKind::IncompleteRecoveryPoint, message)

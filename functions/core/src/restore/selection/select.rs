@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Text, field_value};
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
@@ -157,7 +157,7 @@ fn moved_members(
         let current = if source.snapshot.copied_from.is_some() {
             ZoneGuesser::new(observed).current_zone(&sources.etcd_cluster, member)
         } else if follows_nodes {
-            let zones = &sources.backup_zones;
+            let zones = &sources.last_backups;
             zones.target_zone(&sources.member_ref(member), &observed.volumes, &request.id)
         } else {
             None
@@ -197,23 +197,14 @@ fn check_usable(snapshot: &Snapshot, request: &RestoreRequest) -> Option<Refusal
         ];
         return Some(Refusal::new(RefusalKind::CorruptSnapshot, message));
     }
+    // The plan's suggestion has the event that leaves this member out, if the others suffice.
     let alternative = match request.selector {
-        SourceSelector::Snapshot(..) | SourceSelector::Set(_) => {
-            Text::from("Choose another snapshot")
-        }
-        SourceSelector::Point { .. } => text![
-            "Choose another point; or list the other members in ",
-            field!(restore.members),
-            " (at least a quorum) with ",
-            field_value(field!(restore.others), "empty"),
-            ", and replace this member afterwards",
-        ],
+        SourceSelector::Snapshot(..) | SourceSelector::Set(_) => "snapshot",
+        SourceSelector::Point { .. } => "point",
     };
     let message = text![
         verdict_warnings::describe_verdict(&snapshot.id, &verification),
-        ". ",
-        alternative,
-        "; or set ",
+        ". Choose another {alternative}, or set ",
         field!(restore.allow_corrupt)
     ];
     Some(Refusal::new(RefusalKind::CorruptSnapshot, message))

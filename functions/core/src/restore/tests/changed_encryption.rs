@@ -9,7 +9,7 @@ use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 
 const NOW_ENCRYPTED_WARNING: &str =
     "are encrypted, because EBS encryption by default is enabled, but the old ones were not";
-const NOT_ENCRYPTED_WARNING: &str = "are not encrypted, but the etcd cluster's volumes are";
+const NOT_ENCRYPTED_WARNING: &str = "are not encrypted, but the etcd cluster's volumes were";
 const DIFFERENT_KEY_WARNING: &str = "are encrypted with a different key from the old ones";
 const FOREIGN_KEY_WARNING: &str = "belong to another account and are encrypted with its key";
 

@@ -123,7 +123,7 @@ fn corrupt_snapshot_requires_allow_corrupt() {
         .remove(0)
         .message;
     assert!(
-        message.contains("was found corrupt: crc") && message.contains("`\"others\": \"empty\"`"),
+        message.contains("was found corrupt: crc") && message.contains("`allow_corrupt`"),
         "{message:?}"
     );
     let allowed = base_request().allow(AllowedRisk::Corrupt);

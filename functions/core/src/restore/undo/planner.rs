@@ -20,7 +20,8 @@ use super::undo_plan::{MemberUndoPlan, UndoPlan};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::model::restores::joint::other_undo_events;
+use crate::model::restore_tags::id::MAX_PLAN_AGE;
+use crate::model::restores::joint::{other_undo_events, undo_events_since};
 use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::UndoRequest;
@@ -77,24 +78,36 @@ pub fn plan_undo(
     })
 }
 
-/// Returns the events that undo the same restore in the other etcd clusters. The request has no
-/// restore ID, so it comes from the tags of an old volume, or of a new one that is still waiting.
+/// Returns the events that undo the same restore in the other etcd clusters, and any other restore
+/// of theirs that may belong to it. The request has no restore ID, so it comes from the tags of an old
+/// volume, or of a new one that is still waiting.
 fn other_parts(
     observed: &RestoreObservation,
     own: &EtcdClusterId,
     members: &[MemberUndoPlan],
 ) -> Vec<Event> {
-    let volumes = &observed.volumes;
+    let (volumes, snapshots) = (&observed.volumes, observed.snapshots.classified());
     let retired_by =
         find_old_volumes(members, volumes).find_map(|old| old.role().as_replaced()?.restore);
-    let mut new = volumes
-        .iter()
-        .filter(|volume| members.iter().any(|it| it.is_new(&volume.id)));
-    let created_by = new.find_map(|volume| Some(volume.target_member()?.1.restore));
-    match retired_by.or(created_by) {
-        Some(restore) => other_undo_events(own, restore, volumes, observed.snapshots.trusted()),
+    let new = members.iter().filter_map(|it| it.new_volume(volumes));
+    let created_by = new
+        .clone()
+        .find_map(|volume| Some(volume.target_member()?.1.restore));
+    let mut events = match retired_by.or(created_by) {
+        Some(restore) => other_undo_events(own, restore, volumes, &snapshots.trusted),
         None => Vec::new(),
+    };
+    if let Some(created) = new.map(|volume| volume.created).min() {
+        // A restore creates all its volumes before its plan expires.
+        let since = created - MAX_PLAN_AGE;
+        let (backups, recoveries) = (&snapshots.trusted, &snapshots.recoveries);
+        for undo in undo_events_since(own, since, volumes, backups, recoveries) {
+            if events.iter().all(|it| it.etcd_cluster != undo.etcd_cluster) {
+                events.push(undo);
+            }
+        }
     }
+    events
 }
 
 /// The members in an undo request, partitioned by whether they can and need to be undone.

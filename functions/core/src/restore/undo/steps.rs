@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Remedy;
-use etcd_backup_contract::advice::{Step, Steps, join};
+use etcd_backup_contract::advice::{Step, Steps, Text, join};
 use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
@@ -74,18 +74,34 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
     steps.into_iter().collect()
 }
 
-/// Returns the step for the parts of a joint restore that this undo leaves out.
-fn other_parts_step(plans: &[&UndoPlan]) -> Option<Step> {
-    let mut left_out = plans.first()?.other_parts.clone();
-    left_out.retain(|other| {
-        let mut undone = plans.iter().map(|plan| plan.etcd_cluster.name.as_str());
-        !undone.any(|name| name == other.part_name())
-    });
+/// Returns the events for the etcd clusters that stay on restored volumes after this undo.
+fn left_out_parts(plans: &[&UndoPlan]) -> Vec<Event> {
+    let mut left_out: Vec<Event> = Vec::new();
+    for other in plans.iter().flat_map(|plan| &plan.other_parts) {
+        let undone = plans.iter().map(|plan| plan.etcd_cluster.name.as_str());
+        let mut covered = undone.chain(left_out.iter().map(Event::part_name));
+        if !covered.any(|name| name == other.part_name()) {
+            left_out.push(other.clone());
+        }
+    }
+    left_out
+}
+
+/// Names the etcd clusters that stay on restored volumes after this undo, if there are any.
+pub(crate) fn describe_left_out(plans: &[&UndoPlan]) -> Option<Text> {
+    let left_out = left_out_parts(plans);
+    if left_out.is_empty() {
+        return None;
+    }
     let names = format_list(left_out.iter().map(Event::part_name));
+    Some(text!["This does not undo the restore of etcd {names}"])
+}
+
+fn other_parts_step(plans: &[&UndoPlan]) -> Option<Step> {
     Some(Step::new(text![
-        "The same restore has changed etcd {names}, which is not undone. Unless you want to keep or \
-         finish that part, start no node before you ",
-        Remedy::send(Event::join(left_out)?)
+        describe_left_out(plans)?,
+        ". Unless you want to keep or finish that restore, start no node before you ",
+        Remedy::send(Event::join(left_out_parts(plans))?)
     ]))
 }
 

@@ -36,7 +36,7 @@ pub struct UndoPlan {
     pub(crate) nodes: AffectedNodes,
     /// Why the old volumes may not have the wanted data, if there is a reason.
     pub(crate) may_start_empty: Option<&'static str>,
-    /// The events that undo the same restore in the cluster's other etcd clusters.
+    /// The events that take the cluster's other etcd clusters off their restored volumes.
     pub(crate) other_parts: Vec<Event>,
 }
 

@@ -24,6 +24,9 @@ use crate::aws::ec2::Ec2Client;
 use crate::aws::error::AwsErrorKind;
 use crate::aws::time;
 
+/// The words that follow the reason for a withdrawal.
+const WITHDRAWN: &str = ", so this restore was aborted and its new volumes were retired";
+
 /// The phases of an apply, in order.
 #[derive(Clone, Copy)]
 enum Phase {
@@ -45,6 +48,9 @@ pub(crate) async fn apply(
     run: RunContext<'_>,
 ) -> Vec<ExecutionOutcome> {
     let is_joint = parts.len() > 1;
+    let mut has_begun_cutover = parts
+        .iter()
+        .any(|(plan, volumes)| plan.has_begun_cutover(volumes));
     let mut executors = Vec::new();
     for (plan, volumes) in parts {
         executors.push(ApplyExecutor {
@@ -57,23 +63,61 @@ pub(crate) async fn apply(
             },
             has_removed_old_tags: plan.has_retired(),
             is_joint,
-            stop_reason: None,
+            interruption: None,
         });
     }
     for phase in [Phase::Create, Phase::Check, Phase::Retire, Phase::Tag] {
+        has_begun_cutover |= matches!(phase, Phase::Retire);
         join_all(executors.iter_mut().map(|executor| executor.run(phase))).await;
-        if executors
-            .iter()
-            .any(|executor| executor.stop_reason.is_some())
-        {
+        if executors.iter().any(|it| it.interruption.is_some()) {
             break;
         }
     }
-    let outcomes = executors.into_iter().map(|executor| ExecutionOutcome {
-        progress: executor.progress,
-        stop_reason: executor.stop_reason,
-    });
-    outcomes.collect()
+
+    let mut interruptions = executors.iter().flat_map(|it| &it.interruption);
+    let must_withdraw = interruptions.any(|it| matches!(it, RestoreInterruption::Withdraw(_)));
+    if must_withdraw && !has_begun_cutover {
+        return withdraw_all(executors).await;
+    }
+    let has_volumes = executors.iter().any(|it| !it.progress.created.is_empty());
+    join_all(executors.into_iter().map(|it| it.finish(has_volumes))).await
+}
+
+/// Withdraws all parts of a restore that no member has noticed, so that nothing is left to undo.
+async fn withdraw_all(executors: Vec<ApplyExecutor<'_>>) -> Vec<ExecutionOutcome> {
+    let withdrawals = join_all(executors.iter().map(ApplyExecutor::retire_new_volumes)).await;
+    let failure = withdrawals.into_iter().find_map(Result::err);
+    let has_old_volumes = executors.iter().any(|it| !it.plan.retire.is_empty());
+    let is_withdrawn = failure.is_none();
+    let advice = match failure {
+        Some(failure) => not_withdrawn_advice(failure),
+        None if has_old_volumes => {
+            text![
+                "{WITHDRAWN}. It left the old volumes intact; ",
+                Remedy::plan_again()
+            ]
+        }
+        None => text!["{WITHDRAWN}; ", Remedy::plan_again()],
+    };
+    let outcome = |executor: ApplyExecutor<'_>| ExecutionOutcome {
+        stop_reason: executor
+            .interruption
+            .map(|it| text![it.into_reason(), &advice]),
+        progress: ApplyProgress {
+            is_withdrawn,
+            ..executor.progress
+        },
+    };
+    executors.into_iter().map(outcome).collect()
+}
+
+fn not_withdrawn_advice(failure: RestoreInterruption) -> Text {
+    text![
+        ", but this restore's volumes could not be retired (",
+        failure.into_reason(),
+        "); ",
+        Remedy::Undo
+    ]
 }
 
 /// The state of one etcd cluster's apply. Each step takes the latest volume listing and returns an
@@ -88,7 +132,7 @@ struct ApplyExecutor<'a> {
     has_removed_old_tags: bool,
     /// Whether the event also restores other etcd clusters.
     is_joint: bool,
-    stop_reason: Option<Text>,
+    interruption: Option<RestoreInterruption>,
 }
 
 impl ApplyExecutor<'_> {
@@ -96,12 +140,26 @@ impl ApplyExecutor<'_> {
         let volumes = mem::take(&mut self.volumes);
         match self.run_steps(phase, volumes).await {
             Ok(volumes) => self.volumes = volumes,
-            Err(RestoreInterruption::Withdraw(reason)) => {
-                self.stop_reason = Some(self.withdraw(reason).await);
+            Err(interruption) => self.interruption = Some(interruption),
+        }
+    }
+
+    /// `has_volumes` is whether any part of the restore has created a volume.
+    async fn finish(mut self, has_volumes: bool) -> ExecutionOutcome {
+        let replan_advice = self.replan_advice(has_volumes);
+        let stop_reason = match self.interruption.take() {
+            None => None,
+            Some(RestoreInterruption::Withdraw(reason)) => {
+                Some(match self.retire_new_volumes().await {
+                    Ok(()) => text![reason, "{WITHDRAWN}; ", replan_advice],
+                    Err(failure) => text![reason, not_withdrawn_advice(failure)],
+                })
             }
-            Err(interruption) => {
-                self.stop_reason = Some(interruption.into_apply_message(self.replan_advice()));
-            }
+            Some(interruption) => Some(interruption.into_apply_message(replan_advice)),
+        };
+        ExecutionOutcome {
+            progress: self.progress,
+            stop_reason,
         }
     }
 
@@ -448,25 +506,6 @@ impl ApplyExecutor<'_> {
         ));
     }
 
-    /// Aborts this restore by retiring its new volumes. Returns a message for the operator that
-    /// starts with `reason`.
-    async fn withdraw(&self, reason: Text) -> Text {
-        match self.retire_new_volumes().await {
-            Ok(()) => text![
-                reason,
-                ", so this restore was aborted and its new volumes were retired; ",
-                self.replan_advice()
-            ],
-            Err(interruption) => text![
-                reason,
-                ", but this restore's volumes could not be retired (",
-                interruption.into_reason(),
-                "); ",
-                Remedy::Undo
-            ],
-        }
-    }
-
     /// Retires this restore's volumes, so that they belong to no member.
     async fn retire_new_volumes(&self) -> Result<(), RestoreInterruption> {
         let volumes = self.client.list_volumes().await?;
@@ -478,7 +517,7 @@ impl ApplyExecutor<'_> {
     }
 
     /// Returns the advice for when resending the same event cannot resume the restore.
-    fn replan_advice(&self) -> Text {
+    fn replan_advice(&self, has_volumes: bool) -> Text {
         if self.plan.stage > 1 {
             text![
                 "the first-stage members keep running: replace the others (",
@@ -495,7 +534,7 @@ impl ApplyExecutor<'_> {
                 ". Then ",
                 Remedy::plan_again(),
             ]
-        } else if self.is_joint {
+        } else if self.is_joint && has_volumes {
             text![
                 "to release any volumes that this restore has created or retired, ",
                 Remedy::Undo,

@@ -14,6 +14,7 @@ use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::ec2::volume::Volume;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::model::volume_plan::overrides::VolumeOverrides;
+use crate::model::volume_plan::source::RestoreSources;
 
 /// A change in a volume's settings, formatted for a warning.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -26,14 +27,15 @@ struct SettingsChange {
 /// Returns warnings about volume settings that changed after the backup, with advice on keeping
 /// them. Members with the same change share a warning.
 pub(crate) fn changed_settings_warnings(
-    etcd_cluster: &EtcdClusterId,
+    sources: &RestoreSources<'_>,
     members: &[MemberRestorePlan],
     volumes: &[Volume],
     overrides: &VolumeOverrides,
 ) -> Vec<Warning> {
+    let etcd_cluster = &sources.etcd_cluster;
     let mut members_by_change: BTreeMap<SettingsChange, Vec<&Member>> = BTreeMap::new();
     for member in members {
-        if let Some(change) = find_settings_change(member, volumes, overrides) {
+        if let Some(change) = find_settings_change(member, sources, volumes, overrides) {
             members_by_change
                 .entry(change)
                 .or_default()
@@ -84,17 +86,19 @@ pub(crate) fn kept_settings_warnings(
     )
 }
 
-/// Describes the settings that the restore would revert. Returns `None` if there are none, or if
-/// the member has no current volume.
+/// Describes the settings that the restore would revert, if any. For a lost volume, those of its
+/// newest snapshot count as current.
 fn find_settings_change(
     member: &MemberRestorePlan,
+    sources: &RestoreSources<'_>,
     volumes: &[Volume],
     overrides: &VolumeOverrides,
 ) -> Option<SettingsChange> {
-    let current = volumes
-        .iter()
-        .find(|volume| member.old.contains(&volume.id))?
-        .to_recorded();
+    let name = &member.member_ref.member;
+    let current = match volumes.iter().find(|it| member.has_old_volume(&it.id)) {
+        Some(old) => old.to_recorded(),
+        None => sources.last_backups.volume(name)?.clone(),
+    };
     let new = &member.new.settings;
     let needed_fields = fields_to_keep_settings(&current, new, overrides);
     if needed_fields == Event::default() {

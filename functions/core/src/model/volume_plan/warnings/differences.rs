@@ -82,8 +82,7 @@ impl VolumeDifference {
                 field!(restore.zones)
             ],
             Self::Zone => text![
-                "{affected}. When a member moves, restore its other etcd clusters to the same \
-                 zone, and give its instance group a subnet there (",
+                "{affected}. A member's instance group needs a subnet in its new zone (",
                 links::SINGLE_MEMBER_ZONE_LOST,
                 ")",
             ],
@@ -137,7 +136,7 @@ fn describe_zone_change(
     } else {
         let recorded = source.recorded.as_ref().map(|recorded| &recorded.zone);
         sources
-            .backup_zones
+            .last_backups
             .current_zone(member_ref, volumes)
             .or(recorded)?
     };
@@ -158,7 +157,7 @@ fn describe_unclear_zone(
 ) -> Option<String> {
     let member = source.member();
     let zones = sources
-        .backup_zones
+        .last_backups
         .possible_zones(&sources.member_ref(member), volumes);
     if zones.len() < 2 || source.snapshot.copied_from.is_some() {
         return None;

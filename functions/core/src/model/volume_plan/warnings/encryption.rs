@@ -32,11 +32,14 @@ pub(crate) fn encryption_warnings(
         messages.push(key_access_message(etcd_cluster, key));
     }
     if let Some(names) = matching_names(members, becomes_unencrypted) {
+        let mut old = members.iter().flat_map(|member| &member.encryption);
+        let old_key = old.find_map(|old| old.key.as_deref());
+        let key = old_key.unwrap_or(AWS_MANAGED_KEY);
         messages.push(text![
-            "the new volumes of {names} are not encrypted, but the etcd cluster's volumes are. \
-             `kops update cluster` would fail with `Field cannot be changed: Encrypted`. ",
-            Remedy::PlanAgain(field_value(field!(restore.kms_key), AWS_MANAGED_KEY)),
-            ", or with your own key",
+            "the new volumes of {names} are not encrypted, but the etcd cluster's volumes were. \
+             `kops update cluster` would fail with `Field cannot be changed: Encrypted`. To \
+             encrypt them, ",
+            Remedy::PlanAgain(field_value(field!(restore.kms_key), key)),
         ]);
     }
     if let Some(names) = matching_names(members, changes_kms_key) {

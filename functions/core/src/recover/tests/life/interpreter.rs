@@ -161,7 +161,7 @@ impl ClusterLifecycle {
             }
             Precondition::DataReplacedOnPurpose => self.was_replacement_intended(advice),
             Precondition::DataReplacedByMistake => !self.was_replacement_intended(advice),
-            Precondition::DeletedOnPurpose => false,
+            Precondition::DeletedOnPurpose | Precondition::RestoreWasJoint => false,
             Precondition::PreviousNodeIsBack => true,
             Precondition::MainWouldLoseQuorum => {
                 let next_node = remaining.iter().find_map(|span| match span {

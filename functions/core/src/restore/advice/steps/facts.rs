@@ -17,6 +17,7 @@ use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::quorum;
 use crate::model::raft::verdict::common_layout;
+use crate::model::restores::left_out::StartedRestore;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
@@ -48,6 +49,8 @@ pub(crate) struct CutoverFacts {
     pub(super) stranded: StrandedSteps,
     /// The steps that must come before the nodes can be stopped safely.
     pub(super) before_stop: Vec<Step>,
+    /// The step that names the etcd clusters that an interrupted attempt may have covered too.
+    pub(super) left_out: Option<Step>,
     /// The condition for starting the nodes, if another etcd cluster is not ready.
     pub(super) before_start: Option<Text>,
     /// The step that finishes another restore, which waits for its second stage.
@@ -100,6 +103,12 @@ impl CutoverFacts {
         let mut spec_changes = Vec::from_iter(changed.as_ref().map(ChangedMembers::step_after));
         spec_changes.extend(resized.as_ref().map(|it| it.update_spec_step(id)));
 
+        let restore = StartedRestore {
+            etcd_cluster: id,
+            id: &request.id,
+            volumes,
+            managed: &situation.evidence.snapshots.trusted,
+        };
         let layout = cluster_layout(observed, sources);
         let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
         Self {
@@ -119,6 +128,7 @@ impl CutoverFacts {
             left_attached,
             stranded: stranded.steps(&id.cluster),
             before_stop,
+            left_out: restore.left_out_step(&others.intact),
             before_start: others.before_start(),
             finish_other: others.finish_step(),
             spec_changes,

@@ -130,7 +130,8 @@ impl<'a> Cutover<'a> {
 
     fn startup_steps(&self) -> Vec<Step> {
         let left_attached = self.facts().flat_map(|part| &part.left_attached);
-        let mut steps = Vec::from_iter(wait_for_detach_step(left_attached));
+        let mut steps = Vec::from_iter(self.facts().find_map(|part| part.left_out.clone()));
+        steps.extend(wait_for_detach_step(left_attached));
         let (copied, local): (Vec<_>, Vec<_>) = self
             .facts()
             .filter(|part| part.layout != Some(Layout::Protokube))

@@ -1,45 +1,48 @@
-//! Finds the Availability Zone of each member's node, which may have moved since a snapshot.
+//! Finds each member's Availability Zone and volume settings, which may have changed since the
+//! snapshot that is restored.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::{Member, MemberRef, Zone};
+use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::restore_tags::id::RestoreId;
 
-/// The start time and zone of each member's newest snapshot.
+/// The start time of each member's newest snapshot, and the volume that it was taken of.
 #[derive(Debug, Default)]
-pub(crate) struct BackupZones(BTreeMap<Member, (Timestamp, Zone)>);
+pub(crate) struct LastBackups(BTreeMap<Member, (Timestamp, RecordedVolume)>);
 
-impl BackupZones {
+impl LastBackups {
     pub(crate) fn from_points(points: &[RecoveryPoint]) -> Self {
-        let mut zones = Self::default();
+        let mut last = Self::default();
         for snapshot in points.iter().flat_map(RecoveryPoint::all_snapshots) {
-            zones.add(
+            last.add(
                 &snapshot.member_ref.member,
                 snapshot.started,
-                &snapshot.volume.zone,
+                &snapshot.volume,
             );
         }
-        zones
+        last
     }
 
-    pub(super) fn add(&mut self, member: &Member, started: Timestamp, zone: &Zone) {
+    pub(super) fn add(&mut self, member: &Member, started: Timestamp, volume: &RecordedVolume) {
         if self
             .0
             .get(member)
             .is_none_or(|(newest, _)| *newest < started)
         {
-            self.0.insert(member.clone(), (started, zone.clone()));
+            self.0.insert(member.clone(), (started, volume.clone()));
         }
     }
 
-    fn get(&self, member: &Member) -> Option<&Zone> {
-        self.0.get(member).map(|(_, zone)| zone)
+    /// Returns the member's volume as its newest snapshot recorded it.
+    pub(super) fn volume(&self, member: &Member) -> Option<&RecordedVolume> {
+        self.0.get(member).map(|(_, volume)| volume)
     }
 
     /// Returns the zones in which the member's node may be. Only an attached volume proves one.
@@ -53,8 +56,8 @@ impl BackupZones {
             return BTreeSet::from([&attached.zone]);
         }
         let mut zones: BTreeSet<&Zone> = claiming().map(|volume| &volume.zone).collect();
-        if let Some((backup_time, zone)) = self.0.get(&member_ref.member) {
-            zones.insert(zone);
+        if let Some((backup_time, backed_up)) = self.0.get(&member_ref.member) {
+            zones.insert(&backed_up.zone);
             // A volume that was created since the backup may be the only sign of a move.
             let newer = volumes
                 .iter()
@@ -71,7 +74,7 @@ impl BackupZones {
         member_ref: &MemberRef,
         volumes: &'a [Volume],
     ) -> Option<&'a Zone> {
-        let backup_zone = self.get(&member_ref.member);
+        let backup_zone = self.volume(&member_ref.member).map(|volume| &volume.zone);
         // Among duplicates, prefer the attached volume. If the nodes have stopped, prefer the zone
         // of the newest snapshot, and then the newest volume.
         let volume = claiming_volumes(volumes, member_ref).max_by_key(|volume| {

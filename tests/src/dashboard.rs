@@ -1,0 +1,95 @@
+//! Reads the functions' dashboard views, and clicks their buttons as CloudWatch would.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use crate::{LocalAccount, RunningFunction, TestFunction};
+
+/// The functions that the buttons of a default stack invoke.
+const FUNCTIONS: [&str; 4] = ["console", "plan", "restore", "verify"];
+
+/// A button that invokes a function.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Button {
+    /// The text on the button.
+    pub label: String,
+    /// The function's name, without the stack's prefix.
+    pub function: String,
+    /// The event that the button sends.
+    pub event: Value,
+}
+
+/// The HTML that a function returns to a dashboard.
+#[derive(Debug, Clone)]
+pub struct View(pub String);
+
+impl View {
+    /// Returns the view's buttons, in order.
+    pub fn buttons(&self) -> Vec<Button> {
+        let sections = self.0.split("<button ").skip(1);
+        sections.filter_map(parse_button).collect()
+    }
+
+    /// Returns the first button with this label.
+    pub fn button(&self, label: &str) -> Option<Button> {
+        self.buttons().into_iter().find(|it| it.label == label)
+    }
+}
+
+fn parse_button(section: &str) -> Option<Button> {
+    let (_, rest) = section.split_once('>')?;
+    let (label, rest) = rest.split_once("</button><cwdb-action ")?;
+    let (attributes, rest) = rest.split_once('>')?;
+    let (_, endpoint) = attributes.split_once("endpoint=\"")?;
+    let (_, function) = endpoint.split_once('"')?.0.rsplit_once('-')?;
+    let (event, _) = rest.split_once("</cwdb-action>")?;
+    Some(Button {
+        label: label.to_owned(),
+        function: function.to_owned(),
+        event: serde_json::from_str(event).expect("a button's event should be JSON"),
+    })
+}
+
+/// The dashboard of a default stack.
+pub struct Dashboard {
+    functions: BTreeMap<&'static str, RunningFunction>,
+}
+
+impl Dashboard {
+    /// Starts the functions behind the dashboard.
+    pub async fn start(account: &LocalAccount) -> Self {
+        let mut functions = BTreeMap::new();
+        for name in FUNCTIONS {
+            let function = match name {
+                "plan" => TestFunction::plan(),
+                _ => TestFunction::named(name),
+            };
+            let function = function.with_deployed_name(name).account(account);
+            functions.insert(name, function.start().await);
+        }
+        Self { functions }
+    }
+
+    /// Opens an etcd cluster's page.
+    pub async fn open(&self, cluster: &str, etcd: &str) -> View {
+        let event = json!({"cluster": cluster, "etcd_cluster": etcd});
+        self.invoke("console", &event).await
+    }
+
+    /// Clicks the first button with this label, and returns the next view.
+    pub async fn click(&self, view: &View, label: &str) -> View {
+        let button = view.button(label);
+        let button = button.unwrap_or_else(|| panic!("no `{label}` button in {}", view.0));
+        self.invoke(&button.function, &button.event).await
+    }
+
+    /// Invokes a function as a widget does.
+    pub async fn invoke(&self, function: &str, event: &Value) -> View {
+        let mut event = event.clone();
+        event["widgetContext"] = json!({"params": {}});
+        let view = self.functions[function].invoke(event).await;
+        let view = view.expect("a widget should get a view, even on an error");
+        View(view.as_str().expect("a view should be a string").to_owned())
+    }
+}
