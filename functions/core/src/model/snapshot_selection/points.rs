@@ -13,7 +13,7 @@ use super::members::{ClassifiedMembers, MemberExclusion, ReadableSnapshot};
 use super::outcome::{ReadCandidate, ReadSelection, SelectionError};
 use super::read_cache::{ReadCache, ReadCacheEntry};
 use super::timeline::{RestoreDetector, is_conclusive, staleness_reason};
-use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::point::grouping::group_points;
@@ -255,13 +255,18 @@ impl ReadablePoints {
             );
             return Err(SelectionError::NeedsInspection(uninspected));
         }
-        let mut seen_volumes: BTreeSet<_> = members
-            .known_positions()
-            .map(|(snapshot, _)| &snapshot.volume.id)
-            .collect();
-        if seen_volumes.is_empty() {
+        if members.known_positions().next().is_none() {
             return Ok(Vec::new());
         }
+        // A volume that has moved to another etcd cluster says nothing about its earlier data.
+        let comparable_volumes = |point: &ClassifiedMembers<'_>| -> Vec<VolumeId> {
+            let comparable = point.known_positions().filter(|(_, position)| {
+                let mut own = members.known_positions();
+                own.all(|(_, own)| !own.is_different_cluster(*position))
+            });
+            comparable.map(|(it, _)| it.volume.id.clone()).collect()
+        };
+        let mut seen_volumes = BTreeSet::from_iter(comparable_volumes(members));
         let mut earlier = Vec::new();
         for point in before {
             // Skip a point if its only readable snapshot is of a volume that was already seen in a
@@ -276,11 +281,7 @@ impl ReadablePoints {
             if !uninspected.is_empty() {
                 return Err(SelectionError::NeedsInspection(uninspected));
             }
-            seen_volumes.extend(
-                point
-                    .known_positions()
-                    .map(|(snapshot, _)| &snapshot.volume.id),
-            );
+            seen_volumes.extend(comparable_volumes(&point));
             let is_enough = is_conclusive(members, &point);
             earlier.push(point);
             if is_enough {

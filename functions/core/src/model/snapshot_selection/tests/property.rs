@@ -253,6 +253,26 @@ fn verdict(member: &str, position: DbPosition) -> String {
     verified.to_string()
 }
 
+#[test]
+fn member_that_missed_a_restore_is_found_behind_a_point_with_one_snapshot() {
+    use SnapshotState::{Completed, Pending};
+
+    let backup = |states: [SnapshotState; 3]| {
+        std::array::from_fn(|index| MemberBehavior {
+            catch_up_quarters: 4,
+            state: states[index % 3],
+            is_verified: false,
+            is_damaged: false,
+        })
+    };
+    let mut etcd = HourlySimulation::new(3);
+    etcd.back_up(backup([Pending, Completed, Pending]), 1);
+    etcd.apply_event(HourlyEvent::EtcdManagerRestore { is_missed: true }, 2);
+    etcd.back_up(backup([Completed, Completed, Pending]), 2);
+
+    assert_eq!(etcd.read_latest().unwrap().timeline, 1);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
 
