@@ -126,6 +126,118 @@ async fn restore_with_four_of_six_volumes_continues_with_its_settings() {
 }
 
 #[tokio::test]
+async fn interrupted_zone_move_takes_the_other_etcd_cluster_along() {
+    let account = LocalAws::account();
+    let zones = json!({"zones": {"a": "eu-central-1b"}});
+    hit_quota(&account, zones, "main%2F").await;
+
+    finish_rollback(&account).await;
+
+    let volumes = live_volumes(&account).await;
+    assert_eq!(restored_from(&account).await.len(), 6);
+    assert!(volumes.iter().all(|it| it.zone != "eu-central-1a"));
+}
+
+#[tokio::test]
+async fn left_out_etcd_cluster_goes_back_no_further_than_the_plan_did() {
+    let account = LocalAws::account();
+    let cluster = six_volumes(&account, "").await;
+    let between: jiff::Timestamp = OLDER_POINT.parse().unwrap();
+    let between = (between + jiff::SignedDuration::from_mins(30)).to_string();
+    cluster.verified_point("main", &between).await;
+    let restore = start_restore(&account).await;
+    let event = json!({"etcd_cluster": "main,events", "at": between, "replace": true});
+    let apply = plan_restore(&restore, main_event(event)).await;
+    let creations = account.fail_next("CreateVolume").body_contains("main%2F");
+    creations
+        .always()
+        .with_error("VolumeLimitExceeded", 400)
+        .await;
+    restore.invoke(apply).await.unwrap_err();
+    account.clear_faults().await;
+
+    finish_rollback(&account).await;
+
+    let restored = restored_from(&account).await;
+    assert_eq!(restored.iter().filter(|(it, _)| *it == between).count(), 3);
+}
+
+#[tokio::test]
+async fn interrupted_restore_of_a_quorum_continues_without_the_other_member() {
+    // The apply stops in the middle of the cutover, or before it.
+    for (denied, is_attached) in [("DeleteTags", false), ("CreateTags", true)] {
+        let account = LocalAws::account();
+        let cluster = six_volumes(&account, "").await;
+        if is_attached {
+            account
+                .attach_backdated(&[cluster.volume("main", "a")], 90)
+                .await;
+        }
+        let restore = start_restore(&account).await;
+        let quorum = json!({"members": ["b", "c"], "others": "empty", "replace": true});
+        let event = with_fields(&main_event(quorum), json!({"allow_attached": is_attached}));
+        let apply = plan_restore(&restore, event).await;
+        let calls = account.fail_next(denied).body_lacks("DryRun");
+        calls
+            .always()
+            .with_error("InvalidParameterValue", 400)
+            .await;
+        restore.invoke(apply).await.unwrap_err();
+        account.clear_faults().await;
+
+        continue_restore(&Dashboard::start(&account).await).await;
+
+        assert_eq!(restored_count(&account).await, 2, "{denied}");
+    }
+}
+
+#[tokio::test]
+async fn advised_field_has_a_button() {
+    let account = LocalAws::account();
+    let cluster = six_volumes(&account, "").await;
+    for etcd in BOTH {
+        for member in MEMBERS {
+            let modify = account.ec2().modify_volume().size(40);
+            let volume = cluster.volume(etcd, member);
+            modify.volume_id(volume).send().await.unwrap();
+        }
+    }
+    let dashboard = Dashboard::start(&account).await;
+    let plan = dashboard.invoke("plan", &rollback_event()).await;
+
+    let enlarged = dashboard.click(&plan, "Plan with size").await;
+
+    click_until_applied(&dashboard, enlarged).await;
+    assert_eq!(
+        restored_from(&account).await,
+        vec![(POINT.to_owned(), 40); 6]
+    );
+}
+
+#[tokio::test]
+async fn undo_skips_a_part_whose_volumes_have_vanished() {
+    let account = LocalAws::account();
+    six_volumes(&account, "").await;
+    let before = account.volumes().await;
+    let restore = start_restore(&account).await;
+    let apply = plan_restore(&restore, rollback_event()).await;
+    let creations = account.fail_next("CreateVolume").body_contains("main%2Fc&");
+    creations
+        .always()
+        .with_error("VolumeLimitExceeded", 400)
+        .await;
+    let undo = restore.invoke(apply).await.unwrap_err().result()["undo"].clone();
+    for volume in undo["volumes"].as_object().unwrap().values() {
+        account.delete_volume(text(volume)).await;
+    }
+
+    restore.invoke(undo).await.unwrap();
+
+    assert_eq!(live_volumes(&account).await, before);
+    plan_restore(&restore, rollback_event()).await;
+}
+
+#[tokio::test]
 async fn expired_restore_without_all_volumes_can_only_be_undone() {
     let account = LocalAws::account();
     hit_quota(&account, json!({}), "%2Fc&").await;

@@ -13,12 +13,20 @@ const NEW_ETCD: &str = "revision=1 index=8 term=2 last=2.8 commit=8 cluster=c2";
 
 /// Creates six volumes, with a point from two hours ago that needs two stages.
 async fn backed_up_cluster(account: &LocalAccount) -> KopsCluster<'_> {
+    backed_up_with_stages(account, &BOTH).await
+}
+
+async fn backed_up_with_stages<'a>(account: &'a LocalAccount, staged: &[&str]) -> KopsCluster<'a> {
     account.freeze_clock(&hours_ago(24)).await;
     let cluster = KopsCluster::builder(CLUSTER).create(account).await;
     account.reset_clock().await;
     for etcd in BOTH {
         let point = cluster.verified_point(etcd, &hours_ago(2));
-        point.with_staged_start().await;
+        if staged.contains(&etcd) {
+            point.with_staged_start().await;
+        } else {
+            point.await;
+        }
     }
     cluster
 }
@@ -91,9 +99,10 @@ async fn repeated_wipes_lead_to_the_restore_and_not_to_a_repair() {
 
 /// Applies the first stage of a rollback, and backs it up after this etcd cluster was wiped. Returns
 /// the event for the second stage.
-async fn wipe_first_stage(account: &LocalAccount, wiped: &str) -> Value {
-    backed_up_cluster(account).await;
-    let rollback = main_event(json!({"etcd_cluster": "main,events", "replace": true}));
+async fn wipe_first_stage(account: &LocalAccount, wiped: &str, staged: &[&str]) -> Value {
+    backed_up_with_stages(account, staged).await;
+    let rollback = json!({"etcd_cluster": "main,events", "replace": true, "size": 30});
+    let rollback = main_event(rollback);
     let mut applied = plan_and_apply(&start_restore(account).await, rollback).await;
     start_nodes(account).await;
     clock::skip(Duration::from_mins(5));
@@ -113,16 +122,23 @@ async fn wipe_first_stage(account: &LocalAccount, wiped: &str) -> Value {
 
 #[tokio::test]
 async fn second_stage_after_a_wipe_is_refused_with_the_way_back() {
-    for (wiped, follows_status) in [("main", false), ("events", true)] {
+    for (wiped, staged, follows_status) in [
+        ("main", &BOTH[..], false),
+        ("events", &BOTH, true),
+        ("main", &["events"], false),
+        ("main", &["events"], true),
+        ("events", &["events"], true),
+    ] {
         let account = LocalAws::account();
         let point = hours_ago(2);
-        let then = wipe_first_stage(&account, wiped).await;
+        let then = wipe_first_stage(&account, wiped, staged).await;
         let restore = start_restore(&account).await;
 
         let mut advice = assert_refused(&account, &restore, &then, "PlanChanged").await;
         let listed = restore.invoke(json!({})).await.unwrap();
 
         assert_eq!(listed.get("then"), None, "{listed:#}");
+        assert!(!advice.contains(r#""mode":"apply""#), "{advice}");
         if follows_status {
             advice = text(&listed["etcd_clusters"][0]["next_steps"][0]).to_owned();
         }
@@ -131,15 +147,19 @@ async fn second_stage_after_a_wipe_is_refused_with_the_way_back() {
             .invoke(event_after(&advice, "to undo"))
             .await
             .unwrap();
-        plan_and_apply(&restore, event_after(&advice, "To plan it again")).await;
-        assert_eq!(restored_points(&account).await, vec![point; 4]);
+        plan_and_apply(&restore, event_after(&advice, "to plan it again")).await;
+        assert_eq!(
+            restored_points(&account).await,
+            vec![point; 6 - staged.len()]
+        );
+        assert!(live_volumes(&account).await.iter().all(|it| it.size == 30));
     }
 }
 
 #[tokio::test]
 async fn accepting_the_new_data_allows_the_second_stage() {
     let account = LocalAws::account();
-    let then = wipe_first_stage(&account, "main").await;
+    let then = wipe_first_stage(&account, "main", &BOTH).await;
     let restore = start_restore(&account).await;
     let advice = assert_refused(&account, &restore, &then, "PlanChanged").await;
     let backup = TestFunction::named("backup")

@@ -2,14 +2,15 @@
 //! other commands and events.
 
 use etcd_backup_contract::advice::{
-    CopyableCommand, Part, Remedy, Request, Span, Text, enabled_flag,
+    CopyableCommand, Fields, Part, Remedy, Request, Span, Text, enabled_flag, join,
 };
-use etcd_backup_contract::restore::Mode;
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, links, text};
 use maud::{Markup, html};
+use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::action::{ButtonStyle, navigation_event};
+use super::action::{ButtonStyle, navigation_event, to_payload};
 use super::confirmation;
 use super::formatting::render_text_with;
 use super::functions::ViewFunction;
@@ -82,10 +83,13 @@ impl ViewContext {
     }
 
     fn button_for(&self, part: &Part) -> Option<Markup> {
-        self.functions.as_ref()?;
+        let called = self.functions.as_ref()?.called;
         match part {
             Part::Do(Remedy::Recover(flags)) if self.can_recover() => {
                 Some(self.plan_recovery_button(flags, ButtonStyle::Link))
+            }
+            Part::Do(Remedy::PlanAgain(extra)) if called == ViewFunction::Plan => {
+                self.added_fields_button(extra)
             }
             Part::Do(Remedy::Again(extra) | Remedy::PlanAgain(extra)) => {
                 self.replan_button(extra, ButtonStyle::Link)
@@ -93,6 +97,17 @@ impl ViewContext {
             Part::Do(Remedy::Send(request)) => self.request_button(request),
             _ => None,
         }
+    }
+
+    /// Renders a button that plans this view's manual restore again, with these fields.
+    fn added_fields_button(&self, extra: &Fields) -> Option<Markup> {
+        if extra.0.is_empty() {
+            return None;
+        }
+        let planned = Event::deserialize(&self.event).ok()?.with_name_list();
+        let event = to_payload(&Event::deserialize(&extra.0).ok()?.or(planned));
+        let label = format!("Plan with {}", join(extra.0.keys()));
+        Some(self.call_button(ViewFunction::Plan, &event, ButtonStyle::Link, &label))
     }
 
     /// Renders a button for the request, or returns `None` if its function has no view for it.

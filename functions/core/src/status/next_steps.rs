@@ -7,7 +7,7 @@ use etcd_backup_contract::{backup, humanize, printable, text};
 
 use super::health_report::HealthReport;
 use super::restore_offer::RestoreOffer;
-use super::restores::UnfinishedRestore;
+use super::restores::RestoreIndex;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::confirm_fix_step;
@@ -15,35 +15,32 @@ use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::point::advice::{
     accept_members, back_up_and_verify, verify_event, verify_newest,
 };
-use crate::model::restores::wiped::wiped_first_stage_step;
 use crate::model::store::before_start::check_store_step;
 
 /// The etcd clusters that stand in the way of a restore's second stage.
 pub(super) struct StageObstacles<'a> {
     /// Another one that lacks the volumes to start.
     unready: Option<&'a EtcdClusterId>,
-    /// One whose first stage has lost the restored data.
-    wiped: Option<&'a EtcdClusterId>,
+    /// The step that replaces it, if the first stage has lost the restored data.
+    start_over: Option<Step>,
 }
 
 impl<'a> StageObstacles<'a> {
     /// `on_nodes` has all etcd clusters of the cluster, including `own`.
     pub(super) fn find(
         on_nodes: &[(&'a EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
-        own: &EtcdClusterId,
+        own: &EtcdClusterState<'_>,
+        restores: &RestoreIndex<'_>,
     ) -> Self {
         let unready = on_nodes.iter().find(|(state, diagnosis)| {
-            state.etcd_cluster != *own
+            state.etcd_cluster != own.etcd_cluster
                 && (diagnosis.need == Some(Need::Restore) || state.has_interrupted_restore())
         });
-        let wiped = on_nodes.iter().find(|(state, diagnosis)| {
-            diagnosis.need == Some(Need::FinishRestore)
-                && !state.has_interrupted_restore()
-                && state.lineage().unaccepted_replacement().is_some()
-        });
+        let states = on_nodes.iter().map(|(state, _)| state);
+        let replaced = states.filter(|state| state.lineage().unaccepted_replacement().is_some());
         Self {
             unready: unready.map(|(state, _)| &state.etcd_cluster),
-            wiped: wiped.map(|(state, _)| &state.etcd_cluster),
+            start_over: restores.start_over_step(own, replaced.map(|state| &state.etcd_cluster)),
         }
     }
 }
@@ -136,8 +133,8 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
         steps.push(Step::new(recovery.advice(&health.execution)));
     }
     for restore in &health.restores {
-        if let Some(step) = obstacles.wiped.and_then(|id| start_over_step(restore, id)) {
-            steps.push(step);
+        if let (Some(step), Some(_)) = (&obstacles.start_over, &restore.next.second_stage) {
+            steps.push(step.clone());
             continue;
         }
         let id = printable::value(&restore.id);
@@ -167,18 +164,6 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
         }
     }
     steps
-}
-
-/// Returns the step for a restore whose second stage would add members to the `wiped` etcd cluster.
-fn start_over_step(restore: &UnfinishedRestore, wiped: &EtcdClusterId) -> Option<Step> {
-    let mut parts = restore.next.second_stage.as_ref()?.parts().into_iter();
-    parts.find(|part| part.part_name() == wiped.name.as_str())?;
-    let plan = match &restore.plan_again {
-        Some(plan) => plan.to_plan(),
-        None => wiped.event(Mode::Plan),
-    };
-    let undo = restore.next.undo.clone();
-    Some(wiped_first_stage_step(wiped, undo, plan))
 }
 
 fn replace_lost_members(health: &HealthReport) -> Vec<Step> {

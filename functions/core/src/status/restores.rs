@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::Step;
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::Event;
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
@@ -16,8 +16,7 @@ use crate::model::restores::closing_steps::recently_restored;
 use crate::model::restores::finished::{FinishedRestore, finished_restores, trusted_volumes};
 use crate::model::restores::in_progress::{InProgressRestore, NextEvents, restores_in_progress};
 use crate::model::restores::joint::other_undo_events;
-use crate::model::restores::left_out::StartedRestore;
-use crate::model::restores::volumes::find_restored_volumes;
+use crate::model::restores::started::StartedRestore;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// A restore that is not finished.
@@ -98,48 +97,43 @@ impl<'a> RestoreIndex<'a> {
         restores
     }
 
+    fn started<'s>(
+        &'s self,
+        etcd_cluster: &'s EtcdClusterId,
+        id: &'s RestoreId,
+    ) -> StartedRestore<'s> {
+        StartedRestore {
+            etcd_cluster,
+            id,
+            volumes: &self.volumes,
+            managed: self.managed,
+        }
+    }
+
     /// Builds a plan event with the restore's ID, which shows its progress and allows resuming it.
     fn plan_again(&self, restore: &InProgressRestore) -> Option<Event> {
         let id = RestoreId::parse(&restore.id).ok()?;
-        let mut backups = self.managed.iter();
-        let source =
-            backups.find(|backup| restore.source_snapshots().any(|id| *id == backup.id))?;
-        // A restore that lacks a member's volume may never have been meant to replace that member.
-        let created = find_restored_volumes(&self.volumes, &restore.etcd_cluster, &restore.id);
-        let has_all_members = created.len() >= source.members.len();
-        if !has_all_members && id.is_expired(self.now) {
-            return None;
-        }
-        let plan = Event {
+        let started = self.started(&restore.etcd_cluster, &id);
+        let plan = started.plan_event(&started.new_volumes(&restore.etcd_cluster))?;
+        let has_all_volumes = plan.replace.is_some();
+        (has_all_volumes || !id.is_expired(self.now)).then(|| Event {
             id: Some(id.to_string()),
-            recovery_point: Some(source.slot.to_string()),
-            replace: has_all_members.then_some(true),
-            ..restore.etcd_cluster.event(Mode::Plan)
-        };
-        let waiting = restore.waiting.values();
-        let settings = waiting.filter_map(|(volume, _)| self.chosen_settings(volume));
-        Some(settings.fold(plan, Event::or))
+            ..plan
+        })
     }
 
-    /// Returns the fields for the settings in which a new volume differs from the backed-up one. A
-    /// plan without them could not continue with that volume.
-    fn chosen_settings(&self, id: &VolumeId) -> Option<Event> {
-        let new = self.volumes.iter().find(|it| it.id == *id)?.to_recorded();
-        let mut backups = self.managed.iter();
-        let old = &backups
-            .find(|it| Some(&it.id) == new.source.as_ref())?
-            .volume;
-        let has_other_type = new.volume_type != old.volume_type;
-        Some(Event {
-            size: Some(new.size_gib).filter(|size| *size != old.size_gib),
-            iops: new.iops.filter(|_| has_other_type || new.iops != old.iops),
-            throughput: new
-                .throughput
-                .filter(|_| has_other_type || new.throughput != old.throughput),
-            volume_type: has_other_type.then_some(new.volume_type),
-            kms_key: new.kms_key.filter(|key| Some(key) != old.kms_key.as_ref()),
-            ..Event::default()
-        })
+    /// Returns the step that takes the place of a second stage, if one of the `replaced` etcd clusters
+    /// belongs to that restore.
+    pub(super) fn start_over_step<'r>(
+        &self,
+        state: &EtcdClusterState<'_>,
+        replaced: impl IntoIterator<Item = &'r EtcdClusterId>,
+    ) -> Option<Step> {
+        let mut unfinished = self.unfinished(state).into_iter();
+        let restore = unfinished.find(|restore| restore.next.second_stage.is_some())?;
+        let id = RestoreId::parse(&restore.id).ok()?;
+        let started = self.started(&state.etcd_cluster, &id);
+        started.start_over_step(&restore.next.undo, replaced)
     }
 
     /// Returns the step that names the `others` that this etcd cluster's latest restore has no
@@ -159,12 +153,8 @@ impl<'a> RestoreIndex<'a> {
                 finished.filter(|it| !it.is_undo_started)?.id
             }
         };
-        let restore = StartedRestore {
-            etcd_cluster: &state.etcd_cluster,
-            id: &RestoreId::parse(&id).ok()?,
-            volumes: &self.volumes,
-            managed: self.managed,
-        };
+        let id = RestoreId::parse(&id).ok()?;
+        let restore = self.started(&state.etcd_cluster, &id);
         let is_in_use =
             |volume: &Volume| volume.is_attached() || state.is_from_recovery(&volume.id);
         let mut new_volumes = restore.new_volumes(&state.etcd_cluster).into_iter();

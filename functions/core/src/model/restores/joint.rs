@@ -12,6 +12,7 @@ use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::recovery::record::RecoveryRecord;
+use crate::model::restore_tags::id::MAX_PLAN_AGE;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// Returns the events that undo a restore in the cluster's other etcd clusters.
@@ -41,10 +42,10 @@ pub(crate) fn other_undo_events(
 }
 
 /// Returns the events that take the cluster's other etcd clusters off the volumes that they got by a
-/// manual restore since this time, whether or not a tag links them to `own`.
-pub(crate) fn undo_events_since(
+/// manual restore around this time, whether or not a tag links them to `own`.
+pub(crate) fn undo_events_around(
     own: &EtcdClusterId,
-    since: Timestamp,
+    time: Timestamp,
     volumes: &[Volume],
     managed: &[ManagedSnapshot],
     recoveries: &[RecoveryRecord],
@@ -52,7 +53,8 @@ pub(crate) fn undo_events_since(
     let is_restored = |volume: &&Volume| {
         let mut recovered = recoveries.iter().flat_map(RecoveryRecord::new_volumes);
         volume.snapshot.is_some()
-            && volume.created >= since
+            // A restore creates all its volumes before its plan expires.
+            && volume.created.duration_since(time).abs() <= MAX_PLAN_AGE
             && !volume.is_retired()
             && !volume.is_deleting_or_deleted()
             && recovered.all(|id| *id != volume.id)

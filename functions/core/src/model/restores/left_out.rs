@@ -1,48 +1,37 @@
 //! Names the etcd clusters that have no volume from a restore. If a joint restore stops before one
 //! of its parts has a volume, its tags are those of a restore that never covered that part.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Precondition, Remedy, Step};
 use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 
-use super::volumes::find_restored_volumes;
+use super::started::StartedRestore;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::live_member_volumes;
-use crate::model::restore_tags::id::RestoreId;
-use crate::model::snapshot::ManagedSnapshot;
-
-/// A restore of one etcd cluster, with the listing that shows it.
-pub(crate) struct StartedRestore<'a> {
-    pub etcd_cluster: &'a EtcdClusterId,
-    pub id: &'a RestoreId,
-    pub volumes: &'a [Volume],
-    pub managed: &'a [ManagedSnapshot],
-}
 
 impl StartedRestore<'_> {
-    /// Returns the volumes that the restore has created for this etcd cluster.
-    pub(crate) fn new_volumes(&self, etcd_cluster: &EtcdClusterId) -> Vec<&Volume> {
-        let created = find_restored_volumes(self.volumes, etcd_cluster, self.id.as_str());
-        let is_new = |volume: &&Volume| created.values().any(|id| id == volume.id.as_str());
-        self.volumes.iter().filter(is_new).collect()
-    }
-
     /// Returns the step that names those of `others` that keep their data, with the plan that
     /// restores them to the same time. Returns `None` before the restore has a volume.
     pub(crate) fn left_out_step<'o>(
         &self,
         others: impl IntoIterator<Item = &'o EtcdClusterId>,
     ) -> Option<Step> {
-        let point = self.source_point(self.new_volumes(self.etcd_cluster).first()?);
+        let new = self.new_volumes(self.etcd_cluster);
+        let point = self.source_point(new.first()?);
         let left_out = others.into_iter().filter(|it| self.leaves_out(it, point));
         let left_out: Vec<&EtcdClusterId> = left_out.collect();
-        let plans = left_out.iter().map(|other| Event {
-            at: point.map(|point| point.to_string()),
-            replace: Some(true),
-            ..other.event(Mode::Plan)
+        let plans = left_out.iter().map(|other| {
+            let plan = Event {
+                at: point.map(|it| it.max(self.same_time(other, it)).to_string()),
+                replace: Some(true),
+                ..other.event(Mode::Plan)
+            };
+            plan.or(self.placement(&new))
         });
         let plan = Event::join(plans)?;
 
@@ -53,7 +42,8 @@ impl StartedRestore<'_> {
         ));
         Some(step.with_details(text![
             Precondition::RestoreWasJoint,
-            ", do so before any node starts. To plan that, ",
+            ", do so before any node starts. To plan that, check the time and the volume settings, \
+             and ",
             Remedy::send(plan)
         ]))
     }
@@ -62,16 +52,34 @@ impl StartedRestore<'_> {
         let is_restored_too = |volume: &Volume| {
             let is_later = volume.snapshot.is_some() && volume.created >= self.id.planned_at();
             let is_backed_up = || self.managed.iter().any(|it| it.volume.id == volume.id);
-            let has_same_point = point.is_some() && self.source_point(volume) == point;
+            let points = point.zip(self.source_point(volume));
+            let has_same_point = points
+                .is_some_and(|(own, source)| [own, self.same_time(other, own)].contains(&source));
             is_later || (has_same_point && !is_backed_up())
         };
         let mut live = live_member_volumes(self.volumes, other);
         self.new_volumes(other).is_empty() && !live.any(|(volume, _)| is_restored_too(volume))
     }
 
+    /// Returns the latest point of `other` whose time would have selected `point` too. Going back any
+    /// further would lose writes.
+    fn same_time(&self, other: &EtcdClusterId, point: Slot) -> Slot {
+        let slots_of = |id: &EtcdClusterId| -> BTreeSet<Slot> {
+            let backups = self.managed.iter();
+            let own = backups.filter(|backup| backup.member_ref.etcd_cluster == *id);
+            own.map(|backup| backup.slot).collect()
+        };
+        let next = slots_of(self.etcd_cluster)
+            .into_iter()
+            .find(|it| *it > point);
+        let is_in_time = |slot: &Slot| {
+            next.is_none_or(|next| *slot < next) && slot.time() <= self.id.planned_at()
+        };
+        let latest = slots_of(other).into_iter().rfind(is_in_time);
+        latest.unwrap_or(point)
+    }
+
     fn source_point(&self, volume: &Volume) -> Option<Slot> {
-        let source = volume.snapshot.as_ref()?;
-        let backup = self.managed.iter().find(|backup| backup.id == *source)?;
-        Some(backup.slot)
+        Some(self.source(volume)?.slot)
     }
 }

@@ -1,10 +1,14 @@
 //! Warns if a plan separates a node's volumes from those of an etcd cluster that it leaves out.
 
-use etcd_backup_contract::humanize::format_list;
-use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{field, text};
+use std::collections::BTreeMap;
 
-use crate::model::ec2::ids::{MemberRef, Zone};
+use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef, Zone};
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::volume_plan::last_backups::LastBackups;
@@ -21,16 +25,32 @@ struct Split<'a> {
 
 /// Returns a warning for each volume that would be out of its node's reach.
 pub(crate) fn warnings(situation: &Situation<'_>, members: &[MemberRestorePlan]) -> Vec<Warning> {
+    let splits = find_splits(situation, members);
+    let plan = situation.resolved.plan();
+    let mut joining: BTreeMap<&EtcdClusterId, Event> = BTreeMap::new();
+    for Split {
+        restored, namesake, ..
+    } in &splits
+    {
+        let part = joining.entry(&namesake.etcd_cluster).or_insert(Event {
+            replace: Some(true),
+            allow_attached: plan.allow_attached,
+            ..namesake.etcd_cluster.event(Mode::Plan)
+        });
+        let zones = part.zones.get_or_insert_default();
+        zones.insert(namesake.member.to_string(), restored.new.zone.to_string());
+    }
+    let joint = plan.with_parts(joining.into_values());
+
     let mut warnings = Vec::new();
-    for split in find_splits(situation, members) {
+    for split in &splits {
         let (own, new_zone) = (&split.restored.member_ref, &split.restored.new.zone);
         let (member, name) = (&own.member, &own.etcd_cluster.name);
         let (other, zone) = (&split.namesake.etcd_cluster.name, &split.zone);
         let message = text![
             "member {member} of etcd {name} gets its volume in {new_zone}, but that of etcd {other} \
-             stays in {zone}. No node can attach both. Restore both to the node's zone, which you \
-             set in ",
-            field!(restore.zones)
+             stays in {zone}. No node can attach both. To plan the restore of both in one zone, ",
+            Remedy::send(joint.clone())
         ];
         warnings.push(own.warning(WarningType::NewVolumeDiffers, message));
     }

@@ -38,14 +38,22 @@ impl RestorePlan {
             return Vec::new();
         }
         let mut withdrawals = Vec::new();
-        for (member, id) in created {
-            if has_work_for(self, member)
-                && let Some(volume) = find_volume(volumes, id)
-            {
-                let change = withdrawal_change(volume, now);
-                if !change.remove.is_empty() {
-                    withdrawals.push(change);
-                }
+        let own = created
+            .iter()
+            .filter(|(member, _)| has_work_for(self, member));
+        let known = own.filter_map(|(_, id)| find_volume(volumes, id));
+        // A `CreateVolume` call may have lost its response.
+        let unreported = volumes.iter().filter(|volume| {
+            volume.target_member().is_some_and(|(target, tags)| {
+                tags.restore == self.id.as_str()
+                    && target.etcd_cluster == self.etcd_cluster
+                    && !created.contains_key(&target.member)
+            })
+        });
+        for volume in known.chain(unreported) {
+            let change = withdrawal_change(volume, now);
+            if !change.remove.is_empty() {
+                withdrawals.push(change);
             }
         }
         withdrawals

@@ -137,8 +137,14 @@ impl JointEvents {
         }
         let mut events = self.events();
         events[index] = own;
-        // The other lost etcd clusters that `plan` has added are never parts already.
-        Event::join(events.into_iter().chain(suggested))
+        for other in suggested {
+            let name = Some(other.part_name());
+            match (0..self.0.len()).find(|index| self.is_named(*index, name)) {
+                Some(index) => events[index] = other,
+                None => events.push(other),
+            }
+        }
+        Event::join(events)
     }
 
     fn is_named(&self, index: usize, name: Option<&str>) -> bool {

@@ -9,7 +9,7 @@ use jiff::SignedDuration;
 use super::context::RestoreContext;
 use super::resume::started_undo_event;
 use crate::model::restore_tags::id::RestoreId;
-use crate::model::restores::wiped::wiped_first_stage_step;
+use crate::model::restores::started::StartedRestore;
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestoreState};
 use crate::restore::request::validated::AllowedRisk;
 
@@ -63,13 +63,20 @@ pub(super) fn refusals(
     refusals
 }
 
-/// Refuses to add members to a new etcd that has taken the place of the restored one.
+/// Refuses to finish a restore if a new etcd has taken the place of a restored one.
 fn wiped_refusal(context: &RestoreContext<'_>) -> Option<Refusal> {
     let (situation, id) = (context.situation, &context.sources.etcd_cluster);
-    let lineage = &situation.evidence.own.catalog.lineage;
-    lineage.unaccepted_replacement()?;
+    let evidence = situation.evidence;
+    let all = evidence.others.iter().chain([&evidence.own]);
+    let replaced = all.filter(|it| it.catalog.lineage.unaccepted_replacement().is_some());
+    let restore = StartedRestore {
+        etcd_cluster: id,
+        id: &context.request.id,
+        volumes: &situation.observed.volumes,
+        managed: &evidence.snapshots.trusted,
+    };
     let undo = started_undo_event(situation.observed, context.request, id)?;
-    let step = wiped_first_stage_step(id, undo, situation.resolved.plan());
+    let step = restore.start_over_step(&undo, replaced.map(|it| &it.health.etcd_cluster))?;
     let message = step.what.and(Some(step.details));
     Some(Refusal::new(RefusalKind::PlanChanged, message))
 }

@@ -24,7 +24,8 @@ pub fn accept_all<R, T>(
     parts: &[EventPart<R>],
     outcomes: Vec<Result<T, Refusal>>,
 ) -> Result<Vec<T>, Refusal> {
-    let (mut accepted, mut events, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut accepted, mut events) = (Vec::new(), Vec::new());
+    let mut refusals: Vec<(Refusal, Vec<_>)> = Vec::new();
     for (part, outcome) in parts.iter().zip(outcomes) {
         match outcome {
             Ok(value) => {
@@ -32,17 +33,27 @@ pub fn accept_all<R, T>(
                 events.push(part.event.clone());
             }
             Err(refusal) if parts.len() == 1 => return Err(refusal),
-            Err(Refusal { kind, message }) => {
-                let name = printable::value(part.event.part_name());
-                refusals.push(Refusal::new(kind, text!["For {name}: ", message]));
-            }
+            Err(refusal) => match refusals.iter_mut().find(|(known, _)| *known == refusal) {
+                Some((_, names)) => names.push(printable::value(part.event.part_name())),
+                None => refusals.push((refusal, vec![printable::value(part.event.part_name())])),
+            },
         }
     }
-    let Some(refusal) = Refusal::combine(&refusals) else {
+    let messages = refusals
+        .into_iter()
+        .map(|(Refusal { kind, message }, names)| {
+            Refusal::new(kind, text!["For ", format_list(names), ": ", message])
+        });
+    let Some(refusal) = Refusal::combine(&messages.collect::<Vec<_>>()) else {
         return Ok(accepted);
     };
-    // Waiting resolves this, and the second stages belong together.
-    if refusal.kind == RefusalKind::QuorumNotUp {
+    // The second stages belong together, so they wait or start over together.
+    let is_second_stage = parts.iter().any(|part| part.event.stage > Some(1));
+    let is_shared = matches!(
+        refusal.kind,
+        RefusalKind::QuorumNotUp | RefusalKind::PlanChanged
+    );
+    if is_second_stage && is_shared {
         return Err(refusal);
     }
     let names = format_list(events.iter().map(Event::part_name));
@@ -58,7 +69,7 @@ pub fn accept_all<R, T>(
 #[derive(Debug)]
 pub struct RefusedUndo {
     refusals: Vec<Refusal>,
-    /// Whether an earlier attempt has undone the part.
+    /// Whether an earlier attempt has undone the part, or it has left no trace.
     is_done: bool,
 }
 
@@ -72,9 +83,21 @@ impl RefusedUndo {
         let has_nothing_to_undo = refusals
             .iter()
             .all(|it| it.kind == RefusalKind::NothingToUndo);
+        // EC2 deletes a new volume whose key it cannot use.
+        let is_trace = |volume: &Volume| {
+            let is_old = request
+                .old_volumes
+                .iter()
+                .any(|old| old.contains(&volume.id));
+            let is_replaced = volume
+                .replacement()
+                .is_some_and(|new| request.includes_volume(new));
+            is_restored(&volume) || is_replaced || (is_old && volume.is_retired())
+        };
+        let has_vanished = !volumes.iter().any(is_trace);
         Self {
             refusals,
-            is_done: has_nothing_to_undo && !is_superseded,
+            is_done: has_vanished || (has_nothing_to_undo && !is_superseded),
         }
     }
 }
@@ -120,7 +143,10 @@ pub fn join_plans(plans: &[&RestorePlan], mut results: Vec<RestoreResult>) -> Re
             .map(|plan| (&plan.etcd_cluster, &plan.advice))
             .collect(),
     );
-    let mut others = advice.plan_only(|index| plans[index].can_apply_once_detached());
+    // Leaving out a part that must move too would separate the node's volumes as well.
+    let splits_node = plans.iter().any(|it| it.advice.zone_correction.is_some());
+    let mut others =
+        advice.plan_only(|index| plans[index].can_apply_once_detached() && !splits_node);
     for (index, result) in results.iter_mut().enumerate() {
         for refusal in &mut result.refusals {
             refusal.message = advice.for_part(index, &refusal.message);

@@ -20,8 +20,7 @@ use super::undo_plan::{MemberUndoPlan, UndoPlan};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::model::restore_tags::id::MAX_PLAN_AGE;
-use crate::model::restores::joint::{other_undo_events, undo_events_since};
+use crate::model::restores::joint::{other_undo_events, undo_events_around};
 use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::UndoRequest;
@@ -98,10 +97,8 @@ fn other_parts(
         None => Vec::new(),
     };
     if let Some(created) = new.map(|volume| volume.created).min() {
-        // A restore creates all its volumes before its plan expires.
-        let since = created - MAX_PLAN_AGE;
         let (backups, recoveries) = (&snapshots.trusted, &snapshots.recoveries);
-        for undo in undo_events_since(own, since, volumes, backups, recoveries) {
+        for undo in undo_events_around(own, created, volumes, backups, recoveries) {
             if events.iter().all(|it| it.etcd_cluster != undo.etcd_cluster) {
                 events.push(undo);
             }

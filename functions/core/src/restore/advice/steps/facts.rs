@@ -17,7 +17,7 @@ use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::quorum;
 use crate::model::raft::verdict::common_layout;
-use crate::model::restores::left_out::StartedRestore;
+use crate::model::restores::started::StartedRestore;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
