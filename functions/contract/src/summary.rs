@@ -92,10 +92,14 @@ impl Summary {
             }
             summary = summary.with_sentence("`etcd_clusters` has all steps.");
         }
-        let (without_quorum, others): (Vec<_>, Vec<_>) = others
-            .iter()
-            .partition(|other| matches!(other.need, Need::Restore | Need::Outage));
-        for other in without_quorum {
+        summary = summary.with_left_behind([most_urgent].into_iter().chain(others));
+        // The operator must not take replaced data for a part of another etcd cluster's outage.
+        let is_named = |other: &&EtcdClusterStatus| {
+            matches!(other.need, Need::Restore | Need::Outage)
+                || (other.need == Need::Compare && most_urgent.need != Need::Compare)
+        };
+        let (named, others): (Vec<_>, Vec<_>) = others.iter().partition(is_named);
+        for other in named {
             summary = summary.with_sentence(&other.headline());
         }
         let needing_action = others
@@ -107,6 +111,24 @@ impl Summary {
             summary = summary.with_sentence(&format!("Also check {more}."));
         }
         summary
+    }
+
+    /// Names each point that a late undo has left behind.
+    #[must_use]
+    pub fn with_left_behind<'s>(
+        mut self,
+        statuses: impl IntoIterator<Item = &'s EtcdClusterStatus>,
+    ) -> Self {
+        for status in statuses {
+            if let Some(point) = status.left_behind {
+                let (name, cluster) = (&status.etcd_cluster, &status.cluster);
+                self = self.with_sentence(&format!(
+                    "An undo has left behind writes to etcd {name} of {cluster}, which recovery \
+                     point {point} still has."
+                ));
+            }
+        }
+        self
     }
 
     /// Appends `advice`. If it suggests exactly one recovery, that event goes in the `recover`

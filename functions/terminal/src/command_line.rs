@@ -97,7 +97,8 @@ impl CommandLine {
                     // The other flags already name the verified point.
                     let mut options = (**plan).clone();
                     options.mode = None;
-                    if options.also.is_none() {
+                    let verified = event.etcd_cluster.as_deref().unwrap_or_default();
+                    if !restore::ResolvedRequest::is_whole(plan, verified) {
                         (options.cluster, options.etcd_cluster) = (None, None);
                         options
                             .recovery_point

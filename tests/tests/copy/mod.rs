@@ -2,6 +2,7 @@
 //! its copies.
 
 mod bad_input;
+mod blank_volumes;
 mod effectively_once;
 mod encryption;
 mod failback;

@@ -3,10 +3,13 @@
 mod cases;
 mod documented_events;
 mod incident;
+mod late_undo;
+mod new_etcd;
 mod next_steps;
 mod operator;
 mod pasting;
 mod real_etcd;
+mod single_node;
 mod summary_model;
 mod typed_input;
 mod whole_cluster;

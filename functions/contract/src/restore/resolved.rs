@@ -54,11 +54,11 @@ impl ResolvedRequest {
     }
 
     /// Resolves the `plan` field of a `verify` event with the point that was verified, unless it
-    /// names another. A joint plan stays as it is, because any of its parts may have been verified.
+    /// names another. A [whole](Self::is_whole) plan stays as it is.
     #[must_use]
     pub fn from_verification(plan: Option<&Event>, result: &VerifyResult) -> Self {
         let mut event = plan.cloned().unwrap_or_default();
-        if event.parts().len() > 1 {
+        if Self::is_whole(&event, &result.etcd_cluster) {
             event.cluster.get_or_insert_with(|| result.cluster.clone());
             return Self::new(event, &result.cluster, &result.etcd_cluster, None);
         }
@@ -75,6 +75,16 @@ impl ResolvedRequest {
         )
     }
 
+    /// Returns whether the `plan` field of a `verify` event is more than options for the verified
+    /// point: it covers another etcd cluster, or names this one and leaves the point open.
+    #[must_use]
+    pub fn is_whole(plan: &Event, verified: &str) -> bool {
+        let is_open =
+            plan.recovery_point.is_none() && plan.snapshot.is_none() && plan.snapshots.is_none();
+        let name = plan.etcd_cluster.as_deref();
+        plan.parts().len() > 1 || name.is_some_and(|name| is_open || name != verified)
+    }
+
     /// Returns the event that plans the same restore again, whatever has been backed up since.
     #[must_use]
     pub fn plan(&self) -> Event {
@@ -87,6 +97,24 @@ impl ResolvedRequest {
             _ => self.event.clone(),
         };
         first.with_parts(self.others.clone())
+    }
+
+    /// Returns the request as the operator has made it, for a verification that must not narrow it.
+    #[must_use]
+    pub fn original(&self) -> Event {
+        let mut event = self.event.clone();
+        if event.snapshot.is_some() || event.snapshots.is_some() {
+            return event;
+        }
+        if event.recovery_point.is_none() {
+            event.at = event.at.or(event.next_at.take());
+        }
+        let default = Event {
+            cluster: Some(self.cluster.clone()),
+            etcd_cluster: Some(self.etcd_cluster.clone()),
+            ..Event::default()
+        };
+        event.or(default)
     }
 
     /// Returns the event that plans the restore of a recovery point with the same options.

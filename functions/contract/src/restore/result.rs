@@ -118,6 +118,8 @@ pub struct Highlights {
     pub other_history: Option<String>,
     /// The members whose volumes in another etcd cluster stay in another zone.
     pub split_zones: Option<String>,
+    /// The other etcd clusters that keep a new etcd's data.
+    pub kept: Option<String>,
 }
 
 /// A member in the response.

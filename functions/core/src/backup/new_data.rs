@@ -15,9 +15,10 @@ use crate::model::ec2::tags;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::lineage::Continuity;
 use crate::model::lineage::replacement::DataReplacement;
 use crate::model::members::HealthSignals;
-use crate::model::point::advice::{back_up_and_verify, verify_event};
+use crate::model::point::advice::{back_up_and_verify, verify_event, verify_to_compare};
 
 /// Finds each etcd cluster's latest data replacement, and returns the tags to write with a dry-run
 /// response.
@@ -125,10 +126,29 @@ fn no_replacement_refusal(state: &EtcdClusterState<'_>) -> Refusal {
             Remedy::send(verify_event(etcd_cluster, slot)),
             ". "
         ]);
+    } else if let Some(slot) = point_to_compare(state) {
+        message.push(text![
+            "Only an earlier point can show a replacement. To verify {slot} before you accept the \
+             data again, ",
+            Remedy::send(verify_to_compare(etcd_cluster, slot)),
+        ]);
+        return Refusal::new(RefusalKind::NoSuchRecoveryPoint, message);
     }
     message.push(text![
         "To back up the current data, ",
         back_up_and_verify(etcd_cluster)
     ]);
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
+}
+
+/// Returns the unverified point that could show that the newest verified one has a new etcd.
+fn point_to_compare(state: &EtcdClusterState<'_>) -> Option<Slot> {
+    match state
+        .lineage()
+        .branch(None)
+        .continuity(state.newest_verified()?)
+    {
+        Continuity::Assumed(slot) | Continuity::Unproven(slot) => Some(slot),
+        Continuity::Continues | Continuity::Replaced | Continuity::Discarded => None,
+    }
 }

@@ -52,7 +52,7 @@ pub(super) fn etcd_clusters(listing: Ec2Listing, scope: &Scope, now: Timestamp) 
             .find(|point| point.all_snapshots().any(|it| it.data_accepted));
         let tagged = tagged.map(|point| point.slot);
         let etcd_cluster = SourceEtcdCluster {
-            accepted_data: tagged.max(state.lineage().branch(None).accepted_cut()),
+            accepted_data: tagged.max(state.lineage().branch(None).first_of_new_etcd()),
             lineage: Some(state.lineage().clone()),
             points: state.points,
             usable,

@@ -114,6 +114,11 @@ impl EtcdClusterEvidence<'_> {
                 || copies.is_some_and(|copies| !copies.is_restored))
     }
 
+    /// Returns whether a new etcd that ran for more than a day still has quorum.
+    pub(crate) fn runs_rival(&self) -> bool {
+        self.catalog.lineage.has_intact_rival() && !self.health.needs_recovery()
+    }
+
     /// Returns the members in this region, or else those of the newest copy.
     pub(crate) fn members(&self) -> BTreeSet<Member> {
         let names = self.health.names();

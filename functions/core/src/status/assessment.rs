@@ -178,6 +178,8 @@ fn warnings(
     warnings.extend(NotFoundHints::from_snapshots(snapshots).warnings(scope, &with_points));
     for state in states {
         warnings.extend(state.replaced_data_warning());
+        let undos = state.lineage().late_undos();
+        warnings.extend(undos.iter().map(|undo| undo.warning(&state.etcd_cluster)));
         warnings.extend(state.leftover_warning());
     }
     warnings.extend(snapshots.untrusted_warnings(|etcd_cluster| scope.contains(etcd_cluster)));

@@ -270,7 +270,13 @@ impl<'a> HealthAssessor<'a> {
             replaced_before_repair: symptoms
                 .replaced_data
                 .filter(|_| diagnosis.treatment == Some(Treatment::Repair))
+                .filter(|_| state.lineage().has_fresh_wipe())
                 .cloned(),
+            left_behind: state
+                .lineage()
+                .late_undos()
+                .last()
+                .map(|undo| undo.left.last),
             urgency: Urgency {
                 need: prerequisite
                     .and_then(MembershipHealth::need)
@@ -375,9 +381,14 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
         report.finding = has_volumes.then_some(FindingKind::CopiesNotRestored);
         report.steps = vec![Step::new(own.advice())];
     } else if let Some(first) = own.or_else(sibling) {
-        if own.is_some() && has_volumes && !report.need.is_urgent() {
-            // No node has any of its volumes, or it would not be a standby etcd cluster.
-            report.need = Need::Attach;
+        if let Some(own) = own.filter(|_| has_volumes && !report.need.is_urgent()) {
+            if own.is_running {
+                report.need = Need::Compare;
+                report.urgency.need = Need::Compare;
+                report.finding = Some(FindingKind::CopiesNotRestored);
+            } else {
+                report.need = Need::Attach;
+            }
         }
         let is_stopped = own.is_some() || first.is_failing_over;
         if is_stopped && matches!(report.need, Need::Start | Need::Attach) {

@@ -108,7 +108,11 @@ fn summarize_plan(
     urgent.extend(gists(result, &URGENT_CAUTIONS));
     urgent.extend(of_each_part(result, |part| {
         let highlights = &part.highlights;
-        let reasons = [&highlights.other_history, &highlights.split_zones];
+        let reasons = [
+            &highlights.other_history,
+            &highlights.split_zones,
+            &highlights.kept,
+        ];
         reasons.into_iter().flatten().cloned().collect()
     }));
     let add_fitting = |shown: &mut Vec<String>, sentences: Vec<String>| {
@@ -171,7 +175,7 @@ fn losses<'a>(
         .map(|warning| &warning.message)
 }
 
-fn quote(loss: &Text) -> String {
+pub(super) fn quote(loss: &Text) -> String {
     format!("Warning: {}.", loss.first_step().as_str())
 }
 
@@ -184,17 +188,16 @@ fn gists(result: &RestoreResult, table: &[(WarningType, &str)]) -> Vec<String> {
 
 /// Names the newest data that this part would lose: on volumes, and in a snapshot.
 fn lost_data(result: &RestoreResult, part: &RestoreResult) -> Option<String> {
-    let volume = losses(result, part)
-        .find(|loss| !offers_undo(loss))
-        .map(quote);
+    let volume = losses(result, part).find(|loss| is_about_volume(loss));
+    let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
     // A suggestion of other data says why.
     let is_explained = result.advises_against(part) || result.suggestion.iter().any(is_question);
     let skipped = part.highlights.skipped.clone().filter(|_| !is_explained);
     let unverified = part.highlights.unverified.clone();
-    let sentences: Vec<String> = [unverified, volume, skipped]
+    let sentences = [unverified, volume.map(quote), skipped]
         .into_iter()
-        .flatten()
-        .collect();
+        .flatten();
+    let sentences: Vec<String> = sentences.chain(kept_by_event.map(quote)).collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
 
@@ -214,10 +217,16 @@ fn lesser_cautions(result: &RestoreResult) -> Vec<String> {
     }));
     cautions.extend(gists(result, &CAUTIONS));
     cautions.extend(of_each_part(result, |part| {
-        let volumes = losses(result, part).filter(|loss| !offers_undo(loss));
+        let volumes = losses(result, part).filter(|loss| is_about_volume(loss));
         volumes.skip(1).map(quote).collect()
     }));
     cautions
+}
+
+/// Returns whether the data is on a volume that a command or a recovery would keep. There may be one
+/// such message for each member.
+fn is_about_volume(message: &Text) -> bool {
+    message.requests().next().is_none() && !offers_undo(message)
 }
 
 /// An undo brings back writes that a restore has already discarded.

@@ -33,7 +33,8 @@ pub(super) fn summarize_list(list: &ListResult) -> Summary {
         let local = local.filter(|status| status.need.requires_action());
         let sentences = local.map(EtcdClusterStatus::headline).into_iter();
         let sentences: Vec<String> = sentences.chain(copy::headline(&list.copies)).collect();
-        return with_suggestion(Summary::new(sentences.join(" ")), advice);
+        let summary = Summary::new(sentences.join(" ")).with_left_behind(&list.etcd_clusters);
+        return with_suggestion(summary, advice);
     }
     let Some((most_urgent, others)) = list.etcd_clusters.split_first() else {
         let points = count(list.recovery_points.len(), "recovery point");

@@ -10,6 +10,7 @@ use etcd_backup_contract::verify::{Response, VerifyResult};
 use etcd_backup_contract::warning::WarningType;
 
 use super::events::with_suggestion;
+use super::restore::quote;
 
 /// Summarizes a `verify` response. `plan` is the event's field of that name.
 #[must_use]
@@ -61,6 +62,11 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
     if is_replaced {
         summary = summary
             .with_sentence("etcd's data was replaced before this point, so it may be empty.");
+    }
+    for warning in &point.warnings {
+        if warning.kind == WarningType::WritesLost {
+            summary = summary.with_sentence(&quote(&warning.message));
+        }
     }
     // The plan for an unusable point offers the next best data that is no later.
     let purpose = if is_replaced || worst == Verdict::Corrupt || point.members_contradict() {

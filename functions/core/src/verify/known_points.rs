@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::findings::Findings;
 use etcd_backup_contract::notification::DataReplaced;
 use etcd_backup_contract::text;
@@ -22,42 +21,39 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
-/// A data replacement that this run reports.
+/// A data replacement or a late undo that this run reports.
 #[derive(Debug)]
 pub struct NewReplacement {
-    /// The etcd cluster whose data was replaced.
-    pub etcd_cluster: EtcdClusterId,
-    /// The recovery points before and after the replacement.
-    pub replacement: DataReplacement,
-    /// The region of the originals, if scheduled copies show the replacement.
-    source_region: Option<Region>,
+    /// The warning for the response.
+    pub warning: Warning,
+    /// The detail of the `Etcd Data Replaced` event.
+    pub notification: DataReplaced,
 }
 
 impl NewReplacement {
-    /// Returns the `DataReplaced` warning.
-    #[must_use]
-    pub fn warning(&self) -> Warning {
-        let mut warning = self.replacement.warning(&self.etcd_cluster);
-        warning.message = self.locate(warning.message);
-        warning
-    }
-
-    /// Builds the detail of the `Etcd Data Replaced` event.
-    #[must_use]
-    pub fn notification(&self) -> DataReplaced {
-        let mut detail = self.replacement.notification(&self.etcd_cluster);
-        detail.message = self.locate(detail.message);
-        detail
-    }
-
-    fn locate(&self, message: Text) -> Text {
-        match &self.source_region {
-            Some(region) => text![
-                "the copies from {region} show this, so send any event in that region: ",
-                message
-            ],
-            None => message,
+    fn new(inspection: &SnapshotInspection, warning: Warning, notification: DataReplaced) -> Self {
+        let mut new = Self {
+            warning,
+            notification,
+        };
+        if let Some(region) = &inspection.source_region {
+            for message in [&mut new.warning.message, &mut new.notification.message] {
+                *message = text![
+                    "the copies from {region} show this, so send any event in that region: ",
+                    &*message
+                ];
+            }
         }
+        new
+    }
+
+    fn replaced(inspection: &SnapshotInspection, replacement: &DataReplacement) -> Self {
+        let id = &inspection.member_ref.etcd_cluster;
+        Self::new(
+            inspection,
+            replacement.warning(id),
+            replacement.notification(id),
+        )
     }
 }
 
@@ -114,55 +110,71 @@ impl KnownPoints {
         now: Timestamp,
     ) -> Option<NewReplacement> {
         let first = inspections.first()?;
-        let known = self.replacement(first, &[]);
+        let before = self.lineage_before(first)?;
         let points = self.points.get_mut(&first.history())?;
         for (inspection, outcome) in zip_outcomes(inspections, outcomes) {
             if let Some(findings) = outcome.findings() {
                 apply_findings(points, inspection, findings, now);
             }
         }
-        let mut replacement = self.replacement(first, &[])?;
+        let after = self.lineage(first, &[])?;
+        self.new_replacement(first, &before, &after)
+            .or_else(|| new_late_undo(first, &before, &after))
+    }
+
+    fn new_replacement(
+        &self,
+        inspection: &SnapshotInspection,
+        before: &Lineage,
+        after: &Lineage,
+    ) -> Option<NewReplacement> {
+        let mut replacement = after.replacement(None)?;
+        let known = before.replacement(None);
         if known.is_some_and(|known| replacement.after <= known.after) {
             return None;
         }
         // A node could forge a recovery record, so one may only improve the advice.
-        if let Some(informed) = self.replacement(first, &self.records) {
+        if let Some(informed) = self.lineage(inspection, &self.records)?.replacement(None) {
             replacement = informed;
         }
         // An operator cannot have accepted a replacement that is only now being detected, so any
         // such tag may be forged.
         replacement.is_accepted = false;
-        Some(NewReplacement {
-            etcd_cluster: first.member_ref.etcd_cluster.clone(),
-            replacement,
-            source_region: first.source_region.clone(),
-        })
+        Some(NewReplacement::replaced(inspection, &replacement))
     }
 
     /// Returns a warning if the point holds a new etcd that is still running, and was not accepted.
     #[must_use]
     pub fn new_etcd_warning(&self, inspection: &SnapshotInspection) -> Option<Warning> {
-        let replacement = self.replacement(inspection, &self.records)?;
-        if replacement.is_accepted || inspection.slot < replacement.after {
-            return None;
-        }
-        let found = NewReplacement {
-            etcd_cluster: inspection.member_ref.etcd_cluster.clone(),
-            replacement,
-            source_region: inspection.source_region.clone(),
-        };
-        Some(found.warning())
+        let replacement = self
+            .lineage(inspection, &self.records)?
+            .unaccepted_replacement()?;
+        (inspection.slot >= replacement.after)
+            .then(|| NewReplacement::replaced(inspection, &replacement).warning)
     }
 
-    /// Returns the replacement that brought in the current data of the inspected etcd cluster.
-    fn replacement(
+    /// Returns the lineage that earlier runs have seen. Copies arrive in any order, and a new one may
+    /// reveal a replacement even without its verdict.
+    fn lineage_before(&self, inspection: &SnapshotInspection) -> Option<Lineage> {
+        if inspection.source_region.is_none() {
+            return self.lineage(inspection, &[]);
+        }
+        let mut points = self.points.get(&inspection.history())?.clone();
+        points.retain(|point| {
+            point.slot != inspection.slot || point.snapshots.iter().any(|it| !it.needs_verdict())
+        });
+        Some(Lineage::without_volumes(&points, LineageSources::default()))
+    }
+
+    /// Returns the lineage of the inspected etcd cluster.
+    fn lineage(
         &self,
         inspection: &SnapshotInspection,
         records: &[RecoveryRecord],
-    ) -> Option<DataReplacement> {
+    ) -> Option<Lineage> {
         let points = self.points.get(&inspection.history())?;
         if inspection.source_region.is_some() {
-            return Lineage::without_volumes(points, LineageSources::default()).replacement(None);
+            return Some(Lineage::without_volumes(points, LineageSources::default()));
         }
         let mut copies = Vec::new();
         for ((region, id), points) in &self.points {
@@ -175,8 +187,28 @@ impl KnownPoints {
             }
         }
         let sources = LineageSources::new(&[], records, &copies);
-        Lineage::without_volumes(points, sources).replacement(None)
+        Some(Lineage::without_volumes(points, sources))
     }
+}
+
+/// Returns the late undo, if the findings are the first since.
+fn new_late_undo(
+    inspection: &SnapshotInspection,
+    before: &Lineage,
+    after: &Lineage,
+) -> Option<NewReplacement> {
+    let reported = |lineage: &Lineage| {
+        let mut undos = lineage.late_undos();
+        undos.retain(|undo| undo.after.is_some());
+        undos
+    };
+    let undo = *reported(after).get(reported(before).len())?;
+    let id = &inspection.member_ref.etcd_cluster;
+    Some(NewReplacement::new(
+        inspection,
+        undo.warning(id),
+        undo.notification(id)?,
+    ))
 }
 
 /// Updates the in-memory snapshot with the verdict tag that these findings produce.

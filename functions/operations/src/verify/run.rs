@@ -173,7 +173,7 @@ impl VerifyRunner<'_> {
             warnings.push(warning);
         }
         for new in replaced {
-            warnings.push(new.warning());
+            warnings.push(new.warning.clone());
         }
         for point in report.response.points() {
             if let Some(detail_type) = verify::detail_type(point)
@@ -183,8 +183,8 @@ impl VerifyRunner<'_> {
             }
         }
         for new in replaced {
-            let detail = new.notification();
-            if let Err(warning) = self.publish(DetailType::DataReplaced, &detail).await {
+            let published = self.publish(DetailType::DataReplaced, &new.notification);
+            if let Err(warning) = published.await {
                 warnings.push(warning);
             }
         }

@@ -116,6 +116,9 @@ impl DataEntry {
         let reason = match (self.need, self.continuity(branch)) {
             (_, Continuity::Discarded) => "its data was later discarded",
             (DataNeed::Corrupt, _) => "it was found corrupt",
+            (DataNeed::Waiting, Continuity::Replaced) => {
+                "etcd's data was replaced before it, so wait for it only if you have repaired that"
+            }
             (_, Continuity::Replaced) => "etcd's data was replaced before it",
             (_, Continuity::Unproven(_)) => "it may hold an empty etcd",
             (DataNeed::Verification, _) => "it has not been verified",

@@ -33,6 +33,8 @@ pub(crate) struct StandbyEtcdCluster {
     pub has_local_data: bool,
     /// Whether the failover has begun, so that nodes could start without this etcd cluster.
     pub is_failing_over: bool,
+    /// Whether the nodes have started a new etcd on kops' blank volumes.
+    pub is_running: bool,
 }
 
 impl StandbyEtcdCluster {
@@ -44,6 +46,13 @@ impl StandbyEtcdCluster {
     /// Returns the advice for an operator who may be about to start the nodes.
     pub(crate) fn advice(&self) -> Text {
         let (name, region) = (&self.id.name, &self.copies.region);
+        if self.is_running {
+            return text![
+                "etcd {name} has started empty here, and lacks the data in its copies from \
+                 {region}. To choose between them, ",
+                Remedy::send(self.id.event(Mode::Plan))
+            ];
+        }
         if self.is_undecided() {
             return text![
                 "etcd {name} also has copies from {region}, so this region's data may be stale. To \
@@ -91,13 +100,25 @@ pub(crate) fn standby_etcd_clusters(
         let Some((copies, has_local_data)) = catalog.standby_copies(now) else {
             continue;
         };
+        let live = || live_member_volumes(volumes, id).map(|(volume, _)| volume);
+        // In a planned move, the source may be deleted before its copies are restored.
+        let awaits_data = !has_local_data && live().next().is_some();
         let is_deleted = copies.points.first().is_none_or(|last| {
-            copies.is_deleted() || remains.was_removed(id, Some(last.slot.time()))
+            !awaits_data && (copies.is_deleted() || remains.was_removed(id, Some(last.slot.time())))
         });
         let is_being_restored = restores.iter().any(|restore| restore.etcd_cluster == *id);
-        let is_running = has_local_data
-            && live_member_volumes(volumes, id).any(|(volume, _)| volume.is_attached());
-        if is_deleted || is_trial_cluster(id.cluster.as_str()) || is_being_restored || is_running {
+        let is_running = has_local_data && live().any(Volume::is_attached);
+        let mut backed_up = local_points(id)
+            .iter()
+            .flat_map(RecoveryPoint::source_volumes);
+        let has_started_empty =
+            copies.has_only_blank_volumes && backed_up.all(|id| live().any(|it| it.id == *id));
+        let has_own_history = is_running && !has_started_empty;
+        if is_deleted
+            || is_trial_cluster(id.cluster.as_str())
+            || is_being_restored
+            || has_own_history
+        {
             continue;
         }
         let is_failing_over = if has_local_data {
@@ -117,6 +138,7 @@ pub(crate) fn standby_etcd_clusters(
             copies: copies.clone(),
             has_local_data,
             is_failing_over,
+            is_running,
         });
     }
     standby.sort_by_cached_key(|standby| {

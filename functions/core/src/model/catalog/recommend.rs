@@ -52,8 +52,19 @@ pub(crate) struct Recommendation<'a> {
     /// A point from before the first that `verify` has read. Only that comparison can show that etcd
     /// was wiped in between.
     pub earlier: Option<Slot>,
-    /// The time of a new etcd's best data, if only the operator knows which of the two they want.
-    pub rival: Option<Timestamp>,
+    /// Whether `verify` is part of the search for the last point before a new etcd, so that
+    /// `entry` is only a guess.
+    pub is_searching: bool,
+    /// A new etcd, if only the operator knows whether they want its data instead.
+    pub rival: Option<Rival>,
+}
+
+/// A new etcd that ran for more than a day, and that nobody has accepted.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Rival {
+    pub first: Slot,
+    /// The time of its best data.
+    pub best: Timestamp,
 }
 
 /// The kinds of data that can be recommended, best first.
@@ -81,18 +92,28 @@ impl DataCatalog {
         let best = self.best_in(&branch, &is_eligible, request);
         let rival = branch.rival().and_then(|rival| {
             let is_own = |entry: &DataEntry| entry.point.is_some() && is_eligible(entry);
-            self.best_in(&rival, is_own, request)
+            let first = rival.first_of_new_etcd()?;
+            Some((first, self.best_in(&rival, is_own, request)?))
         });
-        match (best, rival) {
-            // The operator answers the question with a point's exact time.
-            (Some(best), Some(rival)) if request.limit != Some(rival.entry.time) => {
-                Some(Recommendation {
-                    rival: Some(rival.entry.time),
-                    ..best
-                })
-            }
-            (best, rival) => rival.or(best),
-        }
+        let Some((first, new)) = rival else {
+            return best;
+        };
+        // The operator answers the question with a point's exact time.
+        let Some(best) = best.filter(|_| request.limit != Some(new.entry.time)) else {
+            return Some(new);
+        };
+        // The question must have the true times, so the search comes first.
+        let verify = best.verify.or(best.earlier);
+        let rival = Rival {
+            first,
+            best: new.entry.time,
+        };
+        Some(Recommendation {
+            verify,
+            is_searching: verify.is_some(),
+            rival: verify.is_none().then_some(rival),
+            ..best
+        })
     }
 
     /// Returns the data that continues etcd's history as it is now, within the time limit, whatever
@@ -132,7 +153,8 @@ impl DataCatalog {
         // Of several equal ranks, this returns the first, which is the newest.
         let (_, entry, members) = ranked.min_by_key(|(rank, ..)| *rank)?;
         let own = entry.point.filter(|_| entry.need == DataNeed::Verification);
-        let (verify, earlier) = match entry.continuity(branch) {
+        let continuity = entry.continuity(branch);
+        let (verify, earlier) = match continuity {
             _ if request.declines_verification => (None, None),
             Continuity::Unproven(slot) => (Some(slot), None),
             Continuity::Assumed(slot) => (own, Some(slot)),
@@ -143,6 +165,7 @@ impl DataCatalog {
             members,
             verify,
             earlier,
+            is_searching: verify.is_some() && !continuity.is_wanted() && branch.ends_in_new_etcd(),
             rival: None,
         })
     }

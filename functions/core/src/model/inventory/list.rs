@@ -74,8 +74,14 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
             .get(etcd_cluster)
             .map_or(&[][..], Vec::as_slice);
         let sources = LineageSources::new(&volumes, &records, copies);
-        let replacement = members.lineage(points, sources).replacement(None);
-        warnings.extend(replacement.map(|replacement| replacement.warning(etcd_cluster)));
+        let lineage = members.lineage(points, sources);
+        warnings.extend(lineage.replacement(None).map(|it| it.warning(etcd_cluster)));
+        warnings.extend(
+            lineage
+                .late_undos()
+                .iter()
+                .map(|it| it.warning(etcd_cluster)),
+        );
         for point in points.iter().take(limit) {
             recovery_points.push(listed_point(etcd_cluster, point, max_skew, now));
         }

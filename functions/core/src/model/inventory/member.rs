@@ -88,6 +88,9 @@ impl MemberHistory<'_> {
         {
             state.problem = Some(being_restored);
         }
+        if let Some(MemberProblem::DuplicateClaim { newer, .. }) = &mut state.problem {
+            *newer = self.newest_volume(member);
+        }
         let MemberList {
             members, leftover, ..
         } = self.member_list;
@@ -105,6 +108,23 @@ impl MemberHistory<'_> {
 
     fn latest_valid_point(&self) -> Option<&RecoveryPoint> {
         self.points.iter().find(|point| point.is_valid())
+    }
+
+    /// Returns the member's volume in the last backup before it had several, or else one that was
+    /// restored since.
+    fn newest_volume(&self, member: &Member) -> Option<VolumeId> {
+        let mut points = self.points.iter();
+        let point = points.find(|point| !point.ambiguous_members().contains(member))?;
+        let last = *point.started_snapshots().get(member)?;
+        let volumes = self.member_list.volumes.iter();
+        let own = volumes
+            .filter(|(owner, _)| owner == member)
+            .map(|(_, it)| it);
+        let candidates = own.filter(|volume| {
+            let is_restored_since = volume.snapshot.is_some() && volume.created > last.started;
+            volume.id == last.volume.id || is_restored_since
+        });
+        Some(candidates.max_by_key(|volume| volume.created)?.id.clone())
     }
 
     /// Returns the problem to report if an unfinished restore is creating the member's missing

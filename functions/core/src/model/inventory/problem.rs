@@ -54,6 +54,8 @@ pub enum MemberProblem {
     DuplicateClaim {
         /// The IDs of the conflicting volumes.
         volumes: String,
+        /// The one on which etcd is known to have run last.
+        newer: Option<VolumeId>,
     },
     /// The volume's etcd tag cannot be parsed, so its member is unknown.
     InvalidEtcdTag {
@@ -144,12 +146,7 @@ impl MemberProblem {
                      the tags that kops has set"
                 ]
             }
-            Self::DuplicateClaim { volumes } => {
-                text![
-                    "volumes {volumes} all have this member's tag, so each gets a snapshot. \
-                     Remove the etcd tags from all but one"
-                ]
-            }
+            Self::DuplicateClaim { volumes, newer } => duplicate_message(volumes, newer.as_ref()),
             Self::InvalidEtcdTag {
                 volume,
                 key,
@@ -166,4 +163,16 @@ impl MemberProblem {
             }
         }
     }
+}
+
+fn duplicate_message(volumes: &str, newer: Option<&VolumeId>) -> Text {
+    let finding = text!["volumes {volumes} all have this member's tag, so each gets a snapshot"];
+    let Some(newer) = newer else {
+        return text![finding, ". Remove the etcd tags from all but one"];
+    };
+    text![
+        finding,
+        ". {newer} has the newer data, even if a node has mounted another since. Remove the etcd \
+         tags from the others, and replace any node that has one of those"
+    ]
 }

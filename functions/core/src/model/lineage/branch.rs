@@ -6,8 +6,24 @@ use super::{Continuity, LineId, Lineage, Origin, TracedPoint};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
 
-/// A new etcd that has run for longer than this may have writes that the operator wants.
+/// Writes that span more than this are never left behind in silence.
 const MAX_IGNORED_RUN: SignedDuration = SignedDuration::from_hours(24);
+
+/// The ends of a series of points that spans more than a day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LongRun {
+    pub first: Slot,
+    pub last: Slot,
+}
+
+/// `points` must be sorted oldest first. Those without a quorum do not count.
+pub(super) fn long_run<'p>(
+    points: impl DoubleEndedIterator<Item = (Slot, &'p TracedPoint)>,
+) -> Option<LongRun> {
+    let mut points = points.filter(|(_, point)| point.has_quorum);
+    let ((first, _), (last, _)) = points.next().zip(points.next_back())?;
+    (last.since(first) > MAX_IGNORED_RUN).then_some(LongRun { first, last })
+}
 
 /// A line with its ancestors, as far back as their data has not been discarded.
 #[derive(Clone)]
@@ -103,19 +119,11 @@ impl<'a> Branch<'a> {
         last.is_unaccepted || newest.is_some_and(|(_, point)| point.link == Continuity::Replaced)
     }
 
-    /// Returns the branch of an unaccepted etcd that the operator may want instead: it ran for more
-    /// than a day, and it was lost too, or they ask for a time at which it ran.
+    /// Returns the branch of an unaccepted etcd that the operator may want instead, because it ran
+    /// for more than a day.
     pub(crate) fn rival(&self) -> Option<Self> {
-        let lineage = self.lineage;
         let mut unaccepted = self.stretches.iter().filter(|it| it.is_unaccepted);
-        let rival = unaccepted.find(|Stretch { line, .. }| {
-            let is_running = *line == lineage.current_line() && lineage.is_intact;
-            let mut points = lineage.points_on(*line).filter(|(_, it)| it.has_quorum);
-            let ends = points.next().zip(points.next_back());
-            let has_run_long =
-                ends.is_some_and(|((first, _), (last, _))| last.since(first) > MAX_IGNORED_RUN);
-            has_run_long && (!is_running || self.as_of.is_some())
-        })?;
+        let rival = unaccepted.find(|it| long_run(self.lineage.points_on(it.line)).is_some())?;
         Some(Self {
             stretches: vec![Stretch::whole(rival.line)],
             ..*self
@@ -139,9 +147,9 @@ impl<'a> Branch<'a> {
             .map_or(0, |it| it.line)
     }
 
-    /// Returns the first point of the new etcd with which the branch begins, if an operator has
-    /// accepted or restored that etcd.
-    pub(crate) fn accepted_cut(&self) -> Option<Slot> {
+    /// Returns the first point of the new etcd with which the branch begins: a rival, or one that an
+    /// operator has accepted or restored.
+    pub(crate) fn first_of_new_etcd(&self) -> Option<Slot> {
         let root = &self.lineage.lines[self.root()];
         root.first_point
             .filter(|_| matches!(root.origin, Origin::Cut { .. }))
@@ -155,6 +163,19 @@ impl<'a> Branch<'a> {
     pub(super) fn restored_root(&self) -> Option<LineId> {
         let root = self.stretches.last()?;
         root.until.map(|_| root.line)
+    }
+
+    /// Returns the branch's points on this line and on later ones, oldest first.
+    pub(super) fn points_since(
+        &self,
+        line: LineId,
+    ) -> impl DoubleEndedIterator<Item = (Slot, &'a TracedPoint)> {
+        let points = self.lineage.points.iter();
+        points
+            .filter(move |(slot, point)| {
+                point.line >= line && self.includes(point.line, slot.time())
+            })
+            .map(|(slot, point)| (*slot, point))
     }
 
     /// Returns the branch's points before `end`, newest first.

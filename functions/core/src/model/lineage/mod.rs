@@ -7,6 +7,7 @@
 
 mod baseline;
 mod branch;
+pub(crate) mod late_undo;
 pub(crate) mod regions;
 pub mod replacement;
 mod retention;
@@ -170,6 +171,12 @@ impl Lineage {
         let mut newest_first = points.iter();
         let last = newest_first.find(|point| !point.source_volumes().is_disjoint(volumes));
         last.is_some_and(|last| self.branch(Some(last.slot.time())).ends_in_new_etcd())
+    }
+
+    /// Returns whether a quorum still holds a new etcd that only the operator may roll back.
+    pub(crate) fn has_intact_rival(&self) -> bool {
+        let rival = self.branch(None).rival();
+        self.is_intact && rival.is_some_and(|rival| rival.root() == self.current_line())
     }
 
     /// Returns whether etcd's current data has the writes that were made at this time.

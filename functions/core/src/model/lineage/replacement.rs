@@ -6,10 +6,11 @@ use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
+use super::branch::long_run;
 use super::{Branch, Continuity, Lineage, Origin};
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::slot::Slot;
-use crate::model::point::advice::{accept_data, accept_deletion, verify_event};
+use crate::model::point::advice::{accept_data, accept_deletion};
 use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::raft::RaftPosition;
 
@@ -29,7 +30,7 @@ pub struct DataReplacement {
     pub(crate) is_accepted: bool,
     /// Whether the new data is on different volumes, as in a recreated cluster.
     is_on_new_volumes: bool,
-    /// Whether the operator must choose between `before` and an earlier new etcd.
+    /// Whether the operator must choose between `before` and a new etcd that ran for over a day.
     has_rival: bool,
     /// A description of how the new data differs from the old.
     difference: String,
@@ -39,6 +40,12 @@ impl Lineage {
     /// Returns the replacement that brought in the current etcd, unless an operator has accepted it.
     pub(crate) fn unaccepted_replacement(&self) -> Option<DataReplacement> {
         self.replacement(None).filter(|it| !it.is_accepted)
+    }
+
+    /// Returns whether that replacement is so recent that a restore comes before any repair.
+    pub(crate) fn has_fresh_wipe(&self) -> bool {
+        let is_fresh = long_run(self.points_on(self.current_line())).is_none();
+        is_fresh && self.unaccepted_replacement().is_some()
     }
 
     /// Returns the replacement that brought in this point's etcd, or else the current one, if that
@@ -83,7 +90,7 @@ impl Lineage {
             unverified,
             is_accepted: self.lines[line].is_accepted,
             is_on_new_volumes,
-            has_rival: earlier.rival().is_some(),
+            has_rival: Branch::new(self, line, None).rival().is_some(),
             difference: describe_differences(old, new),
         })
     }
@@ -143,20 +150,14 @@ impl DataReplacement {
             ", follow ",
             links::EMPTY_OR_STALE_ETCD
         ]);
-        if let Some(&unverified) = self.unverified.first() {
-            return text![
-                message,
-                ". Points after {before} may still have the old data. Once the hourly sweep has \
-                 verified them, the list shows which point to restore. To verify the last of them \
-                 now, ",
-                Remedy::send(verify_event(etcd_cluster, unverified))
-            ];
-        }
+        // Otherwise the plan searches for the point, or asks.
+        let is_known = !self.has_rival && self.unverified.is_empty();
         // The source of a failover may have gone on, and so have a better copy.
-        let is_certain = !self.has_rival && self.copied_from.is_none();
+        let is_certain = is_known && self.copied_from.is_none();
+        let region = self.copied_from.as_ref().filter(|_| is_known);
         let plan = Event {
             recovery_point: is_certain.then(|| before.to_string()),
-            source_region: self.copied_from.as_ref().map(Region::to_string),
+            source_region: region.map(Region::to_string),
             replace: Some(true),
             ..etcd_cluster.event(Mode::Plan)
         };

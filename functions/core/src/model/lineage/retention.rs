@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::backup::KeepReason;
 
+use super::branch::long_run;
+use super::late_undo::LateUndo;
 use super::{Branch, Lineage, Origin, TracedPoint};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::last_good::verified_in_day_before;
@@ -47,7 +49,27 @@ impl Lineage {
                 );
             }
         }
+        for LateUndo { left, .. } in self.late_undos() {
+            kept.extend([left.first, left.last].map(|slot| (slot, KeepReason::VolumeReplaced)));
+        }
         kept
+    }
+
+    /// Returns the first point since the last restore, until the points that are kept anyway show
+    /// that its volumes have run for more than a day.
+    pub(crate) fn start_of_restored_run(&self, is_kept: impl Fn(Slot) -> bool) -> Option<Slot> {
+        let branch = self.branch(None);
+        let fork = branch.wanted_line();
+        // A fork of the first line may only be the oldest volumes that still have points.
+        let has_old_points = self.points.values().any(|point| point.line < fork);
+        let is_restored = matches!(self.lines[fork].origin, Origin::Fork { .. }) && has_old_points;
+        let kept = branch.points_since(fork).filter(|(slot, _)| is_kept(*slot));
+        if !is_restored || long_run(kept).is_some() {
+            return None;
+        }
+        let (first, _) = branch.points_since(fork).find(|(_, it)| it.has_quorum)?;
+        let newest = self.points.keys().next_back()?;
+        (!is_kept(first) && newest.since(first) < REPLACEMENT_RETENTION).then_some(first)
     }
 
     /// Returns the points around each recent setback that was no restore: the unverified ones,

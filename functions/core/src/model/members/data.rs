@@ -55,9 +55,10 @@ pub(super) fn has_data(
     if volume.is_deleting_or_deleted() || volume.state == VolumeState::Error {
         return false;
     }
-    let is_blank_replacement = before
-        .get(member)
-        .is_some_and(|before| before.volume.id != volume.id && is_blank(volume, before.started));
+    let is_blank_replacement = before.get(member).is_some_and(|before| {
+        before.volume.id != volume.id
+            && (is_blank(volume, before.started) || was_left_blank(volume, before, points))
+    });
     if !is_blank_replacement {
         return true;
     }
@@ -67,6 +68,17 @@ pub(super) fn has_data(
     before
         .values()
         .any(|earlier| !volume_cluster_ids(&earlier.volume.id, points).is_disjoint(&cluster_ids))
+}
+
+/// Returns whether the volume was created blank, and had no data when `restored` took its place. An
+/// undo brings back such a volume.
+fn was_left_blank(volume: &Volume, restored: &ManagedSnapshot, points: &[RecoveryPoint]) -> bool {
+    let has_volume = |point: &RecoveryPoint| point.source_volumes().contains(&volume.id);
+    let last_backup = points.iter().position(has_volume);
+    let with_data = last_backup.and_then(|index| latest_point_with_data(&points[index..]));
+    volume.snapshot.is_none()
+        && restored.volume.source.is_some()
+        && !with_data.is_some_and(has_volume)
 }
 
 /// Returns the volumes on which a member runs another etcd than the continuing quorum.

@@ -129,6 +129,15 @@ pub(crate) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::
     }
 }
 
+/// Builds the event that verifies a point only to compare it with others, so that no restore of it is
+/// suggested.
+pub(crate) fn verify_to_compare(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {
+    verify::Event {
+        plan: Some(Box::new(etcd_cluster.event(Mode::Plan))),
+        ..verify_event(etcd_cluster, slot)
+    }
+}
+
 /// Builds the request that verifies the etcd cluster's latest recovery point.
 pub(crate) fn verify_newest(etcd_cluster: &EtcdClusterId) -> Remedy {
     Remedy::send(verify::Event {

@@ -15,7 +15,7 @@ use super::target::RecoveryTarget;
 use crate::model::ec2::commands;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::replacement::DataReplacement;
-use crate::model::point::advice::{accept_data, verify_event};
+use crate::model::point::advice::{accept_data, verify_to_compare};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::snapshot::ManagedSnapshot;
@@ -157,7 +157,7 @@ fn accept_data_advice(data: &ReplacedData<'_>) -> Text {
         {
             advice.push(text![
                 "That requires {slot} to be verified, so first ",
-                Remedy::send(verify_event(etcd_cluster, slot)),
+                Remedy::send(verify_to_compare(etcd_cluster, slot)),
                 ". "
             ]);
         }

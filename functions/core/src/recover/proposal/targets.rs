@@ -66,6 +66,11 @@ pub(super) fn select_targets<'a>(
     let mut replaced = Vec::new();
     for points in all {
         let target = RecoveryTarget::assess(proposer, points)?;
+        let (id, undos) = (
+            &target.points.etcd_cluster,
+            target.points.lineage().late_undos(),
+        );
+        replaced.extend(undos.iter().map(|undo| undo.warning(id)));
         let is_requested = request.applies_to(target.points.name());
         if is_requested && (request.replace || target.is_lost(request)) {
             restored.push(target);

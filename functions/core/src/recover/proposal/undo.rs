@@ -84,7 +84,16 @@ fn new_undo(
         automatic: false,
         sizes: sizes_to_record(observed, Some(record)),
     };
-    check_readiness(proposer, DraftProposal::from_record(record.with_undo(undo)))
+    let mut draft = DraftProposal::from_record(record.with_undo(undo));
+    let restored = record.new_volumes().collect();
+    for name in record.intent.etcd.keys() {
+        let points = proposer.points(name);
+        let (id, lineage) = (&points.etcd_cluster, points.lineage());
+        draft
+            .warnings
+            .extend(lineage.late_undo_notice(id, &points.all, &restored));
+    }
+    check_readiness(proposer, draft)
 }
 
 fn too_few_old_volumes(observed: &ObservedCluster, record: &RecoveryRecord) -> ProposalError {

@@ -42,9 +42,10 @@ impl PlanDiagnosis {
             state,
             skipped,
             other_history,
+            kept,
             ..
         } = &self.highlights;
-        let sentences: Vec<&str> = [state, skipped, other_history, &self.not_checked]
+        let sentences: Vec<&str> = [state, kept, skipped, other_history, &self.not_checked]
             .into_iter()
             .filter_map(Option::as_deref)
             .collect();

@@ -59,13 +59,14 @@ impl PlanAdvice {
                 let advice = describe_offers(slice::from_ref(&offer), &joining);
                 (Some(advice), Some((*offer, joining)))
             }
-            Some(Suggestion::Other(advice)) => (Some(advice), None),
+            Some(other) => (Some(other.describe(choice)), None),
             None => (None, None),
         };
         let is_in_doubt = suggestion.is_some() || other_history::refusal(situation).is_some();
         let cut_over = situation.request.cut_over;
         let mut diagnosis = diagnosis::describe(situation, selection);
         diagnosis.highlights.split_zones = split_zones::gist(situation, &plans.restored);
+        diagnosis.highlights.kept = others.describe_rivals();
         Self {
             diagnosis,
             repair_steps: situation.repair_steps(),
@@ -91,6 +92,7 @@ impl Suggestion {
     pub(super) fn describe(self, choice: RestoreChoice<'_>) -> Text {
         match self {
             Self::Plan(offer) => describe_offers(slice::from_ref(&offer), &choice.joining(&offer)),
+            Self::Question(question) => question.ask(&choice),
             Self::Other(advice) => advice,
         }
     }

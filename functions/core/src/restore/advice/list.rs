@@ -89,7 +89,9 @@ pub fn suggest_restore(
         && points.first().and_then(accepted_at).is_none();
     let is_over = list.source_region.is_none() && !lives_on;
     let suggestion = match history {
-        HistoryChoice::Copies(copies) if copies.is_deleted() && is_over => return None,
+        HistoryChoice::Copies(copies) if copies.is_deleted() && is_over && standby.is_none() => {
+            return None;
+        }
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise()?,
         HistoryChoice::Both(copies) => {
             return Some(text![
@@ -176,9 +178,7 @@ fn comes_before_restore(need: Need, list: &ListRequest, catalog: &DataCatalog) -
     }
     let needs_repair = need.is_urgent() && need != Need::Restore;
     // Whoever names a region wants a restore, and a repair brings back no data after a wipe.
-    needs_repair
-        && list.source_region.is_none()
-        && catalog.lineage.unaccepted_replacement().is_none()
+    needs_repair && list.source_region.is_none() && !catalog.lineage.has_fresh_wipe()
 }
 
 /// Returns the first etcd cluster and its newest point.

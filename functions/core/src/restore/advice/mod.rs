@@ -9,6 +9,7 @@ pub(super) mod list;
 pub(super) mod offer;
 mod other_clusters;
 pub(super) mod other_history;
+mod question;
 mod skipped;
 pub(super) mod split_zones;
 pub(super) mod steps;

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::restore::{Event, ResolvedRequest, foreign_snapshot_caution};
 use etcd_backup_contract::{field, humanize, text};
 use jiff::Timestamp;
 
+use super::question::Question;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
@@ -30,8 +31,16 @@ pub(crate) struct Offer {
 pub(crate) enum Suggestion {
     /// Plan it in this way. Other etcd clusters can join that plan.
     Plan(Box<Offer>),
-    /// Answer a question, repair it, or turn to another etcd cluster.
+    /// Choose between a new etcd's data and the data that it replaced.
+    Question(Box<Question>),
+    /// Choose a region, repair it, or turn to another etcd cluster.
     Other(Text),
+}
+
+impl From<Question> for Suggestion {
+    fn from(question: Question) -> Self {
+        Self::Question(Box::new(question))
+    }
 }
 
 impl From<Offer> for Suggestion {
@@ -87,7 +96,7 @@ impl<'a> Advisor<'a> {
     pub(crate) fn advise(&self) -> Option<Suggestion> {
         let best = self.catalog.recommend(self.wanted)?;
         if let Some(question) = self.question(&best) {
-            return Some(Suggestion::Other(question));
+            return Some(question.into());
         }
         let mut offer = self.offer(&best);
         let mut description = describe(&best);
@@ -96,41 +105,24 @@ impl<'a> Advisor<'a> {
             description = text!["For {id}, use the copies from {region}. ", description];
         }
         offer.explanations.insert(0, description);
-        if let Some(skipped) = self.catalog.describe_skipped(best.entry.time, self.wanted) {
+        if !best.is_searching
+            && let Some(skipped) = self.catalog.describe_skipped(best.entry.time, self.wanted)
+        {
             offer.explanations.insert(0, skipped);
         }
         Some(offer.into())
     }
 
-    /// Asks which data the operator wants, if nothing shows that. The first step has both times, and
-    /// the second both events.
-    pub(crate) fn question(&self, best: &Recommendation<'_>) -> Option<Text> {
-        let (old, new) = (Slot::at(best.entry.time), Slot::at(best.rival?));
-        let plan_at = |slot: Slot| {
-            Remedy::send(Event {
-                at: Some(slot.to_string()),
-                recovery_point: None,
-                next_at: None,
-                source_region: self.copied_from.map(ToString::to_string),
-                ..self.request.plan_point(&slot.to_string())
-            })
-        };
-        Some(Text::from_steps([
-            text![
-                "Decide which data you want: a new etcd that nobody accepted ran until {new}, and \
-                 the data that it replaced ends at {old}"
-            ],
-            text![
-                "For the new etcd's data, ",
-                plan_at(new),
-                ". For the earlier data, ",
-                plan_at(old)
-            ],
-        ]))
-    }
-
     pub(crate) fn offer(&self, best: &Recommendation<'_>) -> Offer {
         let entry = best.entry;
+        if best.is_searching {
+            let mut offer = Offer::new(self.etcd_cluster, self.request.original());
+            if let Some(region) = self.copied_from {
+                offer.event.source_region = Some(region.to_string());
+            }
+            offer.verify = best.verify;
+            return offer;
+        }
         let event = self.request.plan_point(&Slot::at(entry.time).to_string());
         let mut offer = Offer::new(self.etcd_cluster, event);
         offer.verify = best.verify;
@@ -228,6 +220,9 @@ impl<'a> Advisor<'a> {
 
 /// Names the recommended data.
 pub(crate) fn describe(best: &Recommendation<'_>) -> Text {
+    if best.is_searching {
+        return "An unverified point may still have the earlier data".into();
+    }
     let time = Slot::at(best.entry.time);
     let data = if best.entry.point.is_some() {
         text!["The best recovery point is {time}"]

@@ -95,6 +95,8 @@ pub(crate) struct OtherEtcdClusters {
     restored: Vec<EtcdClusterId>,
     /// The etcd clusters that need no restore, and that the event leaves out.
     pub intact: Vec<EtcdClusterId>,
+    /// Those of them that run a new etcd, which only the operator may roll back.
+    rivals: Vec<EtcdCluster>,
     /// The time after which their points must have no data.
     limit: Option<Timestamp>,
     /// Whether this restore uses scheduled copies.
@@ -135,7 +137,11 @@ impl OtherEtcdClusters {
             // Its stale volumes must not start beside restored copies until the operator has chosen.
             let is_undecided =
                 matches!(history, HistoryChoice::Both(it) if it.is_wiped() && !it.is_restored);
-            let is_lost = other.needs_restore(copies)
+            let keeps_rival = other.runs_rival() && !others.is_copied && copies.is_none();
+            if keeps_rival && !is_part {
+                others.rivals.push(id.name.clone());
+            }
+            let is_lost = (other.needs_restore(copies) && !keeps_rival)
                 || (others.is_copied && (other.has_never_run() || is_undecided));
             if is_lost && is_part {
                 others.has_lost_part = true;
@@ -162,6 +168,17 @@ impl OtherEtcdClusters {
             reason: self.reason(),
             limit: self.limit,
         }
+    }
+
+    /// Names the etcd clusters that keep a new etcd, in a whole sentence.
+    pub(super) fn describe_rivals(&self) -> Option<String> {
+        if self.rivals.is_empty() {
+            return None;
+        }
+        let names = join(&self.rivals);
+        Some(format!(
+            "etcd {names} keeps its data, which a new etcd has replaced."
+        ))
     }
 
     pub(crate) fn lost_names(&self) -> String {
@@ -353,11 +370,17 @@ fn next_plan(
     let Some(best) = advisor.catalog.recommend(wanted) else {
         return NextPlan::Impossible;
     };
-    if best.rival.is_some() {
+    let has_rival = advisor
+        .catalog
+        .lineage
+        .branch(wanted.as_of())
+        .rival()
+        .is_some();
+    if best.rival.is_some() || (best.is_searching && has_rival) {
         return own_plan;
     }
     let mut offer = advisor.offer(&best);
-    if best.members.len() < best.entry.member_count {
+    if best.members.len() < best.entry.member_count && !best.is_searching {
         offer.explanations.insert(0, describe(&best));
     }
     // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.

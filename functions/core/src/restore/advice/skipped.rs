@@ -11,7 +11,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::ignored::NotFoundHints;
 use crate::model::lineage::Continuity;
-use crate::model::point::advice::{unsupported_point_advice, verify_event};
+use crate::model::point::advice::{accept_data, unsupported_point_advice, verify_event};
 use crate::model::point::divergence::Divergences;
 use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::point::time_limit::describe_time_limit;
@@ -95,6 +95,17 @@ fn describe_wanted(
             sentences.push(text!["The recommended data is from {slot}"]);
         }
     }
+    let is_in_doubt = |entry: &&DataEntry| {
+        let continuity = entry.continuity(&catalog.lineage.branch(None));
+        entry.is_within(limit) && matches!(continuity, Continuity::Unproven(_))
+    };
+    let in_doubt = catalog.newer_than(time).find(is_in_doubt);
+    if let Some(entry) = in_doubt.filter(|it| newest.is_none_or(|newest| newest.time != it.time)) {
+        let slot = Slot::at(entry.time);
+        sentences.push(text![
+            "The unverified points up to {slot} may have later writes"
+        ]);
+    }
     let mut of_today = catalog.best_of_today(limit).into_iter();
     if let Some(copy) = catalog.lineage.branch(None).restored_copy()
         && (is_elsewhere || copy.slot.time() > time)
@@ -132,6 +143,8 @@ pub(super) fn warnings(
     }
     if situation.request.apply.is_none() {
         warnings.extend(skipped_warning(situation, selection));
+        warnings.extend(late_undo_warnings(situation, selection));
+        warnings.extend(skipped_etcd_warning(situation, selection));
         if let Some(slot) = selection.slot {
             warnings.extend(lost_restore_warning(situation));
             warnings.extend(lost_survivor_warning(
@@ -143,6 +156,45 @@ pub(super) fn warnings(
         }
     }
     warnings
+}
+
+/// Names the points that a late undo has left behind, unless the plan restores one of them.
+fn late_undo_warnings(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Vec<Warning> {
+    let mut undos = situation.evidence.own.catalog.lineage.late_undos();
+    if let Some(copies) = situation.copies {
+        undos.extend(copies.catalog.lineage.late_undos());
+    }
+    undos.retain(|undo| selection.slot != Some(undo.left.last));
+    let id = &selection.sources.etcd_cluster;
+    undos.iter().map(|undo| undo.warning(id)).collect()
+}
+
+/// Says how to keep the data of a new etcd that the restore would discard.
+fn skipped_etcd_warning(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<Warning> {
+    situation.diagnosis.as_ref()?;
+    let (catalog, id) = (situation.catalog(), &selection.sources.etcd_cluster);
+    let first_new = catalog.lineage.unaccepted_replacement()?.after;
+    if selection.data_time()? >= first_new.time() {
+        return None;
+    }
+    let steps = if situation.copies.is_some() {
+        // Nothing can be accepted while the source is down.
+        let newest = Slot::at(catalog.newest()?).to_string();
+        let plan = Remedy::send(situation.resolved.plan_point(&newest));
+        [
+            text!["this skips a new etcd, which `recovery_point` {newest} would keep"],
+            text!["To plan that instead, ", plan],
+        ]
+    } else {
+        [
+            text!["this discards a new etcd, which `accept_data` would keep"],
+            text!["To do that instead, ", accept_data(id)],
+        ]
+    };
+    Some(id.warning(WarningType::WritesLost, Text::from_steps(steps)))
 }
 
 /// Warns about a point that may hold a new etcd, where no pair of verified points proves it.
@@ -242,6 +294,7 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
             members: entry.members.keys().cloned().collect(),
             verify: None,
             earlier: None,
+            is_searching: false,
             rival: None,
         };
         let mut offer = situation.advisor().offer(&untrusted);

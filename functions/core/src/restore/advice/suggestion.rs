@@ -50,7 +50,7 @@ pub(super) fn suggest(
     }
     match better_data(refusals, situation, selection) {
         Some(best) if best.rival.is_some() => {
-            situation.advisor().question(&best).map(Suggestion::Other)
+            situation.advisor().question(&best).map(Suggestion::from)
         }
         Some(best) => Some(offer_better_data(&best, situation, selection).into()),
         None if is_discarded(situation, selection) => Some(Suggestion::Other(text![
@@ -140,7 +140,8 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     let is_rollback = request.replace && !request.is_main_implied;
     let restore_other = others.next_plan().filter(|_| !others.has_lost_part);
     let has_lost_other = restore_other.is_some() || others.has_lost_part;
-    if !is_rollback && !situation.needs_restore() && has_lost_other {
+    let needs_restore = situation.needs_restore() && !situation.evidence.own.runs_rival();
+    if !is_rollback && !needs_restore && has_lost_other {
         let name = &diagnosis.health.etcd_cluster.name;
         let advice = text![
             "{name} needs no restore. Only a deliberate rollback needs ",
@@ -236,6 +237,7 @@ fn offer_better_data(
         .filter(|selected| selected.time >= best.entry.time)
         .and_then(|selected| selected.drawback(&chosen.unwrap_or(branch)));
     let reason = match drawback {
+        _ if best.is_searching && !is_selected => offer::describe(best),
         Some(drawback) if !is_selected => {
             text!["Skip this data: ", drawback, ". ", offer::describe(best)]
         }

@@ -110,7 +110,9 @@ impl JointEvents {
         let id = self.0[index].etcd_cluster.as_ref()?;
         match request {
             Request::Restore(plan) => self.in_place_of(index, plan).map(Request::from),
-            Request::Verify(event) if self.is_named(index, event.etcd_cluster.as_deref()) => {
+            Request::Verify(event)
+                if event.plan.is_some() || self.is_named(index, event.etcd_cluster.as_deref()) =>
+            {
                 let default = Event {
                     recovery_point: event.recovery_point.clone(),
                     ..id.event(Mode::Plan)

@@ -64,7 +64,7 @@ pub fn plan_undo(
         return Err(refusals);
     }
 
-    warnings.extend(undo_warnings(etcd_cluster, &members, volumes));
+    warnings.extend(undo_warnings(etcd_cluster, &members, observed));
     Ok(UndoPlan {
         etcd_cluster: etcd_cluster.clone(),
         nodes: AffectedNodes::all(observed, &[]),

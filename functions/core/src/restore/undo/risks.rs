@@ -5,15 +5,17 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::undo_plan::MemberUndoPlan;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
-use crate::model::ec2::volume::Volume;
+use crate::model::lineage::{Lineage, LineageSources};
+use crate::restore::observed::RestoreObservation;
 
 /// Returns warnings about what the undo loses, and about members that several volumes will claim
 /// again after the undo.
 pub(super) fn undo_warnings(
     etcd_cluster: &EtcdClusterId,
     members: &[MemberUndoPlan],
-    volumes: &[Volume],
+    observed: &RestoreObservation,
 ) -> Vec<Warning> {
+    let (volumes, points) = (&observed.volumes, observed.snapshots.points(etcd_cluster));
     let mut warnings = Vec::new();
     for member in members {
         if member.old.len() > 1 {
@@ -23,6 +25,9 @@ pub(super) fn undo_warnings(
 
     let message = "everything written to the restored volumes since the apply is lost";
     warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
+    let restored = members.iter().filter_map(|it| it.new.as_ref()).collect();
+    let lineage = Lineage::without_volumes(points, LineageSources::default());
+    warnings.extend(lineage.late_undo_notice(etcd_cluster, points, &restored));
 
     // A member with no old volume to reinstate may still have a volume: if the restore stopped
     // after creating the new volumes, it never retired the old ones.

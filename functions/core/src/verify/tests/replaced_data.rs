@@ -4,7 +4,7 @@ use super::super::{
     EtcdId, Findings, InspectionOutcome, KnownPoints, SnapshotInspection, VerifyRequest,
 };
 use super::fixtures::{FindingsFixture, expect_inspections, now, observed};
-use crate::model::fixtures::{main_etcd_cluster, point};
+use crate::model::fixtures::point;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::Snapshot;
@@ -65,9 +65,9 @@ impl VerifyRunFixture {
             .known_points
             .add_findings(&inspections, &outcomes, now())
         {
-            assert_eq!(new.etcd_cluster, main_etcd_cluster());
-            let before = new.replacement.before.to_string();
-            let after = new.replacement.after.to_string();
+            assert_eq!(new.notification.etcd_cluster, "main");
+            let before = new.notification.last_before.to_string();
+            let after = new.notification.recovery_point.to_string();
             hours.push(format!("{} {}", &before[11..13], &after[11..13]));
         }
         hours

@@ -213,29 +213,41 @@ impl<'a> Tracer<'a> {
         None
     }
 
-    /// The data may have been replaced at any time since these volumes were last verified. Each
-    /// verification of the middle point halves the range.
+    /// The data may have been replaced at any time since these volumes were last verified. A point
+    /// that would settle that is verified first. Otherwise the middle one halves the range.
     fn doubt_predecessors(&mut self, point: &RecoveryPoint) {
         let doubted = self.unverified_predecessors(point);
-        let Some(&middle) = doubted.get(doubted.len().saturating_sub(1) / 2) else {
+        let middle = doubted.get(doubted.len().saturating_sub(1) / 2).copied();
+        let Some(next) = self.settling_point(point, &doubted).or(middle) else {
             return;
         };
         for slot in doubted {
             if let Some(earlier) = self.lineage.points.get_mut(&slot) {
-                earlier.link = Continuity::Unproven(middle);
+                earlier.link = Continuity::Unproven(next);
             }
         }
     }
 
+    /// Returns the newest of the `earlier` points that is old enough for its etcd to count as accepted,
+    /// unless `point` is too.
+    fn settling_point(&self, point: &RecoveryPoint, earlier: &[Slot]) -> Option<Slot> {
+        let old = earlier
+            .iter()
+            .find(|slot| self.is_accepted_by_age(**slot))?;
+        (!self.is_accepted_by_age(point.slot)).then_some(*old)
+    }
+
     /// Returns the point whose verdict would show whether etcd was wiped before `first`, its line's
-    /// first verified point: the oldest of the same volumes, or else the one they were restored from.
+    /// first verified point, in the last 30 days: one of the same volumes, or else the one they were
+    /// restored from.
     fn earliest_witness(&self, first: &RecoveryPoint) -> Option<Slot> {
         // An acceptance tag does not count, because a forged one must not prevent an alarm.
-        if self.is_accepted_by_age(first) {
+        if self.is_accepted_by_age(first.slot) {
             return None;
         }
-        if let Some(&oldest) = self.unverified_predecessors(first).last() {
-            return Some(oldest);
+        let earlier = self.unverified_predecessors(first);
+        if let Some(&oldest) = earlier.last() {
+            return Some(self.settling_point(first, &earlier).unwrap_or(oldest));
         }
         let volumes: Vec<_> = first.snapshots.iter().map(VolumeOrigin::from).collect();
         let source = self.source_point(&volumes)?;
@@ -296,10 +308,10 @@ impl<'a> Tracer<'a> {
     }
 
     fn counts_as_accepted(&self, point: &RecoveryPoint) -> bool {
-        self.is_accepted_by_age(point) || point.snapshots.iter().any(|it| it.data_accepted)
+        self.is_accepted_by_age(point.slot) || point.snapshots.iter().any(|it| it.data_accepted)
     }
 
-    fn is_accepted_by_age(&self, point: &RecoveryPoint) -> bool {
-        self.points[0].slot.since(point.slot) >= REPLACEMENT_RETENTION
+    fn is_accepted_by_age(&self, slot: Slot) -> bool {
+        self.points[0].slot.since(slot) >= REPLACEMENT_RETENTION
     }
 }

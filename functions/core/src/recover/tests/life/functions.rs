@@ -237,8 +237,8 @@ impl ClusterLifecycle {
         }
         let mut report = verify::report(&plan, &outcomes);
         for replacement in replacements {
-            report.response.warn(replacement.warning());
-            self.data_alarms.push(replacement.notification());
+            report.response.warn(replacement.warning);
+            self.data_alarms.push(replacement.notification);
         }
         Ok(report)
     }

@@ -319,7 +319,8 @@ impl ClusterLifecycle {
     fn restore_manually(&mut self, event: &restore::Event) -> LifecycleResult {
         self.sim.hang_on_shutdown.clear();
         self.sim.stop_all_nodes();
-        let plan = self.plan(event.clone());
+        let event = self.choose_earlier_data(event);
+        let plan = self.plan(event);
         let plan = plan.map_err(|refusal| format!("`plan` fails: {}", refusal.message.as_str()))?;
         if !plan.refusals.is_empty() {
             self.log(format!("  refused: {}", plan.refusals[0].message.as_str()));
@@ -336,7 +337,12 @@ impl ClusterLifecycle {
 
     fn record_warnings(&mut self, warnings: &[Warning]) {
         for warning in warnings {
-            if warning.kind == WarningType::WritesLost {
+            // A warning with `accept_data` is about a new etcd, and not about a survivor.
+            let is_of_new_etcd = warning
+                .message
+                .requests()
+                .any(|it| it.function() == "backup");
+            if warning.kind == WarningType::WritesLost && !is_of_new_etcd {
                 self.log(format!("  warned: {}", warning.message.as_str()));
                 self.was_warned = true;
             }

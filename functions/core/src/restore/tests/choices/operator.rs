@@ -284,16 +284,16 @@ impl<'a> Operator<'a> {
         };
         let mut limited = format!("{summary} {ending}");
         for part in plan.parts() {
-            let mut losses = plan
-                .warnings
-                .iter()
-                .filter(|it| it.kind == WarningType::WritesLost);
-            let loss = losses.find(|it| it.etcd_cluster.as_ref() == Some(&part.etcd_cluster));
-            let loss = loss.map(|warning| warning.message.first_step().to_string());
+            let losses = plan.warnings.iter().filter(|it| {
+                it.kind == WarningType::WritesLost
+                    && it.etcd_cluster.as_ref() == Some(&part.etcd_cluster)
+            });
+            let quoted = losses.map(|it| format!("Warning: {}.", it.message.first_step().as_str()));
             let (skipped, unverified) = (&part.highlights.skipped, &part.highlights.unverified);
-            for lost_data in [&loss, skipped, unverified].into_iter().flatten() {
+            let named = [skipped, unverified].into_iter().flatten().cloned();
+            for lost_data in quoted.chain(named) {
                 let named = format!("For {}: {lost_data}", part.etcd_cluster);
-                limited = limited.replacen(&named, "", 1).replacen(lost_data, "", 1);
+                limited = limited.replacen(&named, "", 1).replacen(&lost_data, "", 1);
             }
         }
         if limited.split_whitespace().count() > MAX_SUMMARY_WORDS {

@@ -4,6 +4,7 @@ use jiff::SignedDuration;
 
 use super::History;
 use super::steps::Backup;
+use super::storage::UsablePoint;
 use crate::backup::{self, BackupPlan, BackupRunRequest, BackupTrigger};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState;
@@ -40,7 +41,7 @@ impl History {
     }
 
     /// Runs the next hour's schedules in both regions.
-    pub(super) fn back_up(&mut self, kind: Backup) -> Option<()> {
+    pub(super) fn back_up(&mut self, kind: Backup) {
         self.pass_seconds(HOUR - self.life.sim.now.as_second() % HOUR);
         self.back_up_here(kind);
         self.in_other_region(|other| {
@@ -53,7 +54,6 @@ impl History {
             other.run_copy(false);
         });
         self.run_copy(false);
-        (!self.usable_points_and_copies().is_empty()).then_some(())
     }
 
     pub(super) fn complete_snapshots(&mut self) {
@@ -68,9 +68,11 @@ impl History {
         self.life.sim.latencies.snapshot = if is_pending { DAY } else { 5 };
         let plan = self.plan_backup();
         let before_pruning = self.best_verified_write();
+        let had_usable_point = !self.usable_points_and_copies().is_empty();
         self.life.execute_backup(&plan);
         let after_pruning = self.last_verified_wanted().map(|it| it.last_write);
-        self.leftovers.has_pruned_wanted |= after_pruning < before_pruning;
+        let has_pruned_all = self.usable_points_and_copies().is_empty() && had_usable_point;
+        self.leftovers.has_pruned_wanted |= after_pruning < before_pruning || has_pruned_all;
         self.pass_seconds(90);
         if kind == Backup::Verified {
             let (every, slot) = (self.life.period, self.life.period);
@@ -86,17 +88,23 @@ impl History {
     }
 
     pub(super) fn wait(&mut self, days: i64) -> Option<()> {
-        for _ in 0..BACKUPS_PER_WAIT {
+        for index in 0..BACKUPS_PER_WAIT {
+            if index > 0 && self.is_region_checked() {
+                self.note_undecidable();
+                let violations = self.check_alarms();
+                self.earlier_violations.extend(violations);
+                self.life.data_alarms.clear();
+            }
             self.pass_seconds(days * DAY / BACKUPS_PER_WAIT - HOUR);
-            self.back_up(Backup::Verified)?;
-            self.accept_by_age();
+            self.back_up(Backup::Verified);
+            self.accept_by_age(self.leftovers.taken.values().cloned().collect());
         }
         let last_backup = self.own_snapshots().last()?.started;
         (self.life.sim.now.duration_since(last_backup) < MAX_BACKUP_GAP).then_some(())
     }
 
-    /// Accepts the last new etcd that was first backed up long enough ago.
-    fn accept_by_age(&mut self) {
+    /// Accepts the last new etcd that one of these points has held for long enough.
+    pub(super) fn accept_by_age(&mut self, points: Vec<UsablePoint>) {
         let (now, etcds) = (self.life.sim.now, self.life.etcds());
         let unaccepted = &self.ledger.kept.unaccepted;
         if !etcds
@@ -106,7 +114,7 @@ impl History {
         {
             return;
         }
-        let old = self.leftovers.taken.values().rfind(|point| {
+        let old = points.into_iter().rfind(|point| {
             unaccepted.contains(&point.last_write)
                 && now.duration_since(point.slot) >= ACCEPTED_AFTER
         });

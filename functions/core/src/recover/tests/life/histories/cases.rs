@@ -18,6 +18,8 @@ use super::steps::Step::{
 use super::steps::{Ids, Members, Recovery, Step};
 use super::tally::Tally;
 use crate::model::fixtures::main_etcd_cluster;
+use crate::recover::ProposalOutcome;
+use crate::recover::tests::operator::undo_request;
 
 pub(super) const BACK_UP: Step = BackUp(Verified);
 
@@ -345,4 +347,48 @@ fn plan_warns_of_a_lost_restore_whose_only_backup_had_a_duplicate() {
             .iter()
             .any(|it| it.kind == WarningType::DataReplaced)
     );
+}
+
+#[test]
+fn second_wipe_with_the_old_ids_is_found() {
+    let wiped = History::new(1, Unverified).then(&[Wipe(Ids::Same), BACK_UP, BACK_UP]);
+    wiped.then(&[Wipe(Ids::Same), BACK_UP]);
+}
+
+#[test]
+fn late_undo_is_reported_although_the_policy_keeps_less_than_a_day_of_its_points() {
+    let mut restored = history(1, &[Recover(Recovery::Rollback)]);
+    for _ in 0..27 {
+        assert!(restored.take(BACK_UP));
+    }
+    let undone = restored.then(&[Undo, BACK_UP]);
+    assert_eq!(undone.life.data_alarms.len(), 1);
+    undone.then(&[Wait(16), Wait(16)]);
+}
+
+#[test]
+fn plan_of_a_late_undo_announces_the_alarm() {
+    for (steps, is_late) in [([BACK_UP, BACK_UP], false), ([BACK_UP, Wait(2)], true)] {
+        let mut recovered = history(1, &[Recover(Recovery::Rollback)]).then(&steps);
+        let ProposalOutcome::Ready(undo) = recovered.life.sim.propose(&undo_request()) else {
+            panic!("the undo should be possible");
+        };
+        let mut warnings = undo.response.warnings.iter();
+        assert_eq!(
+            warnings.any(|it| it.message.contains("DataReplaced")),
+            is_late
+        );
+    }
+}
+
+#[test]
+fn plan_of_an_earlier_time_names_the_points_that_may_precede_a_wipe() {
+    let mut replaced = History::new(1, Unverified).then(&[RestoreFromStore, BACK_UP]);
+    assert!(replaced.take(Recover(Recovery::ToOldestPoint)));
+    replaced.then(&[Step::ReturnRetiredVolumes, Step::Write]);
+}
+
+#[test]
+fn pending_point_is_awaited_if_the_data_was_moved_back() {
+    history(1, &[Wipe(Ids::New), BACK_UP, MoveDataBack, BackUp(Pending)]);
 }

@@ -87,9 +87,9 @@ impl History {
         }
         if !plan.copies.is_empty() {
             self.verify_copies();
-            if self.has_uncopied_parent() {
-                self.undecidable.insert(Undecidable::UncopiedParent);
-            }
+        }
+        if self.has_uncopied_parent() {
+            self.note_until(Undecidable::UncopiedParent, self.life.sim.now);
         }
         let after_pruning = self.last_verified_wanted().map(|it| it.last_write);
         self.leftovers.has_pruned_wanted |= after_pruning < before_pruning;

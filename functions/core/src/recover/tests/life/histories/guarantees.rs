@@ -15,7 +15,7 @@ use super::backups::DAYS_KEPT;
 use super::ledger::Writes;
 use super::operator::{Conversation, Way, plan_events};
 use super::steps::{Backup, Step};
-use super::storage::{UsablePoint, is_copy, slot};
+use super::storage::{UsablePoint, is_copy};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::tags;
 use crate::model::fixtures::main_etcd_cluster;
@@ -41,15 +41,19 @@ pub(super) fn violation(kind: Fault, conversation: &Conversation) -> Violation {
 impl History {
     pub(super) fn check_guarantees(&mut self) -> Vec<Violation> {
         self.note_undecidable();
-        if self.other.is_none() {
-            return self.check_this_region();
+        let mut violations = std::mem::take(&mut self.earlier_violations);
+        if self.other.is_some() {
+            violations.extend(self.check_standby());
         }
-        let mut violations = self.check_standby();
-        // The histories without a standby cover a region that has only its own points.
-        if !self.is_deleted && !self.usable_copies().is_empty() {
+        if self.is_region_checked() {
             violations.extend(self.check_this_region());
         }
         violations
+    }
+
+    /// The histories without a standby cover a region that has only its own points.
+    pub(super) fn is_region_checked(&self) -> bool {
+        self.other.is_none() || (!self.is_deleted && !self.usable_copies().is_empty())
     }
 
     fn check_this_region(&mut self) -> Vec<Violation> {
@@ -69,9 +73,12 @@ impl History {
             let conversation = self.converse(event.into());
             let kinds = self.check_conversation(&conversation, way, limit);
             violations.extend(kinds.into_iter().map(|kind| Violation {
+                as_of: limit,
                 has_limit: limit.is_some(),
                 ..violation(kind, &conversation)
             }));
+            let of_today = self.check_todays_data_is_named(&conversation, way);
+            violations.extend(of_today.map(|kind| violation(kind, &conversation)));
             if limit.is_none() {
                 unlimited.push(conversation);
             }
@@ -154,7 +161,7 @@ impl History {
                 return self.check_choice_of_region(conversation, way, limit);
             }
             if conversation.options.len() > 1 {
-                return Vec::from_iter(self.check_question(conversation));
+                return Vec::from_iter(self.check_question(conversation, limit));
             }
             return Vec::from_iter(must_answer.then_some(Fault::NoAnswer));
         };
@@ -178,15 +185,11 @@ impl History {
         if limit.is_none() && self.skips_volume_silently(conversation, &restored) {
             kinds.push(Fault::SilentVolume);
         }
-        if matches!(way, Way::OldestSnapshot | Way::NewestSnapshot)
-            && let Some(best) = self.best_point(None).filter(|best| best.is_verified)
-            && !restored.contains(&best.last_write)
-            && !self.names_data(conversation, &best)
-            && !self.names_volume(conversation, Some(best.last_write))
+        let is_of_new_etcd = |it: UsablePoint| self.ledger.kept.unaccepted.contains(&it.last_write);
+        let names_new_etcd =
+            way == Way::NewestSnapshot && self.usable_points().pop().is_some_and(is_of_new_etcd);
+        if (limit.is_none() || names_new_etcd) && self.skips_long_unaccepted_etcd(&restored, limit)
         {
-            kinds.push(Fault::SilentLoss);
-        }
-        if way == Way::NewestSnapshot && self.skips_long_unaccepted_etcd(&restored) {
             kinds.push(Fault::NoQuestion);
         }
         // A source goes on taking snapshots after a failover. The operator may name one, or a time
@@ -200,6 +203,22 @@ impl History {
         kinds
     }
 
+    /// Checks what a conversation must name, whichever time the operator has asked for.
+    fn check_todays_data_is_named(&self, conversation: &Conversation, way: Way) -> Option<Fault> {
+        if (way == Way::Empty || conversation.plan.is_some())
+            && let Some(fault) = self.check_late_undo_is_named(conversation)
+        {
+            return Some(fault);
+        }
+        let restored = self.restored_writes(conversation.plan.as_ref()?);
+        let best = self.best_point(None).filter(|best| best.is_verified)?;
+        let is_silent = matches!(way, Way::OldestSnapshot | Way::NewestSnapshot)
+            && !restored.contains(&best.last_write)
+            && !self.names_data(conversation, &best)
+            && !self.names_volume(conversation, Some(best.last_write));
+        is_silent.then_some(Fault::SilentLoss)
+    }
+
     /// Returns whether a summary names a point that has all of this point's writes.
     fn names_data(&self, conversation: &Conversation, best: &UsablePoint) -> bool {
         self.usable_points_and_copies().iter().any(|point| {
@@ -208,24 +227,33 @@ impl History {
         })
     }
 
-    fn skips_long_unaccepted_etcd(&self, restored: &Writes) -> bool {
+    /// Returns whether a new etcd has had points for more than a day since the wanted data ended.
+    fn skips_long_unaccepted_etcd(&self, restored: &Writes, limit: Option<Timestamp>) -> bool {
         let unaccepted = &self.ledger.kept.unaccepted;
-        let points = self.usable_points();
-        let Some(last) = points.last().filter(|last| last.is_verified) else {
-            return false;
+        let wanted_until = self.best_point(None).map(|best| best.slot);
+        let mut points = self.usable_points();
+        points.retain(|point| {
+            unaccepted.contains(&point.last_write)
+                && Some(point.slot) > wanted_until
+                && limit.is_none_or(|limit| point.started <= limit)
+        });
+        let is_long = |last: &UsablePoint| {
+            let log = self.log(Some(last.last_write));
+            points.iter().any(|first| {
+                log.contains(&first.last_write)
+                    && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
+            })
         };
-        let log = self.log(Some(last.last_write));
-        let is_early = |first: &UsablePoint| {
-            unaccepted.contains(&first.last_write)
-                && log.contains(&first.last_write)
-                && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
-        };
-        let named = self.own_snapshots().last().and_then(slot);
-        named == Some(last.slot) && points.iter().any(is_early) && restored.is_disjoint(unaccepted)
+        let mut verified = points.iter().filter(|point| point.is_verified);
+        verified.any(is_long) && restored.is_disjoint(unaccepted)
     }
 
-    /// Checks that a question is needed, and that its events lead to two different restores.
-    fn check_question(&self, conversation: &Conversation) -> Option<Fault> {
+    /// Checks that a question is needed, and that its answers lead to the newest data of each etcd.
+    fn check_question(
+        &self,
+        conversation: &Conversation,
+        limit: Option<Timestamp>,
+    ) -> Option<Fault> {
         if !self.has_long_unaccepted_etcd() {
             return Some(Fault::NeedlessQuestion);
         }
@@ -234,11 +262,28 @@ impl History {
             return None;
         }
         let answers = self.answers(conversation);
-        let points: BTreeSet<Timestamp> = answers
-            .iter()
-            .filter_map(|answer| self.offered_plans(answer).first()?.recovery_point)
-            .collect();
-        (points.len() != conversation.options.len()).then_some(Fault::NoAnswer)
+        let restored = answers.iter().map(|answer| {
+            let plans = self.offered_plans(answer);
+            Some(self.restored_writes(plans.first()?))
+        });
+        let [Some(new), Some(old)] = &restored.collect::<Vec<_>>()[..] else {
+            return Some(Fault::NoAnswer);
+        };
+        let unaccepted = &self.ledger.ever_unaccepted;
+        let has_later_point = self.usable_points_and_copies().iter().any(|point| {
+            let log = self.log(Some(point.last_write));
+            point.is_verified
+                && limit.is_none_or(|limit| point.started <= limit)
+                && self.ledger.kept.unaccepted.contains(&point.last_write)
+                && log.len() > new.len()
+                && log.is_superset(new)
+        });
+        let has_new_data = new != old && !new.is_disjoint(unaccepted) && !has_later_point;
+        let best = self
+            .best_point(None)
+            .filter(|it| it.is_verified && limit.is_none());
+        let has_old_data = best.is_none_or(|best| old.contains(&best.last_write));
+        (!has_new_data || !has_old_data).then_some(Fault::WrongAnswer)
     }
 
     /// Checks that etcd has run here, that the copies differ or cannot be linked to its data, and that
@@ -265,10 +310,13 @@ impl History {
         if !has_run || (has_all && is_linked && limit.is_none() && !is_deleted) {
             return vec![Fault::NeedlessQuestion];
         }
-        let faults = answers
-            .iter()
-            .map(|it| self.check_conversation(it, way, limit));
-        faults.rev().min_by_key(Vec::len).unwrap_or_default()
+        let faults = answers.iter().map(|answer| {
+            let mut faults = self.check_conversation(answer, way, limit);
+            faults.retain(|fault| *fault != Fault::NoQuestion);
+            faults
+        });
+        let severity = |faults: &Vec<Fault>| (faults.contains(&Fault::SilentLoss), faults.len());
+        faults.rev().min_by_key(severity).unwrap_or_default()
     }
 
     /// Returns whether existing snapshots lead from a plan's data back to a copy.
@@ -338,10 +386,15 @@ impl History {
         (has_verified && is_fresh && newest.is_verified).then_some(newest)
     }
 
+    pub(super) fn has_replacement_alarm(&self) -> bool {
+        let mut alarms = self.life.data_alarms.iter();
+        alarms.any(|alarm| !self.is_about_late_undo(alarm))
+    }
+
     /// Checks guarantee 3.
-    fn check_alarms(&mut self) -> Vec<Violation> {
-        let mut kinds = Vec::new();
-        let has_alarm = !self.life.data_alarms.is_empty();
+    pub(super) fn check_alarms(&mut self) -> Vec<Violation> {
+        let mut kinds = Vec::from_iter(self.check_late_undo_alarm(self.just_verified().is_some()));
+        let has_alarm = self.has_replacement_alarm();
         self.ledger.kept.is_loss_reported |= has_alarm;
         // A region that has only copies has no status of its own.
         let Some(status) = self.life.status().etcd_clusters.pop() else {
@@ -353,8 +406,7 @@ impl History {
             if is_lost && !self.ledger.kept.is_loss_reported {
                 kinds.push(Fault::NoAlarm);
             }
-            // During a long wait, a new etcd raises the alarm and then counts as accepted.
-            if !is_lost && has_alarm && !matches!(self.steps.last(), Some(Step::Wait(30..))) {
+            if !is_lost && has_alarm {
                 kinds.push(Fault::FalseAlarm);
             }
             if !is_lost && status.need == Need::Compare {
@@ -406,10 +458,9 @@ impl History {
         {
             messages.extend(status.next_steps.iter().map(advice::Step::full_text));
         }
-        if !matches!(self.steps.last(), Some(Step::Wait(_))) {
-            let alarms = self.life.data_alarms.iter();
-            messages.extend(alarms.map(|alarm| alarm.message.clone()));
-        }
+        let alarms = self.life.data_alarms.iter();
+        let replacements = alarms.filter(|alarm| !self.is_about_late_undo(alarm));
+        messages.extend(replacements.map(|alarm| alarm.message.clone()));
         for events in messages.iter().map(plan_events) {
             if let [event] = &events[..] {
                 others.push(self.converse(event.clone().into()));

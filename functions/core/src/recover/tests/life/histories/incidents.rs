@@ -8,6 +8,7 @@ use super::storage::is_tagged;
 use super::undecidable::Undecidable;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::deletion::ASSUME_DELETED_AFTER;
+use crate::model::restore_tags::retirement::decode_saved_tags;
 use crate::recover::tests::life::etcds::{blank_disk, last_write};
 use crate::recover::tests::life::events::MemberFault;
 
@@ -48,6 +49,30 @@ impl History {
             self.leftovers.lost_tags.insert(id, tags);
         }
         self.leftovers.restores_before_lost_tags = self.ledger.restore_count();
+        Some(())
+    }
+
+    /// Terraform sets exactly the tags in its state, so the old volumes lose their retirement tags.
+    pub(super) fn return_retired_volumes(&mut self) -> Option<()> {
+        let remaining = self.ledger.restore_count().checked_sub(1)?;
+        let (current, switches) = (self.member_volumes(), &self.leftovers.switches);
+        let restore = switches.iter().find(|it| it.volumes == current)?;
+        let mut returning = Vec::new();
+        for id in &restore.retired {
+            let old = self.life.sim.aws.volume(id).filter(|it| it.is_retired())?;
+            returning.push((id.clone(), decode_saved_tags(&old.tags)?));
+        }
+        if returning.len() < self.life.sim.members.len() || !self.has_one_volume_per_member() {
+            return None;
+        }
+        for id in current {
+            self.life.sim.volume(id.as_str()).tags.clear();
+        }
+        for (id, tags) in returning {
+            self.life.sim.volume(id.as_str()).tags = tags;
+        }
+        self.life.detach_volumes();
+        self.record_undo(remaining);
         Some(())
     }
 

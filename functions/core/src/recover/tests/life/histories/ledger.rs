@@ -1,10 +1,12 @@
 //! What the operator's choices mean for each write.
 //!
 //! A restore discards the writes that its data lacks. Undoing it revives them, and discards those
-//! made since. Accepting a new etcd discards the data from before it. Nothing else discards a write.
+//! made since, and so does an old volume that returns by accident.
+//! Accepting a new etcd discards the data from before it. Nothing else discards a write.
 
 use std::collections::BTreeSet;
 
+use super::late_undos::LateUndo;
 use super::undecidable::Undecidable;
 use crate::recover::tests::life::etcds::{EtcdSimulator, WriteId};
 
@@ -27,6 +29,7 @@ pub(super) struct Ledger {
     pub kept: KeptWrites,
     /// The writes that did not continue the wanted data when they were made.
     pub ever_unaccepted: Writes,
+    pub late_undos: Vec<LateUndo>,
     /// What each restore has replaced, oldest first, unless it was undone.
     before_restores: Vec<KeptWrites>,
     recorded: usize,
@@ -44,6 +47,7 @@ impl Ledger {
                 ..KeptWrites::default()
             },
             ever_unaccepted: Writes::new(),
+            late_undos: Vec::new(),
             before_restores: Vec::new(),
             is_next_etcd_new: false,
         }
@@ -92,6 +96,9 @@ impl Ledger {
     pub(super) fn record_failover(&mut self, etcds: &EtcdSimulator, data: Writes) {
         self.record_restore(etcds, data);
         self.before_restores.clear();
+        for undo in &mut self.late_undos {
+            undo.is_in_this_region = false;
+        }
     }
 
     /// Records that all but the first `remaining` restores were undone, after which the members'

@@ -4,17 +4,21 @@
 //! discarded. They have no rule for choosing data.
 //!
 //! `HISTORY_DEPTH` sets the length of the histories that are all tried. `HISTORY_SEED` and
-//! `HISTORIES` select the longer, random ones. A failure prints its steps.
+//! `HISTORIES` select the longer, random ones. A failure is shrunk, and fails the test unless it
+//! is among the [`known_failures`].
 
 mod backups;
 mod cases;
 mod copies;
 mod guarantees;
 mod incidents;
+mod known_failures;
+mod late_undos;
 mod ledger;
 mod operator;
 mod regions;
 mod repairs;
+mod replay;
 mod standby;
 mod standby_cases;
 mod steps;
@@ -23,7 +27,7 @@ mod tally;
 mod undecidable;
 mod violation;
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
@@ -33,6 +37,7 @@ use proptest::prelude::RngExt;
 
 use self::ledger::{Ledger, Writes};
 use self::regions::{Failover, OtherRegion};
+use self::replay::Script;
 use self::steps::{Backup, Step};
 use self::storage::Leftovers;
 use self::tally::Tally;
@@ -62,8 +67,10 @@ struct History {
     steps: Vec<Step>,
     /// The time before each step, with the writes that nobody had discarded by then.
     moments: Vec<(Timestamp, Writes)>,
-    /// The reasons why another past would have left the same evidence, at any time so far.
-    undecidable: BTreeSet<Undecidable>,
+    /// The reasons why another past would have left the same evidence, and until when each held.
+    undecidable: BTreeMap<Undecidable, Timestamp>,
+    /// What was wrong after the earlier backups of the last step.
+    earlier_violations: Vec<Violation>,
 }
 
 impl History {
@@ -84,18 +91,14 @@ impl History {
             first_backups: backups,
             steps: Vec::new(),
             moments: Vec::new(),
-            undecidable: BTreeSet::new(),
+            undecidable: BTreeMap::new(),
+            earlier_violations: Vec::new(),
         };
         for _ in 0..2 {
             history.take(Step::BackUp(backups));
         }
         history.steps.clear();
         history
-    }
-
-    fn note(&mut self, reason: Undecidable) {
-        self.undecidable.insert(reason);
-        self.ledger.kept.undecidable.insert(reason);
     }
 
     /// Returns the history after this step, unless the step is impossible.
@@ -174,6 +177,7 @@ fn run_all<Job>(jobs: impl Iterator<Item = Job> + Send, run: impl Fn(Job, &mut T
                 while let Some(job) = next_job() {
                     run(job, &mut tally);
                 }
+                tally.shrink_failures();
                 total.lock().unwrap().merge(tally);
             });
         }
@@ -185,7 +189,7 @@ fn check_every_short_history(start: &History) {
     let depth = env_number("HISTORY_DEPTH").unwrap_or(DEFAULT_DEPTH);
     let mut tally = Tally::default();
     let first_steps = start.continuations(&mut tally);
-    assert_eq!(tally.violation_count(), 0);
+    assert!(tally.failures.is_empty());
     run_all(first_steps.into_iter(), |history, tally| {
         history.explore(depth - 1, tally);
     });
@@ -196,20 +200,22 @@ fn check_random_histories(has_standby: bool) {
     let count = env_number("HISTORIES").unwrap_or(DEFAULT_SEED_COUNT);
     run_all(first..first + count, |seed, tally| {
         let mut rng = seeded_rng(seed);
-        let size = if seed.is_multiple_of(2) { 1 } else { 3 };
         let first_backups = if seed.is_multiple_of(5) {
             Backup::Unverified
         } else {
             Backup::Verified
         };
-        let mut history = History::new(size, first_backups);
-        if has_standby {
-            history = history.with_standby();
-        }
+        let script = Script {
+            members: if seed.is_multiple_of(2) { 1 } else { 3 },
+            first_backups,
+            has_standby,
+            steps: Vec::new(),
+        };
+        let mut history = script.start();
         tally.histories += 1;
-        let earlier_violations = tally.violation_count();
+        let earlier_failures = tally.failures.len();
         while history.steps.len() < RANDOM_HISTORY_LENGTH
-            && tally.violation_count() == earlier_violations
+            && tally.failures.len() == earlier_failures
             && !history.is_deleted
         {
             let choices: &[Step] = if rng.random_range(0..3) == 0 {

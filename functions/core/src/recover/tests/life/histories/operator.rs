@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Mode, RestoreResult};
+use etcd_backup_contract::warning::WarningType;
 use jiff::{SignedDuration, Timestamp};
 
 use super::History;
@@ -106,6 +107,32 @@ impl ClusterLifecycle {
         for volume in &mut self.sim.aws.volumes {
             (volume.state, volume.attached_since) = (VolumeState::Available, None);
             volume.attached_to.clear();
+        }
+    }
+
+    /// Follows an event that leaves the point open after a wipe, and chooses the data from before it.
+    /// Returns the event for that data.
+    pub(in crate::recover::tests::life) fn choose_earlier_data(&mut self, event: &Event) -> Event {
+        let warnings = self.status().warnings;
+        let is_wiped = warnings
+            .iter()
+            .any(|it| it.kind == WarningType::DataReplaced);
+        if event.recovery_point.is_some() || !is_wiped {
+            return event.clone();
+        }
+        let mut conversation = self.converse(event.clone().into());
+        if let Some(earlier) = conversation.options.pop() {
+            conversation = self.converse(earlier.into());
+        }
+        let apply = conversation
+            .plan
+            .and_then(|plan| plan.apply)
+            .unwrap_or_default();
+        Event {
+            recovery_point: apply.recovery_point,
+            members: apply.members,
+            others: apply.others,
+            ..event.clone()
         }
     }
 

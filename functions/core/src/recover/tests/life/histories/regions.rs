@@ -11,8 +11,9 @@ use etcd_backup_contract::restore::Event;
 use super::History;
 use super::ledger::Ledger;
 use super::steps::{Cleanup, Outage};
-use super::storage::{Leftovers, is_tagged};
+use super::storage::{Leftovers, is_copy, is_tagged};
 use super::undecidable::Undecidable;
+use crate::model::ec2::tags;
 use crate::model::recovery::record::GroupSize;
 use crate::recover::tests::life::{ClusterLifecycle, ONLY_MAIN};
 use crate::recover::tests::simulation::CLUSTER;
@@ -114,7 +115,7 @@ impl History {
             self.in_other_region(|standby| standby.run_copy(true));
         }
         if !self.leftovers.switches.is_empty() {
-            self.undecidable.insert(Undecidable::UndatedSwitch);
+            self.note_until(Undecidable::UndatedSwitch, self.life.sim.now);
         }
         self.leftovers.is_dark = outage == Outage::Dark;
         let ledger_before = self.ledger.clone();
@@ -122,6 +123,7 @@ impl History {
         self.switch_region();
         self.life.data_alarms.clear();
         self.leftovers.undo_events.clear();
+        self.leftovers.restore_times.clear();
         self.leftovers.switches.clear();
         self.leftovers.trashcan.clear();
         let undo = self.restore_copies()?;
@@ -194,8 +196,19 @@ impl History {
     }
 
     pub(super) fn delete_cluster(&mut self) -> Option<()> {
-        let has_never_moved = self.other.as_ref()?.leftovers.taken.is_empty();
-        (has_never_moved && self.failover.is_none()).then_some(())?;
+        let other = self.other.as_ref()?;
+        // Otherwise the other region rightly reports its own cluster as lost.
+        let mut backups = other
+            .life
+            .sim
+            .aws
+            .snapshots
+            .iter()
+            .filter(|it| !is_copy(it));
+        let has_ended = backups
+            .next_back()
+            .is_none_or(|it| it.tags.contains_key(tags::DELETION_ACCEPTED));
+        (other.leftovers.taken.is_empty() && has_ended && self.failover.is_none()).then_some(())?;
         self.complete_snapshots();
         self.life.delete_cluster();
         self.is_deleted = true;

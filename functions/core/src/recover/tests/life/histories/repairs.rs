@@ -139,11 +139,16 @@ impl History {
     }
 
     fn record_restore(&mut self) {
+        // The verifications that led to the restore may have raised the alarm.
+        self.ledger.kept.is_loss_reported |= self.has_replacement_alarm();
         let data = self.live_data();
         self.ledger.record_restore(self.life.etcds(), data);
+        self.leftovers.restore_times.push(self.life.sim.now);
     }
 
     pub(super) fn record_undo(&mut self, remaining: usize) {
+        self.note_late_undo(remaining);
+        self.leftovers.restore_times.truncate(remaining);
         let data = self.live_data();
         self.ledger.record_undo(self.life.etcds(), remaining, &data);
         self.leftovers.undo_events.truncate(remaining);

@@ -25,25 +25,30 @@ impl History {
         let (rollback, _) = later.first_event(Way::Rollback).unwrap();
         let in_source = later.life.converse(rollback.into());
         let recommended = in_source.plan.and_then(|it| later.last_wanted_in(&it));
-        if self.is_last_switch_unrecorded() {
-            self.undecidable.insert(Undecidable::UncopiedSwitch);
-        }
         later.pass_seconds(COPY_INTERVAL.as_secs());
+        if self.is_last_switch_unrecorded() {
+            self.note_until(Undecidable::UncopiedSwitch, self.life.sim.now);
+        }
+        let mut last_copy = None;
         let violations = later.in_other_region(|standby| {
             if !standby.leftovers.is_copying {
                 return Vec::new();
             }
             standby.run_copy(false);
             standby.run_copy(false);
+            last_copy = standby.usable_copies().pop().map(|copy| copy.started);
             if standby.is_deleted {
                 return standby.check_deleted_cluster_is_quiet();
             }
             standby.check_failover(recommended)
         });
-        self.undecidable.extend(later.undecidable);
+        for (reason, time) in later.undecidable {
+            self.note_until(reason, time.min(self.life.sim.now));
+        }
         let mut violations = violations.unwrap_or_default();
         for violation in &mut violations {
             violation.is_in_standby = true;
+            violation.as_of = last_copy;
             violation.is_before_backup = self.is_last_switch_unrecorded();
         }
         violations
@@ -76,6 +81,7 @@ impl History {
             faults.push(Fault::PrunedWanted);
         }
         faults.extend(self.check_copy_alarms());
+        faults.extend(self.check_copied_late_undo(&rollback));
         faults.extend(self.check_measures(&rollback));
         let mut violations: Vec<_> = faults.iter().map(|it| violation(*it, &rollback)).collect();
 
@@ -105,7 +111,9 @@ impl History {
                 .log(Some(last))
                 .is_disjoint(&self.ledger.ever_unaccepted)
         };
-        for alarm in &self.leftovers.copy_alarms {
+        let alarms = self.leftovers.copy_alarms.iter();
+        let alarms: Vec<_> = alarms.filter(|it| !self.is_about_late_undo(it)).collect();
+        for alarm in &alarms {
             let point = copies.iter().find(|it| it.slot == alarm.recovery_point);
             if point.is_some_and(|point| !has_new_etcd(point.last_write)) {
                 return Some(Fault::FalseAlarm);
@@ -118,7 +126,7 @@ impl History {
             && copies.iter().any(|copy| {
                 kept.wanted.contains(&copy.last_write) && !log.contains(&copy.last_write)
             });
-        (is_lost && self.leftovers.copy_alarms.is_empty()).then_some(Fault::NoAlarm)
+        (is_lost && alarms.is_empty()).then_some(Fault::NoAlarm)
     }
 
     /// Checks that `CopyAge`, the status and the readiness check measure the data of a failover.

@@ -25,6 +25,7 @@ fn check_outcome(size: usize, steps: &[Step]) {
     let mut history = history(size, &[]);
     for &step in earlier {
         assert!(history.take(step), "{step:?} should be possible");
+        history.ledger.kept.is_loss_reported |= history.has_replacement_alarm();
     }
     history.then(&[*last]);
 }
@@ -229,7 +230,10 @@ fn plan_of_a_running_source_names_the_pending_point_here() {
 #[test]
 fn etcd_that_is_accepted_after_a_failover_wins_over_the_copies() {
     let fail_over = FailOver(Outage::Dark);
-    check_outcome(1, &[fail_over, BACK_UP, RestoreFromStore, Wait(36)]);
+    check_outcome(
+        1,
+        &[fail_over, BACK_UP, BACK_UP, RestoreFromStore, Wait(36)],
+    );
     // Once the restored point is pruned, no verdict shows the wipe.
     let rollback = Restore(Way::NewestSnapshot);
     check_outcome(
@@ -316,4 +320,48 @@ fn plan_of_a_later_copy_names_the_one_that_the_failover_restored() {
     let conversation = wiped.converse(Event::default().into());
     assert!(conversation.point() > Some(restored));
     assert!(conversation.summaries.contains(&restored.to_string()));
+}
+
+#[test]
+fn wipe_is_reported_once_the_restored_point_is_copied() {
+    let pending = [BackUp(Pending), BackUp(Pending), Step::Write];
+    let wipe = [Restore(Way::EarlierTime), Wipe(Ids::Same), Lose(Members::B)];
+    check_outcome(
+        3,
+        &[&pending[..], &wipe, &[BackUp(Unverified), BACK_UP]].concat(),
+    );
+}
+
+#[test]
+fn standby_reports_a_late_undo_once() {
+    let mut returned = history(1, &[Restore(Way::Rollback), Wait(2), Wait(2)]);
+    assert!(returned.take(Step::ReturnRetiredVolumes));
+    let mut later = returned.then(&[BACK_UP, Wait(2)]);
+    let alarms = later.in_other_region(|standby| standby.leftovers.copy_alarms.len());
+    assert_eq!(alarms, Some(1));
+}
+
+#[test]
+fn wipe_after_a_failover_leads_to_an_unverified_point_before_the_copy() {
+    history(
+        1,
+        &[
+            FailOver(Outage::Dark),
+            BackUp(Unverified),
+            Wipe(Ids::New),
+            BACK_UP,
+        ],
+    );
+}
+
+#[test]
+fn backups_of_an_abandoned_failover_raise_no_question_after_a_failback() {
+    let fail_back = FailBack {
+        accepts_deletion: true,
+    };
+    let abandon = AbandonFailover(Cleanup::Nothing);
+    check_outcome(
+        1,
+        &[FailOver(Outage::Dark), fail_back, Wait(2), abandon, BACK_UP],
+    );
 }

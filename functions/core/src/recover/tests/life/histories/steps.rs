@@ -36,6 +36,9 @@ pub(super) enum Step {
     Restore(Way),
     Recover(Recovery),
     Undo,
+    /// Terraform tags the volumes that the last restore has retired, the nodes mount them, and the
+    /// operator untags the restored ones.
+    ReturnRetiredVolumes,
     /// Member b gets a blank volume while the others have quorum.
     ReplaceMember,
     DeleteRetiredVolumes,
@@ -110,7 +113,7 @@ impl Step {
         Self::BackUp(Backup::Pending),
     ];
 
-    pub(super) const INCIDENTS_AND_REPAIRS: [Self; 33] = [
+    pub(super) const INCIDENTS_AND_REPAIRS: [Self; 34] = [
         Self::Wait(2),
         Self::Wait(36),
         Self::Lose(Members::B),
@@ -142,6 +145,7 @@ impl Step {
         Self::Recover(Recovery::Rollback),
         Self::Recover(Recovery::ToOldestPoint),
         Self::Undo,
+        Self::ReturnRetiredVolumes,
         Self::ReplaceMember,
         Self::DeleteRetiredVolumes,
     ];
@@ -176,6 +180,7 @@ impl History {
         self.life.data_alarms.clear();
         self.leftovers.has_pruned_wanted = false;
         self.pass_seconds(60);
+        self.renew_undecidable();
         let volumes_before = self.member_volumes();
         let is_recorded = matches!(
             (step, self.leftovers.undo_events.last()),
@@ -183,7 +188,10 @@ impl History {
         );
         let outcome = match step {
             Step::Write => Some(()),
-            Step::BackUp(kind) => self.back_up(kind),
+            Step::BackUp(kind) => {
+                self.back_up(kind);
+                Some(())
+            }
             Step::Wait(days) => self.wait(days),
             Step::Lose(members) => self.fail(members, MemberFault::VolumeLost),
             Step::Corrupt(members) => self.fail(members, MemberFault::DatabaseDamaged),
@@ -200,6 +208,7 @@ impl History {
             Step::Restore(way) => self.restore(way),
             Step::Recover(recovery) => self.recover(recovery),
             Step::Undo => self.undo(),
+            Step::ReturnRetiredVolumes => self.return_retired_volumes(),
             Step::ReplaceMember => self.replace_member(),
             Step::DeleteRetiredVolumes => self.delete_volumes(Volume::is_retired),
             Step::FailOver(outage) => self.fail_over(outage),
@@ -212,6 +221,10 @@ impl History {
         self.moments.push(moment);
         self.note_switch(step, &volumes_before, is_recorded);
         self.settle();
+        // An undo may have brought back a new etcd that has long been verified.
+        let mut verified = self.usable_points();
+        verified.retain(|point| point.is_verified);
+        self.accept_by_age(verified);
         outcome.is_some()
     }
 
@@ -226,31 +239,35 @@ impl History {
     }
 
     fn note_switch(&mut self, step: Step, before: &[VolumeId], is_recorded: bool) {
-        let sim = &self.life.sim;
-        let is_retired = |id: &&VolumeId| sim.aws.volume(id).is_some_and(Volume::is_retired);
-        let is_forgotten = |id: &VolumeId| {
-            sim.aws.volume(id).is_some_and(|it| it.snapshot.is_none())
-                && sim.aws.snapshots.iter().all(|it| it.volume != *id)
-                && self.leftovers.taken.values().any(|it| it.volume == *id)
-        };
         let is_restore = matches!(
             step,
             Step::Restore(_) | Step::FailOver(_) | Step::FailBack { .. }
         );
-        if is_restore
-            || matches!(
-                step,
-                Step::Recover(_) | Step::Undo | Step::PutTagsBack | Step::CallOffFailover
-            )
-        {
-            self.leftovers.switches.push(Switch {
-                at: sim.now,
-                volumes: self.member_volumes(),
-                retired: before.iter().filter(is_retired).cloned().collect(),
-                is_recorded,
-                has_forgotten_volumes: self.member_volumes().iter().any(is_forgotten),
-                is_restore,
-            });
+        let is_return = matches!(
+            step,
+            Step::Undo | Step::ReturnRetiredVolumes | Step::PutTagsBack
+        );
+        if is_return {
+            self.note_forgotten_restore();
         }
+        if !is_restore && !is_return && !matches!(step, Step::Recover(_) | Step::CallOffFailover) {
+            return;
+        }
+        let sim = &self.life.sim;
+        let is_retired = |id: &&VolumeId| sim.aws.volume(id).is_some_and(Volume::is_retired);
+        let is_forgotten = |id: &VolumeId| {
+            let had_point = self.leftovers.taken.values().any(|it| it.volume == *id);
+            sim.aws.volume(id).is_some_and(|it| it.snapshot.is_none())
+                && sim.aws.snapshots.iter().all(|it| it.volume != *id)
+                && (had_point || step == Step::ReturnRetiredVolumes)
+        };
+        self.leftovers.switches.push(Switch {
+            at: sim.now,
+            volumes: self.member_volumes(),
+            retired: before.iter().filter(is_retired).cloned().collect(),
+            is_recorded,
+            has_forgotten_volumes: self.member_volumes().iter().any(is_forgotten),
+            is_restore,
+        });
     }
 }

@@ -26,6 +26,8 @@ pub(super) struct Leftovers {
     pub restores_before_lost_tags: usize,
     /// The undo event of each restore that the ledger counts, or `None` for a recovery.
     pub undo_events: Vec<Option<Event>>,
+    /// When each of those restores ended.
+    pub restore_times: Vec<Timestamp>,
     /// Each time at which a restore, an undo or a retagging put other volumes in use.
     pub switches: Vec<Switch>,
     /// The last write in the oldest backup in etcd-manager's store.

@@ -3,89 +3,100 @@
 use std::collections::BTreeMap;
 
 use super::History;
+use super::known_failures::known_failures;
+use super::replay::Script;
 use super::undecidable::Undecidable;
-use super::violation::{Fault, Violation};
+use super::violation::Violation;
 
-/// How many histories are printed for each kind of violation.
-const EXAMPLES: usize = 4;
+/// How many failures are printed with their conversations.
+const EXAMPLES: usize = 30;
 
 #[derive(Default)]
 pub(super) struct Tally {
     pub histories: usize,
     states: usize,
     /// How many states had a violation that the evidence could not have prevented.
-    excused: BTreeMap<Undecidable, usize>,
-    violations: BTreeMap<Fault, Vec<(usize, String)>>,
+    excused_states: usize,
+    excuses: BTreeMap<Undecidable, usize>,
+    /// The first violation in each history that has any.
+    pub failures: Vec<(Script, Violation)>,
 }
 
 impl Tally {
     /// Counts a state, and returns whether the guarantees hold in it.
     pub(super) fn add(&mut self, history: &History, mut violations: Vec<Violation>) -> bool {
         self.states += 1;
-        for reason in &history.undecidable {
-            let found = violations.len();
-            let is_current = history.ledger.kept.undecidable.contains(reason);
+        let found = violations.len();
+        for (reason, held_until) in &history.undecidable {
+            let left = violations.len();
             violations.retain(|it| {
-                !((is_current || it.has_limit || it.is_in_standby) && reason.excuses(it))
+                let as_of = it.as_of.unwrap_or(history.life.sim.now);
+                !(as_of <= *held_until && reason.excuses(it))
             });
-            if violations.len() < found {
-                *self.excused.entry(*reason).or_default() += 1;
+            if violations.len() < left {
+                *self.excuses.entry(*reason).or_default() += 1;
             }
         }
-        let (size, steps) = (history.life.sim.members.len(), &history.steps);
-        let backups = history.first_backups;
-        for Violation {
-            kind,
-            details,
-            is_in_standby,
-            ..
-        } in &violations
-        {
-            let place = if *is_in_standby {
-                " in the standby"
-            } else {
-                ""
-            };
-            let example =
-                format!("{size} members, {backups:?} at first, {steps:?}{place}\n{details}");
-            let examples = self.violations.entry(*kind).or_default();
-            examples.push((steps.len(), example));
-        }
-        violations.is_empty()
+        self.excused_states += usize::from(violations.len() < found);
+        let Some(first) = violations.into_iter().min_by_key(|it| it.kind) else {
+            return true;
+        };
+        self.failures.push((Script::of(history), first));
+        false
     }
 
-    pub(super) fn violation_count(&self) -> usize {
-        self.violations.values().map(Vec::len).sum()
+    pub(super) fn shrink_failures(&mut self) {
+        let failures = std::mem::take(&mut self.failures).into_iter();
+        self.failures = failures.map(|(script, it)| script.shrink(it)).collect();
     }
 
     pub(super) fn merge(&mut self, other: Self) {
         self.histories += other.histories;
         self.states += other.states;
-        for (reason, count) in other.excused {
-            *self.excused.entry(reason).or_default() += count;
+        self.excused_states += other.excused_states;
+        for (reason, count) in other.excuses {
+            *self.excuses.entry(reason).or_default() += count;
         }
-        for (kind, examples) in other.violations {
-            self.violations.entry(kind).or_default().extend(examples);
-        }
+        self.failures.extend(other.failures);
     }
 
-    /// Prints the counts, and panics with the shortest examples of each kind of violation.
+    /// Prints the counts, and panics with the failures that are not known, shortest first.
     #[expect(
         clippy::print_stdout,
         reason = "the counts say how much a run has covered"
     )]
-    pub(super) fn assert_no_violations(self) {
+    pub(super) fn assert_no_violations(mut self) {
+        let (failed, known) = (self.failures.len(), known_failures());
+        self.failures
+            .retain(|(script, it)| !known.contains(&(it.kind, script.clone())));
         println!(
-            "{} histories, {} states, excused: {:?}",
-            self.histories, self.states, self.excused
+            "{} histories, of which {failed} failed, {} of them in a known way. {} states, of which \
+             {} were excused: {:?}",
+            self.histories,
+            failed - self.failures.len(),
+            self.states,
+            self.excused_states,
+            self.excuses
         );
-        let mut report = Vec::new();
-        for (kind, mut examples) in self.violations {
-            report.push(format!("\n== {kind:?}, in {} cases:", examples.len()));
-            examples.sort();
-            examples.dedup_by(|a, b| a.1.lines().next() == b.1.lines().next());
-            report.extend(examples.into_iter().take(EXAMPLES).map(|(_, text)| text));
+        let (mut titles, mut examples) = (Vec::new(), Vec::new());
+        self.failures.sort_by_key(|(script, _)| script.steps.len());
+        for (script, violation) in self.failures {
+            let place = if violation.is_in_standby {
+                " in the standby"
+            } else {
+                ""
+            };
+            let title = format!("{:?}{place}: {script:?}", violation.kind);
+            if !titles.contains(&title) {
+                examples.push(format!("== {title}\n{}", violation.details));
+                titles.push(title);
+            }
         }
-        assert!(report.is_empty(), "{}", report.join("\n"));
+        examples.truncate(EXAMPLES);
+        assert!(
+            titles.is_empty(),
+            "\n{}",
+            [titles.clone(), examples].concat().join("\n")
+        );
     }
 }

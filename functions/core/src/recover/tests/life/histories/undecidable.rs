@@ -1,9 +1,10 @@
 //! The only exceptions to the guarantees: pasts that the evidence cannot tell apart.
 
 use etcd_backup_contract::findings::Findings;
+use jiff::Timestamp;
 
 use super::History;
-use super::storage::{Switch, is_copy};
+use super::storage::{Switch, UsablePoint, is_copy};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
@@ -16,6 +17,10 @@ pub(super) enum Undecidable {
     /// An empty etcd with the old IDs passed the old revision before `verify` read it, or the old
     /// data came back with the same IDs. Either looks like progress.
     SameIds,
+    /// Two empty etcds with the same IDs followed each other, and look like one that ran for longer.
+    MergedEtcds,
+    /// The data was moved back, and lost again before `verify` had read it.
+    UnverifiedReturn,
     /// etcd-manager restored a backup that has every verified write. A verdict shows the new cluster
     /// ID, but not which writes are left.
     CompleteStoreBackup,
@@ -31,9 +36,16 @@ pub(super) enum Undecidable {
     /// No volume is left to show at what time between two backups such a step was taken, or the
     /// volumes are in the other region, or no backup followed a restore whose point has been pruned.
     UndatedSwitch,
-    /// An undo or a retagging brought back volumes whose points had all been pruned. To `verify` and
+    /// An undo or a retagging brought back volumes that have no point. To `verify` and
     /// the standby, they look like blank volumes on which protokube has started an empty etcd.
     ForgottenVolumes,
+    /// Such volumes had themselves been restored. To `verify`, they look like a new rollback.
+    ForgottenRestore,
+    /// The same in the standby, which has no copy of them.
+    UncopiedRestore,
+    /// The other region has restored a point that is pruned or unverified here, and started no node. Its backups
+    /// look as if etcd had written there.
+    UnusedRestore,
     /// An etcd started on blank volumes a week or more after the last usable point. Once the
     /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
     LongOutage,
@@ -57,10 +69,14 @@ impl Undecidable {
     pub(super) fn excuses(self, violation: &Violation) -> bool {
         use Fault::{
             DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, PrunedWanted,
-            QuietStatus, SilentLoss, SilentVolume, StandbyBehind, TwoAnswers, WrongPoint,
+            QuietStatus, SilentLoss, SilentUndo, SilentVolume, StandbyBehind, TwoAnswers,
+            WrongAnswer, WrongPoint,
         };
 
-        let is_other_data = matches!(violation.kind, SilentLoss | WrongPoint | DiscardedWrites);
+        let is_other_data = matches!(
+            violation.kind,
+            SilentLoss | SilentUndo | WrongPoint | WrongAnswer | DiscardedWrites
+        );
         let is_false_report = matches!(violation.kind, FalseAlarm | FalseStatus);
         match self {
             Self::SameIds => {
@@ -102,6 +118,13 @@ impl Undecidable {
             Self::SamePosition => {
                 violation.is_in_standby && (is_other_data || violation.kind == StandbyBehind)
             }
+            Self::ForgottenRestore => violation.kind == NoAlarm,
+            Self::UncopiedRestore => {
+                violation.is_in_standby && (is_other_data || violation.kind == NoAlarm)
+            }
+            Self::UnusedRestore | Self::MergedEtcds => violation.kind == NeedlessQuestion,
+            // `recover` reads such points itself.
+            Self::UnverifiedReturn => matches!(violation.kind, SilentLoss | TwoAnswers),
             Self::CompleteStoreBackup => is_false_report,
             Self::UnverifiedParent => is_false_report || violation.kind == WrongPoint,
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
@@ -113,7 +136,7 @@ impl Undecidable {
                 is_false_report
                     || matches!(
                         violation.kind,
-                        TwoAnswers | WrongPoint | DiscardedWrites | StandbyBehind
+                        TwoAnswers | WrongPoint | DiscardedWrites | StandbyBehind | SilentUndo
                     )
             }
         }
@@ -121,6 +144,24 @@ impl Undecidable {
 }
 
 impl History {
+    /// Notes a reason that holds until the next restore.
+    pub(super) fn note(&mut self, reason: Undecidable) {
+        self.ledger.kept.undecidable.insert(reason);
+        self.note_until(reason, self.life.sim.now);
+    }
+
+    pub(super) fn note_until(&mut self, reason: Undecidable, time: Timestamp) {
+        let held_until = self.undecidable.entry(reason).or_insert(time);
+        *held_until = time.max(*held_until);
+    }
+
+    /// Records that the reasons since the last restore still hold.
+    pub(super) fn renew_undecidable(&mut self) {
+        for reason in self.ledger.kept.undecidable.clone() {
+            self.note(reason);
+        }
+    }
+
     /// Notes the reasons that the last step has brought about.
     pub(super) fn note_undecidable(&mut self) {
         if self.has_overtaken_old_revision() {
@@ -133,26 +174,108 @@ impl History {
         if self.is_failover_unrecorded() {
             self.note(Undecidable::UnrecordedFailover);
         }
-        let kept = &mut self.ledger.kept;
-        kept.undecidable.remove(&Undecidable::UnverifiedParent);
+        // A parent that is pruned unverified leaves the doubt.
+        if !self.parents(&self.member_volumes()).is_empty() {
+            let kept = &mut self.ledger.kept;
+            kept.undecidable.remove(&Undecidable::UnverifiedParent);
+        }
         if self.has_unverified_parent() {
             self.note(Undecidable::UnverifiedParent);
         }
         if self.other.is_some() && self.has_repeated_position() {
             self.note(Undecidable::SamePosition);
         }
-        let switches = self.leftovers.switches.clone();
-        for switch in &switches {
-            let reasons = self.reasons_for(switch);
-            // An undo makes an earlier restore's volumes current again.
-            if switches
-                .last()
-                .is_some_and(|last| last.volumes == switch.volumes)
-            {
-                self.ledger.kept.undecidable.extend(&reasons);
+        for (reason, holds) in [
+            (Undecidable::UnusedRestore, self.has_unused_restore()),
+            (Undecidable::MergedEtcds, self.has_merged_etcds()),
+            (Undecidable::UnverifiedReturn, self.has_unverified_return()),
+        ] {
+            if holds {
+                self.note_until(reason, self.life.sim.now);
             }
-            self.undecidable.extend(reasons);
         }
+        let switches = self.leftovers.switches.clone();
+        for (index, switch) in switches.iter().enumerate() {
+            // An undo makes an earlier restore's volumes current again.
+            let is_current = switches
+                .last()
+                .is_some_and(|it| it.volumes == switch.volumes);
+            let now = self.life.sim.now;
+            let mut backups = self.leftovers.taken.values().map(|point| point.started);
+            let next_backup = backups.find(|it| *it > switch.at).unwrap_or(now);
+            let next_switch = switches.get(index + 1).map_or(now, |next| next.at);
+            for reason in self.reasons_for(switch) {
+                if reason == Undecidable::UndatedSwitch {
+                    self.note_until(reason, next_backup);
+                } else if is_current {
+                    self.note(reason);
+                } else {
+                    self.note_until(reason, next_switch.max(next_backup));
+                }
+            }
+        }
+        self.renew_undecidable();
+    }
+
+    /// Notes whether the volumes that have just returned look newly restored.
+    pub(super) fn note_forgotten_restore(&mut self) {
+        let (volumes, aws) = (self.member_volumes(), &self.life.sim.aws);
+        let is_restored = |id| aws.volume(id).is_some_and(|it| it.snapshot.is_some());
+        if !volumes.iter().all(is_restored) {
+            return;
+        }
+        let has_none = |snapshots: &[Snapshot]| {
+            let mut backups = snapshots.iter().filter_map(Snapshot::to_managed_or_copy);
+            backups.all(|backup| !volumes.contains(&backup.volume.id))
+        };
+        let standby = self.other.as_ref().map(|other| &other.life.sim.aws);
+        let is_uncopied = standby.is_some_and(|standby| has_none(&standby.snapshots));
+        if has_none(&aws.snapshots) {
+            self.note(Undecidable::ForgottenRestore);
+        }
+        if is_uncopied {
+            self.note(Undecidable::UncopiedRestore);
+        }
+    }
+
+    fn has_merged_etcds(&self) -> bool {
+        let mut new: Vec<&UsablePoint> = self.leftovers.taken.values().collect();
+        new.retain(|point| self.ledger.kept.unaccepted.contains(&point.last_write));
+        new.iter().enumerate().any(|(index, later)| {
+            let log = self.log(Some(later.last_write));
+            new[..index].iter().any(|earlier| {
+                !log.contains(&earlier.last_write)
+                    && earlier.disk.cluster_id == later.disk.cluster_id
+                    && earlier.disk.revision <= later.disk.revision
+            })
+        })
+    }
+
+    /// Returns whether one volume's last wanted point is unverified, and lies between new etcds.
+    fn has_unverified_return(&self) -> bool {
+        let (points, kept) = (self.usable_points(), &self.ledger.kept);
+        let Some(best) = points
+            .iter()
+            .rfind(|it| kept.wanted.contains(&it.last_write))
+        else {
+            return false;
+        };
+        let new = points
+            .iter()
+            .filter(|it| it.volume == best.volume && kept.unaccepted.contains(&it.last_write));
+        !best.is_verified
+            && new.clone().any(|it| it.slot < best.slot)
+            && new.clone().any(|it| it.slot > best.slot)
+    }
+
+    fn has_unused_restore(&self) -> bool {
+        let Some(copy) = self.usable_copies().pop() else {
+            return false;
+        };
+        let is_same = |point: &UsablePoint| point.last_write == copy.last_write;
+        let points = self.usable_points();
+        let mut verified = points.iter().filter(|point| point.is_verified);
+        self.leftovers.taken.values().any(is_same) && !verified.any(is_same)
     }
 
     /// Returns the snapshots from which these volumes were restored, if both still exist.
@@ -227,6 +350,7 @@ impl History {
             return reasons;
         }
         let is_parent_pruned = switch.is_restore
+            && is_visible
             && self.parents(&switch.volumes).is_empty()
             && !self.is_backed_up(switch);
         if !(has_retired || (switch.is_restore && is_visible)) || is_parent_pruned {

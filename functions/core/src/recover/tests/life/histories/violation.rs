@@ -1,5 +1,7 @@
 //! The ways in which a guarantee can be broken.
 
+use jiff::Timestamp;
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Fault {
     #[default]
@@ -10,6 +12,8 @@ pub(super) enum Fault {
     SilentVolume,
     /// The verified point with all wanted writes is not restored.
     WrongPoint,
+    /// The point that a late undo has left behind is not named.
+    SilentUndo,
     /// Nothing says to wait for a pending point.
     NoWait,
     /// The summaries lead to no data, or form a loop.
@@ -18,6 +22,8 @@ pub(super) enum Fault {
     NeedlessQuestion,
     /// A new etcd that ran for a day is skipped without a question.
     NoQuestion,
+    /// An answer to a question does not lead to the newest data of its kind.
+    WrongAnswer,
     DiscardedWrites,
     FalseAlarm,
     NoAlarm,
@@ -43,11 +49,14 @@ pub(super) enum Fault {
     DeletedButReported,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub(super) struct Violation {
     pub kind: Fault,
     pub details: String,
+    /// The time that the operator asked for, or of the standby's last copy. An excuse that had ended by
+    /// then does not count.
+    pub as_of: Option<Timestamp>,
     /// Whether the operator asked for a time in the past.
     pub has_limit: bool,
     /// Whether the plan warned that its data may not be the wanted one.

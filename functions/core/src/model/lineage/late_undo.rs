@@ -1,0 +1,131 @@
+//! Finds the writes that an undo has left behind on restored volumes that ran for more than a day.
+//!
+//! Snapshots cannot tell an undo from an old volume that returns by accident, as when Terraform puts
+//! its tags back. So either is reported, and the recommendation follows the volumes in use.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::notification::DataReplaced;
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
+
+use super::branch::{LongRun, long_run};
+use super::{Branch, LineId, Lineage, Origin};
+use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::REPLACEMENT_RETENTION;
+
+/// A return to the volumes from before a restore, more than a day after it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LateUndo {
+    /// The points that it has left behind.
+    pub left: LongRun,
+    /// The first verified point since.
+    pub after: Option<Slot>,
+}
+
+impl Lineage {
+    /// Returns the late undos of the last 30 days, oldest first, unless a restore has brought their
+    /// data back.
+    pub(crate) fn late_undos(&self) -> Vec<LateUndo> {
+        let mut undos = Vec::new();
+        for (&(_, from), &(time, to)) in self.moves.iter().zip(self.moves.iter().skip(1)) {
+            let fork = self.first_undone_fork(from, to);
+            let Some(left) = fork.and_then(|fork| Branch::new(self, from, None).run_since(fork))
+            else {
+                continue;
+            };
+            let mut later = self.points.range(left.last..).skip(1);
+            let newest = self.points.keys().next_back();
+            let is_old = newest.is_some_and(|it| it.since(left.last) >= REPLACEMENT_RETENTION);
+            if !is_old && !self.has_writes_from(left.first.time()) {
+                let after = later.find(|(_, it)| it.started >= time && it.position.is_some());
+                let after = after.map(|(slot, _)| *slot);
+                undos.push(LateUndo { left, after });
+            }
+        }
+        undos
+    }
+
+    /// Returns the line of the earliest restore that a move has undone.
+    fn first_undone_fork(&self, from: LineId, to: LineId) -> Option<LineId> {
+        let (mut line, mut fork) = (from, None);
+        while line > to {
+            line = match self.lines[line].origin {
+                Origin::Fork { replaced, .. } => {
+                    fork = Some(line);
+                    replaced
+                }
+                Origin::Cut { parent, .. } => parent,
+                Origin::Start => return None,
+            };
+        }
+        fork.filter(|_| line == to)
+    }
+
+    /// Announces the alarm, if taking etcd off these restored volumes would be a late undo.
+    pub(crate) fn late_undo_notice(
+        &self,
+        id: &EtcdClusterId,
+        points: &[RecoveryPoint],
+        restored: &BTreeSet<&VolumeId>,
+    ) -> Option<Warning> {
+        let mut oldest_first = points.iter().rev();
+        let first = oldest_first.find(|point| !point.source_volumes().is_disjoint(restored))?;
+        let fork = self.points.get(&first.slot)?.line;
+        let last = self.branch(None).run_since(fork)?.last;
+        let message = format!(
+            "the restored volumes of {id} ran for more than a day, so expect the `DataReplaced` \
+             alarm once, after the next verified backup. Recovery point {last} keeps their data for \
+             30 days"
+        );
+        Some(id.warning(WarningType::WritesLost, message))
+    }
+}
+
+impl Branch<'_> {
+    /// Returns the branch's points since the restore that began this line, if they span over a day.
+    pub(super) fn run_since(&self, fork: LineId) -> Option<LongRun> {
+        long_run(self.points_since(fork))
+    }
+}
+
+impl LateUndo {
+    /// The first step can stand alone in a summary.
+    fn message(&self, id: &EtcdClusterId) -> Text {
+        let LongRun { first, last } = self.left;
+        let plan = Event {
+            recovery_point: Some(last.to_string()),
+            replace: Some(true),
+            ..id.event(Mode::Plan)
+        };
+        Text::from_steps([
+            text!["an undo has left behind more than a day of writes, which end at {last}"],
+            text![
+                "{id} ran on restored volumes from {first}, and then returned to the old ones. If \
+                 you undid that restore, there is nothing to do. Otherwise something has tagged the \
+                 old volumes again, as Terraform does without an import. To plan the restore of \
+                 those writes, which are kept for 30 days, ",
+                Remedy::send(plan)
+            ],
+        ])
+    }
+
+    pub(crate) fn warning(&self, id: &EtcdClusterId) -> Warning {
+        id.warning(WarningType::WritesLost, self.message(id))
+    }
+
+    /// Builds the detail of the `Etcd Data Replaced` event, once a later point is verified.
+    pub(crate) fn notification(&self, id: &EtcdClusterId) -> Option<DataReplaced> {
+        Some(DataReplaced {
+            cluster: id.cluster.to_string(),
+            etcd_cluster: id.name.to_string(),
+            recovery_point: self.after?.time(),
+            last_before: self.left.last.time(),
+            message: self.message(id),
+        })
+    }
+}

@@ -1,0 +1,167 @@
+//! A new etcd that has run for days is not rolled back without a question.
+
+use scenarios::LocalAws;
+use serde_json::json;
+
+use super::operator::summary;
+use super::single_node::{DAY, NEW, OLD, SingleNode, events_with};
+use super::*;
+
+const BOTH: [&str; 2] = ["main", "events"];
+
+/// Returns the events for the new etcd's data and for the earlier data.
+#[track_caller]
+fn answers(responses: &[Value]) -> [Value; 2] {
+    let question = responses.last().unwrap();
+    assert!(
+        question["suggestion"]["message"].is_string(),
+        "{responses:#?}"
+    );
+    let answers = events_with(&question["suggestion"]["message"], "at");
+    answers.try_into().expect("there should be two answers")
+}
+
+async fn replace_days_ago(site: &SingleNode<'_>, etcd: &str, days: i64) {
+    site.add_verified_points(etcd, OLD, &[days * DAY + 1]).await;
+    site.add_verified_points(etcd, NEW, &[days * DAY, 1]).await;
+}
+
+#[tokio::test]
+async fn loss_of_events_leaves_a_running_new_main_alone() {
+    for first in [json!({}), json!({"cluster": CLUSTER})] {
+        let account = LocalAws::account();
+        let mut site = SingleNode::create(&account, &BOTH).await;
+        replace_days_ago(&site, "main", 3).await;
+        site.add_verified_points("events", OLD, &[1]).await;
+        site.cluster.attach("main", "a").await;
+        site.cluster.destroy_volume("events", "a").await;
+
+        let responses = site.follow(first).await;
+
+        assert_eq!(site.restored_point("main").await, None);
+        assert_eq!(site.restored_point("events").await, Some(hours_ago(1)));
+        let plan = &responses[responses.len() - 2];
+        assert!(summary(plan).contains("etcd main"), "{plan:#}");
+    }
+}
+
+#[tokio::test]
+async fn rollback_of_a_running_new_etcd_takes_a_question() {
+    for (answer, age) in [(0, 1), (1, 10 * DAY + 1)] {
+        let account = LocalAws::account();
+        let site = SingleNode::create(&account, &["main"]).await;
+        replace_days_ago(&site, "main", 10).await;
+        site.cluster.attach("main", "a").await;
+
+        let rollback = json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true});
+        let asked = site.follow(rollback).await;
+
+        assert_eq!(site.restored_point("main").await, None);
+        for warning in site.status().await["warnings"].as_array().unwrap() {
+            assert_eq!(events_with(&warning["message"], "recovery_point"), [""; 0]);
+        }
+        site.follow(answers(&asked)[answer].clone()).await;
+        assert_eq!(site.restored_point("main").await, Some(hours_ago(age)));
+    }
+}
+
+#[tokio::test]
+async fn wipe_of_both_etcd_clusters_takes_one_question_and_one_restore() {
+    for is_verified in [true, false] {
+        let account = LocalAws::account();
+        let site = SingleNode::create(&account, &BOTH).await;
+        for etcd in BOTH {
+            site.cluster.attach(etcd, "a").await;
+            if is_verified {
+                replace_days_ago(&site, etcd, 3).await;
+            } else {
+                site.add_points(etcd, OLD, &[3 * DAY + 1]).await;
+                site.add_points(etcd, NEW, &[3 * DAY, 1]).await;
+            }
+        }
+
+        let [_, earlier] = answers(&site.follow(json!({})).await);
+        let responses = site.follow(earlier).await;
+
+        for etcd in BOTH {
+            assert_eq!(
+                site.restored_point(etcd).await,
+                Some(hours_ago(3 * DAY + 1))
+            );
+        }
+        let applies = responses.iter().filter(|it| it["undo"].is_object());
+        assert_eq!(applies.count(), 1);
+    }
+}
+
+#[tokio::test]
+async fn wipe_in_its_first_day_takes_no_question() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &["main"]).await;
+    site.add_verified_points("main", OLD, &[24]).await;
+    site.add_verified_points("main", NEW, &[23, 1]).await;
+    site.cluster.attach("main", "a").await;
+
+    let responses = site.follow(json!({})).await;
+
+    assert_eq!(site.alarms().await.len(), 1);
+    assert_eq!(site.restored_point("main").await, Some(hours_ago(24)));
+    let plan = &responses[responses.len() - 2];
+    assert!(summary(plan).contains("accept_data"), "{plan:#}");
+}
+
+#[tokio::test]
+async fn replacement_from_months_ago_changes_nothing() {
+    let account = LocalAws::account();
+    let mut site = SingleNode::create(&account, &["main"]).await;
+    site.add_points("main", OLD, &[180 * DAY, 150 * DAY]).await;
+    site.add_points("main", NEW, &[120 * DAY, 90 * DAY, 35 * DAY, 7 * DAY, 1])
+        .await;
+    site.cluster.destroy_volume("main", "a").await;
+
+    site.follow(json!({})).await;
+
+    assert_eq!(site.restored_point("main").await, Some(hours_ago(1)));
+    assert_eq!(site.alarms().await, [""; 0]);
+}
+
+#[tokio::test]
+async fn search_among_unverified_points_ends_before_the_question() {
+    let account = LocalAws::account();
+    let mut site = SingleNode::create(&account, &["main"]).await;
+    site.add_points("main", OLD, &[4 * DAY, 3 * DAY + 2]).await;
+    account.freeze_clock(&hours_ago(3 * DAY + 1)).await;
+    site.cluster.replace("main", "a").await;
+    account.reset_clock().await;
+    site.add_points("main", NEW, &[72, 60, 48, 36, 24, 12, 1])
+        .await;
+    site.cluster.attach("main", "a").await;
+
+    let responses = site.follow(json!({})).await;
+
+    let times = answers(&responses).map(|answer| answer["at"].clone());
+    assert_eq!(times, [hours_ago(1), hours_ago(3 * DAY + 2)]);
+}
+
+#[tokio::test]
+async fn acceptance_without_verdicts_says_what_to_verify() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &["main"]).await;
+    site.add_points("main", OLD, &[9, 8]).await;
+    site.add_points("main", NEW, &[7, 1]).await;
+    let accept = json!({"cluster": CLUSTER, "etcd_cluster": "main", "accept_data": true});
+
+    for _ in 0..2 {
+        let error = site
+            .console
+            .backup
+            .invoke(accept.clone())
+            .await
+            .unwrap_err();
+        let advised = events_with(&json!(error.summary()), "recovery_point").pop();
+        let verify = advised.unwrap_or_else(|| panic!("{error}"));
+        site.console.verify.invoke(verify).await.unwrap();
+    }
+
+    site.console.backup.invoke(accept).await.unwrap();
+}
