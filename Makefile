@@ -1,7 +1,7 @@
 # Common targets. Run `make` to list them. Other targets and the individual steps are in tools/make.
 
 .DEFAULT_GOAL := help
-.PHONY: help help-tools demo tour quick test test-long fmt tables release audit check-tools check-build-tools
+.PHONY: help help-tools demo tour quick test test-long fmt simulation tables release audit check-tools check-build-tools
 
 # Order matters: each file uses variables from earlier ones.
 include tools/make/cargo.mk
@@ -46,6 +46,10 @@ fmt: ## Formats the code
 	cargo fmt --all
 
 # Run after changing an event, a response, a variable or a parameter.
+simulation: ## Checks the guarantees about data in many more histories than `test` does
+	HISTORY_DEPTH=3 HISTORIES=300 CHOICE_STEP=1 cargo test --release --locked --package etcd-backup-core --lib -- \
+		--show-output life::histories choices
+
 tables: stack-tools ## Generates the schemas and the tables in docs/reference
 	WRITE=1 cargo test --package etcd-backup-contract --lib --locked -- documents
 	cd tools/docs && WRITE=1 $(STACK_PYTHON) -m unittest test_parameters

@@ -612,7 +612,7 @@ Resources:
         An etcd cluster's data was replaced or rolled back outside this tool. Check etcd-manager's backup store before any
         control-plane node restarts. If unintended, pause whatever runs kops. Dashboard: ${Dashboard} etcd has a
         new cluster ID, or a lower revision or log position. If you restored an etcd-manager backup or recreated the
-        cluster, the dashboard shows how to confirm it. Otherwise data was lost, and new backups hold only what is left.
+        cluster, the dashboard shows how to confirm it. After a late undo, this is expected. Otherwise data was lost.
         The Last errors and warnings table names the etcd cluster and the last good point to restore, which is kept for
         30 days regardless of retention. See ${Docs}docs/restore.md#etcd-is-empty-or-has-old-data
       Namespace: EtcdVolumeBackup

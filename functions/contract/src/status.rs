@@ -51,10 +51,10 @@ pub struct EtcdClusterStatus {
     pub newest: Option<Timestamp>,
     /// The newest verified point that can be restored.
     pub verified: Option<Timestamp>,
-    /// The last point of restored volumes that an undo has left behind after more than a day. It is
-    /// listed for 30 days.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub left_behind: Option<Timestamp>,
+    /// The last point of any restored volumes that an undo has left behind after more than a day. Each
+    /// is listed for 30 days.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_behind: Vec<Timestamp>,
     /// The steps that the operator should take.
     #[serde(flatten)]
     pub next_steps: Steps,

@@ -120,7 +120,7 @@ impl Summary {
         statuses: impl IntoIterator<Item = &'s EtcdClusterStatus>,
     ) -> Self {
         for status in statuses {
-            if let Some(point) = status.left_behind {
+            for point in &status.left_behind {
                 let (name, cluster) = (&status.etcd_cluster, &status.cluster);
                 self = self.with_sentence(&format!(
                     "An undo has left behind writes to etcd {name} of {cluster}, which recovery \

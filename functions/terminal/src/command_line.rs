@@ -96,13 +96,15 @@ impl CommandLine {
                 if let Some(plan) = &event.plan {
                     // The other flags already name the verified point.
                     let mut options = (**plan).clone();
-                    options.mode = None;
                     let verified = event.etcd_cluster.as_deref().unwrap_or_default();
                     if !restore::ResolvedRequest::is_whole(plan, verified) {
-                        (options.cluster, options.etcd_cluster) = (None, None);
+                        (options.mode, options.cluster, options.etcd_cluster) = (None, None, None);
                         options
                             .recovery_point
                             .take_if(|point| Some(&*point) == event.recovery_point.as_ref());
+                    }
+                    if options.also.is_some() {
+                        options.mode = None;
                     }
                     flags.0[field!(verify.plan).as_str()] = json!(options).to_string().into();
                 }

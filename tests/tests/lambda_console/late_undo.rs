@@ -1,6 +1,8 @@
 //! Old volumes that return, on purpose or by accident.
 
-use scenarios::LocalAws;
+use std::time::Duration;
+
+use scenarios::{LocalAws, clock};
 use serde_json::json;
 
 use super::operator::summary;
@@ -67,6 +69,27 @@ async fn old_volume_that_returns_by_accident_raises_the_alarm_once() {
         site.status().await["etcd_clusters"][0].get("left_behind"),
         None
     );
+}
+
+#[tokio::test]
+async fn duplicate_volume_that_has_run_for_days_is_not_called_older() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &["main"]).await;
+    site.add_verified_points("main", EARLIER, &[2]).await;
+    roll_back(&site).await;
+    site.back_up_after(1, EARLIER).await;
+    let old = site.cluster.get("main", "a");
+    remove_tags(&account, &old.id).await;
+    account.tag(&old.id, &old.tags).await;
+    site.cluster.attach("main", "a").await;
+    clock::skip(Duration::from_hours(48));
+
+    let backup = json!({"cluster": CLUSTER});
+    site.console.backup.invoke(backup).await.unwrap_err();
+
+    let status = site.status().await.to_string();
+    let advice = format!("{} has the later ones", old.id);
+    assert!(status.contains(&advice), "{status}");
 }
 
 #[tokio::test]

@@ -67,9 +67,9 @@ async fn rollback_of_a_running_new_etcd_takes_a_question() {
 
 #[tokio::test]
 async fn wipe_of_both_etcd_clusters_takes_one_question_and_one_restore() {
-    for is_verified in [true, false] {
+    for (is_verified, is_events_lost) in [(true, false), (false, false), (true, true)] {
         let account = LocalAws::account();
-        let site = SingleNode::create(&account, &BOTH).await;
+        let mut site = SingleNode::create(&account, &BOTH).await;
         for etcd in BOTH {
             site.cluster.attach(etcd, "a").await;
             if is_verified {
@@ -78,6 +78,10 @@ async fn wipe_of_both_etcd_clusters_takes_one_question_and_one_restore() {
                 site.add_points(etcd, OLD, &[3 * DAY + 1]).await;
                 site.add_points(etcd, NEW, &[3 * DAY, 1]).await;
             }
+        }
+        if is_events_lost {
+            account.detach(site.cluster.volume("events", "a")).await;
+            site.cluster.destroy_volume("events", "a").await;
         }
 
         let [_, earlier] = answers(&site.follow(json!({})).await);
@@ -92,6 +96,30 @@ async fn wipe_of_both_etcd_clusters_takes_one_question_and_one_restore() {
         let applies = responses.iter().filter(|it| it["undo"].is_object());
         assert_eq!(applies.count(), 1);
     }
+}
+
+#[tokio::test]
+async fn etcd_clusters_that_were_wiped_on_different_days_get_a_question_each() {
+    let account = LocalAws::account();
+    let mut site = SingleNode::create(&account, &BOTH).await;
+    for (etcd, days) in [("main", 3), ("events", 5)] {
+        site.add_verified_points(etcd, OLD, &[6 * DAY]).await;
+        replace_days_ago(&site, etcd, days).await;
+        site.cluster.destroy_volume(etcd, "a").await;
+    }
+
+    let asked = site
+        .follow(json!({"cluster": CLUSTER, "etcd_cluster": "events"}))
+        .await;
+    let [_, earlier] = answers(&asked);
+    let [new, _] = answers(&site.follow(earlier).await);
+    site.follow(new).await;
+
+    assert_eq!(
+        site.restored_point("events").await,
+        Some(hours_ago(5 * DAY + 1))
+    );
+    assert_eq!(site.restored_point("main").await, Some(hours_ago(1)));
 }
 
 #[tokio::test]

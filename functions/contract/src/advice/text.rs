@@ -357,6 +357,12 @@ impl Text {
         joined
     }
 
+    /// Returns whether the advice begins with a question, and then has an event for each answer.
+    #[must_use]
+    pub fn is_question(&self) -> bool {
+        self.requests().count() > 1 && self.first_step().requests().next().is_none()
+    }
+
     /// Returns the first step of a message [built from steps](Self::from_steps), or else the whole
     /// message.
     #[must_use]

@@ -76,12 +76,13 @@ impl ResolvedRequest {
     }
 
     /// Returns whether the `plan` field of a `verify` event is more than options for the verified
-    /// point: it covers another etcd cluster, or names this one and leaves the point open.
+    /// point: it covers another etcd cluster, or is a complete event that leaves the point open.
     #[must_use]
     pub fn is_whole(plan: &Event, verified: &str) -> bool {
         let is_open =
             plan.recovery_point.is_none() && plan.snapshot.is_none() && plan.snapshots.is_none();
-        let name = plan.etcd_cluster.as_deref();
+        let is_complete = plan.mode.is_some() && plan.cluster.is_some();
+        let name = plan.etcd_cluster.as_deref().filter(|_| is_complete);
         plan.parts().len() > 1 || name.is_some_and(|name| is_open || name != verified)
     }
 

@@ -21,7 +21,7 @@ event! {
         /// Reads every database page and WAL record, instead of a subset.
         deep: bool = Switch(false),
         /// An event for the `plan` function, whose options the suggested plan then keeps. It is only
-        /// returned, and never run. With `etcd_cluster`, it does not get the verified point.
+        /// returned, and never run. It gets the verified point, unless it has `mode` and both names.
         plan: Box<restore::Event>,
         /// Rejected if `true`, because verifying always records its verdicts.
         dry_run: bool = Switch(false),

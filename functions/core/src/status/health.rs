@@ -253,6 +253,7 @@ impl<'a> HealthAssessor<'a> {
             _ => None,
         };
         let prerequisite = diagnosis.prerequisite;
+        let late_undos = state.lineage().late_undos();
 
         HealthReport {
             etcd_cluster: state.etcd_cluster.clone(),
@@ -270,13 +271,9 @@ impl<'a> HealthAssessor<'a> {
             replaced_before_repair: symptoms
                 .replaced_data
                 .filter(|_| diagnosis.treatment == Some(Treatment::Repair))
-                .filter(|_| state.lineage().has_fresh_wipe())
                 .cloned(),
-            left_behind: state
-                .lineage()
-                .late_undos()
-                .last()
-                .map(|undo| undo.left.last),
+            has_fresh_wipe: state.lineage().has_fresh_wipe(),
+            left_behind: late_undos.iter().map(|undo| undo.left.last).collect(),
             urgency: Urgency {
                 need: prerequisite
                     .and_then(MembershipHealth::need)

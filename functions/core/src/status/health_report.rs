@@ -52,8 +52,10 @@ pub struct HealthReport {
     pub(super) repair: Vec<Text>,
     /// The warning about replaced data, if the repair would only bring back the new etcd.
     pub(super) replaced_before_repair: Option<Text>,
-    /// The last point that a late undo has left behind.
-    pub(super) left_behind: Option<Slot>,
+    /// Whether that new etcd has run for less than a day.
+    pub(super) has_fresh_wipe: bool,
+    /// The last point that each late undo has left behind.
+    pub(super) left_behind: Vec<Slot>,
     /// The sort key for lists of etcd clusters.
     pub(super) urgency: Urgency,
     /// Instructions to verify a recovery point, if no other step is safe before that.

@@ -55,8 +55,12 @@ pub(super) fn next_steps(
     if let Some(step) = health.verify_first.as_ref().or(wait) {
         return vec![Step::new(step)];
     }
-    // A repair's steps would say that the data is intact, and advise against a restore.
-    if let Some(warning) = &health.replaced_before_repair {
+    let mut steps = steps_for_need(health, offer, obstacles);
+    let Some(warning) = &health.replaced_before_repair else {
+        return steps;
+    };
+    // A repair's steps say that the data is intact, and advise against a restore.
+    if health.has_fresh_wipe {
         let decide = Step::new(
             "etcd's data was replaced, and no repair brings it back. Unless that was intended, \
              restore the last recovery point before the change",
@@ -66,7 +70,12 @@ pub(super) fn next_steps(
             warning
         ])];
     }
-    steps_for_need(health, offer, obstacles)
+    let decide = Step::new(
+        "etcd's data was replaced more than a day ago. The other steps keep the new data. Skip \
+         them if you want the earlier data",
+    );
+    steps.insert(0, decide.with_details(text!["Details: ", warning]));
+    steps
 }
 
 fn steps_for_need(

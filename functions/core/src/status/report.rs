@@ -58,7 +58,7 @@ fn status(health: HealthReport) -> EtcdClusterStatus {
         points: health.point_count,
         newest: health.newest.map(Slot::time),
         verified: health.verified.map(Slot::time),
-        left_behind: health.left_behind.map(Slot::time),
+        left_behind: health.left_behind.into_iter().map(Slot::time).collect(),
         next_steps: health.steps.into_iter().collect(),
     }
 }

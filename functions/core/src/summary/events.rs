@@ -20,7 +20,7 @@ pub(super) fn suggested_restore<'a>(
 
 /// Appends advice, and moves its request into a field, from which it can be pasted.
 pub(super) fn with_suggestion(mut summary: Summary, advice: &Text) -> Summary {
-    if is_question(advice) {
+    if advice.is_question() {
         let summary = summary.with_advice(&advice.first_step());
         return summary.with_sentence("`suggestion` has an event for each.");
     }
@@ -38,11 +38,6 @@ pub(super) fn with_suggestion(mut summary: Summary, advice: &Text) -> Summary {
         }
     }
     summary.with_advice(&sentences)
-}
-
-/// Returns whether the advice begins with a question, and then has an event for each answer.
-pub(super) fn is_question(advice: &Text) -> bool {
-    advice.requests().count() > 1 && advice.first_step().requests().next().is_none()
 }
 
 /// Stores a request in the summary, and returns the words that refer to it.

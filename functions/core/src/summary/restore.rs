@@ -10,7 +10,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
-use super::events::{is_question, with_suggestion};
+use super::events::with_suggestion;
 use super::status;
 use crate::model::point::time_limit::{with_absolute_times, yesterday_caution};
 
@@ -108,11 +108,7 @@ fn summarize_plan(
     urgent.extend(gists(result, &URGENT_CAUTIONS));
     urgent.extend(of_each_part(result, |part| {
         let highlights = &part.highlights;
-        let reasons = [
-            &highlights.other_history,
-            &highlights.split_zones,
-            &highlights.kept,
-        ];
+        let reasons = [&highlights.other_history, &highlights.split_zones];
         reasons.into_iter().flatten().cloned().collect()
     }));
     let add_fitting = |shown: &mut Vec<String>, sentences: Vec<String>| {
@@ -191,12 +187,18 @@ fn lost_data(result: &RestoreResult, part: &RestoreResult) -> Option<String> {
     let volume = losses(result, part).find(|loss| is_about_volume(loss));
     let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
     // A suggestion of other data says why.
-    let is_explained = result.advises_against(part) || result.suggestion.iter().any(is_question);
+    let is_explained =
+        result.advises_against(part) || result.suggestion.iter().any(Text::is_question);
     let skipped = part.highlights.skipped.clone().filter(|_| !is_explained);
     let unverified = part.highlights.unverified.clone();
-    let sentences = [unverified, volume.map(quote), skipped]
-        .into_iter()
-        .flatten();
+    let sentences = [
+        unverified,
+        volume.map(quote),
+        skipped,
+        part.highlights.kept.clone(),
+    ]
+    .into_iter()
+    .flatten();
     let sentences: Vec<String> = sentences.chain(kept_by_event.map(quote)).collect();
     (!sentences.is_empty()).then(|| sentences.join(" "))
 }
@@ -245,7 +247,7 @@ fn with_pointer_to_next_action(summary: Summary, result: &RestoreResult) -> Summ
     let NextAction::Suggestion(advice) = result.next_action() else {
         return summary.with_sentence("Decide between the options in `refusals`.");
     };
-    if is_question(advice) {
+    if advice.is_question() {
         return with_suggestion(summary, advice);
     }
     let send = advice
@@ -260,7 +262,7 @@ fn with_pointer_to_next_action(summary: Summary, result: &RestoreResult) -> Summ
 fn plan_again(result: &RestoreResult, request: &ResolvedRequest) -> Option<Event> {
     match result.next_action() {
         NextAction::Steps(_) => Some(request.plan()),
-        NextAction::Suggestion(advice) if is_question(advice) => None,
+        NextAction::Suggestion(advice) if advice.is_question() => None,
         NextAction::Suggestion(advice) => match advice.requests().next() {
             Some(Request::Verify(verify)) => Some(request.plan_after(verify)),
             _ => result.apply.is_some().then(|| request.plan()),

@@ -60,8 +60,7 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
         .iter()
         .any(|warning| warning.kind == WarningType::DataReplaced);
     if is_replaced {
-        summary = summary
-            .with_sentence("etcd's data was replaced before this point, so it may be empty.");
+        summary = summary.with_sentence("etcd's data was replaced, so some points may be empty.");
     }
     for warning in &point.warnings {
         if warning.kind == WarningType::WritesLost {

@@ -110,7 +110,8 @@ impl KnownPoints {
         now: Timestamp,
     ) -> Option<NewReplacement> {
         let first = inspections.first()?;
-        let before = self.lineage_before(first)?;
+        let before = self.lineage(first, &[])?;
+        let before_copy = self.lineage_before_copy(first);
         let points = self.points.get_mut(&first.history())?;
         for (inspection, outcome) in zip_outcomes(inspections, outcomes) {
             if let Some(findings) = outcome.findings() {
@@ -118,7 +119,9 @@ impl KnownPoints {
             }
         }
         let after = self.lineage(first, &[])?;
+        let before_copy = before_copy.filter(|_| after.is_verified(first.slot));
         self.new_replacement(first, &before, &after)
+            .or_else(|| self.new_replacement(first, &before_copy?, &after))
             .or_else(|| new_late_undo(first, &before, &after))
     }
 
@@ -153,12 +156,10 @@ impl KnownPoints {
             .then(|| NewReplacement::replaced(inspection, &replacement).warning)
     }
 
-    /// Returns the lineage that earlier runs have seen. Copies arrive in any order, and a new one may
-    /// reveal a replacement even without its verdict.
-    fn lineage_before(&self, inspection: &SnapshotInspection) -> Option<Lineage> {
-        if inspection.source_region.is_none() {
-            return self.lineage(inspection, &[]);
-        }
+    /// Returns the lineage from before the inspected copy arrived. Copies arrive in any order, and one
+    /// may reveal a replacement even without its verdict.
+    fn lineage_before_copy(&self, inspection: &SnapshotInspection) -> Option<Lineage> {
+        inspection.source_region.as_ref()?;
         let mut points = self.points.get(&inspection.history())?.clone();
         points.retain(|point| {
             point.slot != inspection.slot || point.snapshots.iter().any(|it| !it.needs_verdict())

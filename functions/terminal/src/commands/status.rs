@@ -219,7 +219,7 @@ fn add_all_steps(screen: &mut Screen, status: &status::Status, current: &Command
 
 /// Appends the most urgent step or, if there is none, a command that shows more detail.
 fn add_first_step(screen: &mut Screen, status: &status::Status, session: &CliSession) {
-    // Missing AWS data makes the headline less reliable, so show these warnings without --verbose.
+    // Missing AWS data makes the headline less reliable, and it omits what an undo has left behind.
     let (shown, hidden): (Vec<&Warning>, Vec<&Warning>) =
         status.warnings.iter().partition(|warning| {
             matches!(
@@ -227,6 +227,7 @@ fn add_first_step(screen: &mut Screen, status: &status::Status, session: &CliSes
                 WarningType::StatusChecksUnknown
                     | WarningType::GroupsUnknown
                     | WarningType::StoreUnknown
+                    | WarningType::WritesLost
             )
         });
     screen.warn(shown);

@@ -74,6 +74,10 @@ proptest! {
                 intact.count() * 2 > point.expected_members().len()
             })
         };
+        // Only a corrupt point may show that a new etcd was 30 days old when the old ID came back.
+        let mut ids: Vec<_> = others.iter().filter_map(|point| point.snapshots.first()?.position()?.cluster).collect();
+        ids.dedup();
+        let has_old_id_returned = ids.len() > 2;
         for point in &others {
             let mut expected = reasons(&without_corrupt, point).clone();
             if point.state() != PointState::Complete {
@@ -83,6 +87,9 @@ proptest! {
                 }
                 // Unusable points may displace each other.
                 expected.remove(&KeepReason::WouldStayIfSound);
+            }
+            if has_old_id_returned {
+                expected.retain(|reason| !LINEAGE_REASONS.contains(reason));
             }
             prop_assert!(expected.is_empty() || !reasons(&verified, point).is_empty(), "{}", point.slot);
             // A corrupt point can change which of these reasons applies, as by showing a new etcd's age.

@@ -356,7 +356,7 @@ fn duplicate_claim_problem(claims: &[&VolumeClaim<'_>]) -> Option<MemberProblem>
         .collect();
     Some(MemberProblem::DuplicateClaim {
         volumes: printable::list(&volumes),
-        newer: None,
+        data: None,
     })
 }
 

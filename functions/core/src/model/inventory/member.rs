@@ -3,10 +3,11 @@
 use etcd_backup_contract::advice::join;
 
 use super::discovery::{DiscoveredMember, SnapshotTarget};
-use super::problem::MemberProblem;
+use super::problem::{DuplicateData, MemberProblem};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::lineage::MAX_IGNORED_RUN;
 use crate::model::members::MemberList;
 use crate::model::members::data::latest_point_with_data;
 use crate::model::members::lost::MemberLoss;
@@ -88,8 +89,8 @@ impl MemberHistory<'_> {
         {
             state.problem = Some(being_restored);
         }
-        if let Some(MemberProblem::DuplicateClaim { newer, .. }) = &mut state.problem {
-            *newer = self.newest_volume(member);
+        if let Some(MemberProblem::DuplicateClaim { data, .. }) = &mut state.problem {
+            *data = self.duplicate_data(member);
         }
         let MemberList {
             members, leftover, ..
@@ -110,9 +111,9 @@ impl MemberHistory<'_> {
         self.points.iter().find(|point| point.is_valid())
     }
 
-    /// Returns the member's volume in the last backup before it had several, or else one that was
-    /// restored since.
-    fn newest_volume(&self, member: &Member) -> Option<VolumeId> {
+    /// etcd ran on the member's volume in the last backup before it had several, or else on one that
+    /// was restored since.
+    fn duplicate_data(&self, member: &Member) -> Option<DuplicateData> {
         let mut points = self.points.iter();
         let point = points.find(|point| !point.ambiguous_members().contains(member))?;
         let last = *point.started_snapshots().get(member)?;
@@ -120,11 +121,25 @@ impl MemberHistory<'_> {
         let own = volumes
             .filter(|(owner, _)| owner == member)
             .map(|(_, it)| it);
-        let candidates = own.filter(|volume| {
+        let candidates = own.clone().filter(|volume| {
             let is_restored_since = volume.snapshot.is_some() && volume.created > last.started;
             volume.id == last.volume.id || is_restored_since
         });
-        Some(candidates.max_by_key(|volume| volume.created)?.id.clone())
+        let earlier = candidates.max_by_key(|volume| volume.created)?.id.clone();
+        let newest = self.points.first()?.slot;
+        for other in own.filter(|volume| volume.id != earlier) {
+            if let Some(since) = other.attached_since.map(Slot::at)
+                && newest.since(since) > MAX_IGNORED_RUN
+            {
+                let attached = other.id.clone();
+                return Some(DuplicateData::Diverged {
+                    earlier,
+                    attached,
+                    since,
+                });
+            }
+        }
+        Some(DuplicateData::Newer(earlier))
     }
 
     /// Returns the problem to report if an unfinished restore is creating the member's missing

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::{Shell, Text, Tool, enabled_flag};
 use etcd_backup_contract::{field, printable, text};
 
 use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
 
@@ -54,8 +55,8 @@ pub enum MemberProblem {
     DuplicateClaim {
         /// The IDs of the conflicting volumes.
         volumes: String,
-        /// The one on which etcd is known to have run last.
-        newer: Option<VolumeId>,
+        /// Where etcd's data is, if the backups show that.
+        data: Option<DuplicateData>,
     },
     /// The volume's etcd tag cannot be parsed, so its member is unknown.
     InvalidEtcdTag {
@@ -146,7 +147,7 @@ impl MemberProblem {
                      the tags that kops has set"
                 ]
             }
-            Self::DuplicateClaim { volumes, newer } => duplicate_message(volumes, newer.as_ref()),
+            Self::DuplicateClaim { volumes, data } => duplicate_message(volumes, data.as_ref()),
             Self::InvalidEtcdTag {
                 volume,
                 key,
@@ -165,14 +166,40 @@ impl MemberProblem {
     }
 }
 
-fn duplicate_message(volumes: &str, newer: Option<&VolumeId>) -> Text {
-    let finding = text!["volumes {volumes} all have this member's tag, so each gets a snapshot"];
-    let Some(newer) = newer else {
-        return text![finding, ". Remove the etcd tags from all but one"];
+/// Which of a member's volumes have etcd's writes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DuplicateData {
+    /// Any other has been in use for less than a day.
+    Newer(VolumeId),
+    /// etcd has moved from one to the other, and has run there for more than a day.
+    Diverged {
+        /// The volume that etcd has left.
+        earlier: VolumeId,
+        /// The volume that a node has.
+        attached: VolumeId,
+        /// When the node attached it.
+        since: Slot,
+    },
+}
+
+fn duplicate_message(volumes: &str, data: Option<&DuplicateData>) -> Text {
+    let remedy = match data {
+        Some(DuplicateData::Newer(newer)) => text![
+            "{newer} has the newer data, even if a node has mounted another since. Remove the etcd \
+             tags from the others, and replace any node that has one of those"
+        ],
+        Some(DuplicateData::Diverged {
+            earlier,
+            attached,
+            since,
+        }) => text![
+            "{earlier} has the writes up to {since}, and {attached} has the later ones, on top of \
+             older data. Decide which you want, and remove the etcd tags from the others"
+        ],
+        None => text!["Remove the etcd tags from all but one"],
     };
     text![
-        finding,
-        ". {newer} has the newer data, even if a node has mounted another since. Remove the etcd \
-         tags from the others, and replace any node that has one of those"
+        "volumes {volumes} all have this member's tag, so each gets a snapshot. ",
+        remedy
     ]
 }

@@ -7,7 +7,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
 
 /// Writes that span more than this are never left behind in silence.
-const MAX_IGNORED_RUN: SignedDuration = SignedDuration::from_hours(24);
+pub(crate) const MAX_IGNORED_RUN: SignedDuration = SignedDuration::from_hours(24);
 
 /// The ends of a series of points that spans more than a day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

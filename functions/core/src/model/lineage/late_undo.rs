@@ -25,6 +25,8 @@ pub(crate) struct LateUndo {
     pub left: LongRun,
     /// The first verified point since.
     pub after: Option<Slot>,
+    /// Whether a restore would also discard a new etcd, about which the operator must be asked.
+    has_rival: bool,
 }
 
 impl Lineage {
@@ -44,7 +46,11 @@ impl Lineage {
             if !is_old && !self.has_writes_from(left.first.time()) {
                 let after = later.find(|(_, it)| it.started >= time && it.position.is_some());
                 let after = after.map(|(slot, _)| *slot);
-                undos.push(LateUndo { left, after });
+                undos.push(LateUndo {
+                    left,
+                    after,
+                    has_rival: self.branch(None).rival().is_some(),
+                });
             }
         }
         undos
@@ -76,7 +82,14 @@ impl Lineage {
         let mut oldest_first = points.iter().rev();
         let first = oldest_first.find(|point| !point.source_volumes().is_disjoint(restored))?;
         let fork = self.points.get(&first.slot)?.line;
-        let last = self.branch(None).run_since(fork)?.last;
+        // A member that was restored beside running peers begins no line.
+        let is_rollback = matches!(self.lines[fork].origin, Origin::Fork { .. })
+            && self.lines[fork].first_point == Some(first.slot);
+        let last = self
+            .branch(None)
+            .run_since(fork)
+            .filter(|_| is_rollback)?
+            .last;
         let message = format!(
             "the restored volumes of {id} ran for more than a day, so expect the `DataReplaced` \
              alarm once, after the next verified backup. Recovery point {last} keeps their data for \
@@ -94,24 +107,31 @@ impl Branch<'_> {
 }
 
 impl LateUndo {
-    /// The first step can stand alone in a summary.
+    /// Names the last point that was left behind, without a final period.
+    pub(crate) fn finding(&self) -> Text {
+        let last = self.left.last;
+        text!["an undo has left behind more than a day of writes, which end at {last}"]
+    }
+
     fn message(&self, id: &EtcdClusterId) -> Text {
         let LongRun { first, last } = self.left;
         let plan = Event {
-            recovery_point: Some(last.to_string()),
+            recovery_point: (!self.has_rival).then(|| last.to_string()),
             replace: Some(true),
             ..id.event(Mode::Plan)
         };
-        Text::from_steps([
-            text!["an undo has left behind more than a day of writes, which end at {last}"],
-            text![
-                "{id} ran on restored volumes from {first}, and then returned to the old ones. If \
-                 you undid that restore, there is nothing to do. Otherwise something has tagged the \
-                 old volumes again, as Terraform does without an import. To plan the restore of \
-                 those writes, which are kept for 30 days, ",
-                Remedy::send(plan)
-            ],
-        ])
+        let purpose = if self.has_rival {
+            "To restore those writes, which discards the new etcd too, add that time as `at`, and"
+        } else {
+            "To plan the restore of those writes, which are kept for 30 days,"
+        };
+        let details = text![
+            "{id} ran on restored volumes from {first}, and then returned to the old ones. If you \
+             undid that restore, there is nothing to do. Otherwise something has tagged the old \
+             volumes again, as Terraform does without an import. {purpose} ",
+            Remedy::send(plan)
+        ];
+        Text::from_steps([self.finding(), details])
     }
 
     pub(crate) fn warning(&self, id: &EtcdClusterId) -> Warning {

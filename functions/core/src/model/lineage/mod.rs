@@ -21,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-pub(crate) use self::branch::Branch;
+pub(crate) use self::branch::{Branch, MAX_IGNORED_RUN};
 use self::regions::RestoredCopy;
 pub(crate) use self::trace::LineageSources;
 use crate::model::ec2::ids::{Member, VolumeId};

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::{Branch, Continuity, Line, Lineage, Origin, TracedPoint};
+use super::{Branch, Continuity, Line, Lineage, Origin};
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::grouping::group_points;
@@ -114,8 +114,6 @@ impl Lineage {
                     || (!is_in_use && copies.is_copied_after(it.slot, restored_at))
             })
         };
-        // The source may have restored this region's data, and started no node on it.
-        let proven = proven.filter(|writes| !self.had_position_of(copies, writes.slot));
         let is_wiped = local.ends_in_new_etcd();
         let is_built_upon = as_of.is_none_or(|time| self.has_writes_from(time))
             && self.branch(None).goes_beyond_failover();
@@ -131,16 +129,6 @@ impl Lineage {
         } else {
             WantedRegion::ProbablyThis
         }
-    }
-
-    /// Returns whether an earlier point here is at exactly the position of this copy.
-    fn had_position_of(&self, copies: &Self, slot: Slot) -> bool {
-        let place = |point: &TracedPoint| {
-            let position = point.position.as_ref()?;
-            Some((position.cluster, position.revision, position.last))
-        };
-        let mut earlier = self.points.range(..slot).map(|(_, it)| it);
-        earlier.any(|own| own.position.is_some() && place(own) == place(&copies.points[&slot]))
     }
 
     /// Records when each point of this lineage was first copied to the standby. `copies` are as EC2

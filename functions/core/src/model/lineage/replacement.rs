@@ -161,10 +161,14 @@ impl DataReplacement {
             replace: Some(true),
             ..etcd_cluster.event(Mode::Plan)
         };
+        let purpose = if self.has_rival {
+            "To choose between the new data and"
+        } else {
+            "To plan the restore of"
+        };
         text![
             message,
-            ". To plan the restore of the last point before the change, which is kept for 30 \
-             days, ",
+            ". {purpose} the last point before the change, which is kept for 30 days, ",
             Remedy::send(plan)
         ]
     }

@@ -21,6 +21,10 @@ impl JointAdvice<'_> {
             let Some(text) = objection(advice) else {
                 continue;
             };
+            // A question names its etcd clusters, which may be several.
+            if text.is_question() {
+                return Some(text);
+            }
             let text = self.for_part(index, &text);
             if text.requests().next().is_some() {
                 return Some(text);

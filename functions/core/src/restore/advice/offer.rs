@@ -103,6 +103,9 @@ impl<'a> Advisor<'a> {
         if let Some(region) = self.copied_from {
             let id = self.etcd_cluster;
             description = text!["For {id}, use the copies from {region}. ", description];
+            for undo in self.catalog.lineage.late_undos() {
+                description.push(text![". In the source, ", undo.finding()]);
+            }
         }
         offer.explanations.insert(0, description);
         if !best.is_searching

@@ -177,7 +177,7 @@ impl OtherEtcdClusters {
         }
         let names = join(&self.rivals);
         Some(format!(
-            "etcd {names} keeps its data, which a new etcd has replaced."
+            "etcd {names} is left as it is, with new data that nobody has accepted."
         ))
     }
 
@@ -305,7 +305,13 @@ fn time_limit(
             .named
             .filter(|_| is_point && situation.prefers_older_data())
     };
-    situation.request.next_at.or_else(chosen)
+    let limit = situation.request.next_at.or_else(chosen)?;
+    // The answer to one etcd cluster's question says nothing about the others' data.
+    let best = situation.catalog().recommend(&DataRequest::default());
+    let answers = best.and_then(|best| Some([best.entry.time, best.rival?.best]));
+    answers
+        .is_none_or(|times| !times.contains(&limit))
+        .then_some(limit)
 }
 
 /// Returns the history from which to restore another etcd cluster. Chosen copies are used for

@@ -128,7 +128,7 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     let (own, others) = (&all[0], &all[1..]);
     let (old, new) = (own.old, own.last_new);
     let mut subject = Text::default();
-    if !others.is_empty() {
+    if !others.is_empty() || !parts.is_empty() {
         subject = text![
             " for ",
             format_list(all.iter().map(|it| &it.etcd_cluster.name))
@@ -142,19 +142,21 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     let new_data = own
         .answer(new)
         .with_parts(joining.map(|it| it.answer(it.last_new)));
-    let mut answers = text![
+    let mut answers = Text::default();
+    for intact in all.iter().filter(|it| it.is_intact) {
+        let id = &intact.etcd_cluster;
+        answers.push(text![
+            format!("To keep the new etcd {} without a restore, ", id.name),
+            accept_data(id),
+            ". "
+        ]);
+    }
+    answers.push(text![
         "For the new etcd's data, ",
         Remedy::send(new_data),
         ". For the earlier data, ",
         Remedy::send(old_data)
-    ];
-    for intact in all.iter().filter(|it| it.is_intact) {
-        let id = &intact.etcd_cluster;
-        answers.push(text![
-            format!(". To keep the new etcd {} without a restore, ", id.name),
-            accept_data(id)
-        ]);
-    }
+    ]);
     let question = text![
         "Decide which data you want",
         subject,

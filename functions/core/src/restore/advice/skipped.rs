@@ -1,8 +1,8 @@
 //! Tells the operator how a plan's data compares with the other data that exists.
 
 use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{text, verify};
 use jiff::Timestamp;
 
 use super::joint_offer::{Joining, describe_offers};
@@ -185,8 +185,8 @@ fn skipped_etcd_warning(
         let newest = Slot::at(catalog.newest()?).to_string();
         let plan = Remedy::send(situation.resolved.plan_point(&newest));
         [
-            text!["this skips a new etcd, which `recovery_point` {newest} would keep"],
-            text!["To plan that instead, ", plan],
+            text!["this skips a new etcd, which the `apply` of {newest} would keep"],
+            text!["To get that event, whatever its plan advises, ", plan],
         ]
     } else {
         [
@@ -279,7 +279,10 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
             _ => None,
         });
     if let Some(slot) = to_verify {
-        let verify = Remedy::send(verify_event(id, slot));
+        let verify = Remedy::send(verify::Event {
+            plan: Some(Box::new(situation.resolved.original())),
+            ..verify_event(id, slot)
+        });
         message = message.and(Some(text![
             "To lose fewer writes, first verify {slot}: ",
             verify

@@ -140,7 +140,10 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     let is_rollback = request.replace && !request.is_main_implied;
     let restore_other = others.next_plan().filter(|_| !others.has_lost_part);
     let has_lost_other = restore_other.is_some() || others.has_lost_part;
-    let needs_restore = situation.needs_restore() && !situation.evidence.own.runs_rival();
+    // A time from before a new etcd is the operator's choice against it.
+    let branch = situation.catalog().lineage.branch(situation.wanted.as_of());
+    let keeps_rival = situation.evidence.own.runs_rival() && branch.rival().is_some();
+    let needs_restore = situation.needs_restore() && !keeps_rival;
     if !is_rollback && !needs_restore && has_lost_other {
         let name = &diagnosis.health.etcd_cluster.name;
         let advice = text![

@@ -5,6 +5,7 @@
 use etcd_backup_contract::advice::{Fields, Part, Remedy, Request, Text};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{text, verify};
 use serde::Deserialize;
 
@@ -72,7 +73,10 @@ impl JointEvents {
         let name = &plan.etcd_cluster.name;
         for warning in &mut plan.warnings {
             let rewritten = rewrite(&warning.message);
-            if rewritten != warning.message {
+            // A summary quotes such a warning under its part's name.
+            if warning.kind == WarningType::WritesLost {
+                warning.message = rewritten;
+            } else if rewritten != warning.message {
                 warning.message = text!["For {name}: ", rewritten];
             }
         }

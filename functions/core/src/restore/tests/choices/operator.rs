@@ -290,7 +290,10 @@ impl<'a> Operator<'a> {
             });
             let quoted = losses.map(|it| format!("Warning: {}.", it.message.first_step().as_str()));
             let (skipped, unverified) = (&part.highlights.skipped, &part.highlights.unverified);
-            let named = [skipped, unverified].into_iter().flatten().cloned();
+            let named = [skipped, unverified, &part.highlights.kept]
+                .into_iter()
+                .flatten()
+                .cloned();
             for lost_data in quoted.chain(named) {
                 let named = format!("For {}: {lost_data}", part.etcd_cluster);
                 limited = limited.replacen(&named, "", 1).replacen(&lost_data, "", 1);

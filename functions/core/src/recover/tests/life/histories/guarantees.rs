@@ -386,6 +386,18 @@ impl History {
         (has_verified && is_fresh && newest.is_verified).then_some(newest)
     }
 
+    /// Returns whether this point's new etcd lacks the verified writes of an earlier new etcd.
+    fn has_replaced_new_etcd(&self, point: &UsablePoint) -> bool {
+        let (unaccepted, log) = (
+            &self.ledger.kept.unaccepted,
+            self.log(Some(point.last_write)),
+        );
+        let is_lost = |it: &UsablePoint| {
+            it.is_verified && unaccepted.contains(&it.last_write) && !log.contains(&it.last_write)
+        };
+        unaccepted.contains(&point.last_write) && self.usable_points().iter().any(is_lost)
+    }
+
     pub(super) fn has_replacement_alarm(&self) -> bool {
         let mut alarms = self.life.data_alarms.iter();
         alarms.any(|alarm| !self.is_about_late_undo(alarm))
@@ -406,10 +418,11 @@ impl History {
             if is_lost && !self.ledger.kept.is_loss_reported {
                 kinds.push(Fault::NoAlarm);
             }
-            if !is_lost && has_alarm {
+            let may_report = is_lost || self.has_replaced_new_etcd(&point);
+            if !may_report && has_alarm {
                 kinds.push(Fault::FalseAlarm);
             }
-            if !is_lost && status.need == Need::Compare {
+            if !may_report && status.need == Need::Compare {
                 kinds.push(Fault::FalseStatus);
             }
             // A later verdict may yet prove the loss that an alarm has already reported.

@@ -26,6 +26,10 @@ pub(super) struct LateUndo {
 }
 
 impl LateUndo {
+    fn is_subject_of(&self, alarm: &DataReplaced) -> bool {
+        self.left.contains(&alarm.last_before) && alarm.recovery_point > self.at
+    }
+
     /// Returns whether the returned volumes have been in use ever since.
     fn is_last_of(&self, switches: &[Switch]) -> bool {
         switches.last().is_some_and(|last| last.at == self.at)
@@ -70,16 +74,18 @@ impl History {
 
     pub(super) fn is_about_late_undo(&self, alarm: &DataReplaced) -> bool {
         let mut undos = self.ledger.late_undos.iter();
-        undos.any(|undo| undo.left.contains(&alarm.last_before) && alarm.recovery_point > undo.at)
+        undos.any(|undo| undo.is_subject_of(alarm))
     }
 
     /// Checks that exactly one alarm follows, once a point is verified.
     pub(super) fn check_late_undo_alarm(&mut self, has_verified: bool) -> Option<Fault> {
         let alarms = self.life.data_alarms.clone();
         for undo in &mut self.ledger.late_undos {
-            let is_own = |it: &&DataReplaced| undo.left.last() == Some(&it.last_before);
-            let count = alarms.iter().filter(is_own).count();
-            if count + usize::from(undo.is_reported) > 1 {
+            let own = alarms.iter().filter(|alarm| undo.is_subject_of(alarm));
+            let has_wrong_point = own
+                .clone()
+                .any(|it| undo.left.last() != Some(&it.last_before));
+            if has_wrong_point || own.count() + usize::from(undo.is_reported) > 1 {
                 return Some(Fault::FalseAlarm);
             }
             // A wipe of the returned volumes raises the alarm in its place.
@@ -87,7 +93,7 @@ impl History {
         }
         let undo = self.open_late_undo()?;
         let is_due = has_verified && undo.is_last_of(&self.leftovers.switches);
-        (is_due && !undo.is_reported).then_some(Fault::NoAlarm)
+        (is_due && !undo.is_reported).then_some(Fault::NoUndoAlarm)
     }
 
     /// Checks that the summary of `{}`, or of a plan, names the last point that was left behind.
@@ -106,6 +112,10 @@ impl History {
     /// Checks the same in the standby, if its copies show the undo.
     pub(super) fn check_copied_late_undo(&self, rollback: &Conversation) -> Option<Fault> {
         let undo = self.open_late_undo()?;
+        let alarms = &self.leftovers.copy_alarms;
+        if alarms.iter().filter(|it| undo.is_subject_of(it)).count() > 1 {
+            return Some(Fault::FalseAlarm);
+        }
         let mut copied: Vec<Timestamp> = self.usable_copies().iter().map(|it| it.slot).collect();
         let has_later_copy = copied.last().is_some_and(|last| *last > undo.at);
         copied.retain(|slot| undo.left.contains(slot));
@@ -113,9 +123,8 @@ impl History {
         if !has_later_copy || !spans_a_day(&copied) || !undo.is_last_of(&source.switches) {
             return None;
         }
-        let mut alarms = self.leftovers.copy_alarms.iter();
-        if !alarms.any(|alarm| alarm.recovery_point > undo.at) {
-            return Some(Fault::NoAlarm);
+        if !alarms.iter().any(|alarm| alarm.recovery_point > undo.at) {
+            return Some(Fault::NoUndoAlarm);
         }
         let is_of_copies = rollback.plan.as_ref()?.source_region.is_some();
         let is_named = rollback.summaries.contains(&copied.last()?.to_string());

@@ -28,6 +28,7 @@ mod undecidable;
 mod violation;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
@@ -67,8 +68,8 @@ struct History {
     steps: Vec<Step>,
     /// The time before each step, with the writes that nobody had discarded by then.
     moments: Vec<(Timestamp, Writes)>,
-    /// The reasons why another past would have left the same evidence, and until when each held.
-    undecidable: BTreeMap<Undecidable, Timestamp>,
+    /// The reasons why another past would have left the same evidence, and when each held.
+    undecidable: BTreeMap<Undecidable, RangeInclusive<Timestamp>>,
     /// What was wrong after the earlier backups of the last step.
     earlier_violations: Vec<Violation>,
 }

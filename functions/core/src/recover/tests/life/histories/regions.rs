@@ -7,6 +7,7 @@ use std::mem::swap;
 
 use etcd_backup_contract::backup::Event as BackupEvent;
 use etcd_backup_contract::restore::Event;
+use jiff::Timestamp;
 
 use super::History;
 use super::ledger::Ledger;
@@ -115,7 +116,8 @@ impl History {
             self.in_other_region(|standby| standby.run_copy(true));
         }
         if !self.leftovers.switches.is_empty() {
-            self.note_until(Undecidable::UndatedSwitch, self.life.sim.now);
+            let since = Timestamp::MIN;
+            self.note_between(Undecidable::UndatedSwitch, since..=self.life.sim.now);
         }
         self.leftovers.is_dark = outage == Outage::Dark;
         let ledger_before = self.ledger.clone();

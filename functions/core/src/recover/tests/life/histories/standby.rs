@@ -42,8 +42,8 @@ impl History {
             }
             standby.check_failover(recommended)
         });
-        for (reason, time) in later.undecidable {
-            self.note_until(reason, time.min(self.life.sim.now));
+        for (reason, held) in later.undecidable {
+            self.note_between(reason, *held.start()..=self.life.sim.now.min(*held.end()));
         }
         let mut violations = violations.unwrap_or_default();
         for violation in &mut violations {

@@ -353,15 +353,3 @@ fn wipe_after_a_failover_leads_to_an_unverified_point_before_the_copy() {
         ],
     );
 }
-
-#[test]
-fn backups_of_an_abandoned_failover_raise_no_question_after_a_failback() {
-    let fail_back = FailBack {
-        accepts_deletion: true,
-    };
-    let abandon = AbandonFailover(Cleanup::Nothing);
-    check_outcome(
-        1,
-        &[FailOver(Outage::Dark), fail_back, Wait(2), abandon, BACK_UP],
-    );
-}

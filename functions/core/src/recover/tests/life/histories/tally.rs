@@ -6,7 +6,7 @@ use super::History;
 use super::known_failures::known_failures;
 use super::replay::Script;
 use super::undecidable::Undecidable;
-use super::violation::Violation;
+use super::violation::{Fault, Violation};
 
 /// How many failures are printed with their conversations.
 const EXAMPLES: usize = 30;
@@ -27,11 +27,14 @@ impl Tally {
     pub(super) fn add(&mut self, history: &History, mut violations: Vec<Violation>) -> bool {
         self.states += 1;
         let found = violations.len();
-        for (reason, held_until) in &history.undecidable {
+        for (reason, held) in &history.undecidable {
             let left = violations.len();
             violations.retain(|it| {
                 let as_of = it.as_of.unwrap_or(history.life.sim.now);
-                !(as_of <= *held_until && reason.excuses(it))
+                // A later incident changes which writes are wanted, but not which were live by then.
+                let is_about_past = it.has_limit && it.kind == Fault::DiscardedWrites;
+                let has_begun = !is_about_past || as_of >= *held.start();
+                !(has_begun && as_of <= *held.end() && reason.excuses(it))
             });
             if violations.len() < left {
                 *self.excuses.entry(*reason).or_default() += 1;

@@ -1,5 +1,7 @@
 //! The only exceptions to the guarantees: pasts that the evidence cannot tell apart.
 
+use std::ops::RangeInclusive;
+
 use etcd_backup_contract::findings::Findings;
 use jiff::Timestamp;
 
@@ -43,8 +45,10 @@ pub(super) enum Undecidable {
     ForgottenRestore,
     /// The same in the standby, which has no copy of them.
     UncopiedRestore,
-    /// The other region has restored a point that is pruned or unverified here, and started no node. Its backups
-    /// look as if etcd had written there.
+    /// The same, if they have replaced an accepted etcd, which no undo explains.
+    UncopiedReturn,
+    /// The other region has restored this region's data, and started no node. Its backups look as if
+    /// etcd had written there, because equal positions do not prove equal data.
     UnusedRestore,
     /// An etcd started on blank volumes a week or more after the last usable point. Once the
     /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
@@ -68,9 +72,9 @@ pub(super) enum Undecidable {
 impl Undecidable {
     pub(super) fn excuses(self, violation: &Violation) -> bool {
         use Fault::{
-            DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, PrunedWanted,
-            QuietStatus, SilentLoss, SilentUndo, SilentVolume, StandbyBehind, TwoAnswers,
-            WrongAnswer, WrongPoint,
+            DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, NoUndoAlarm,
+            PrunedWanted, QuietStatus, SilentLoss, SilentUndo, SilentVolume, StandbyBehind,
+            TwoAnswers, WrongAnswer, WrongPoint,
         };
 
         let is_other_data = matches!(
@@ -97,7 +101,12 @@ impl Undecidable {
             Self::UncopiedSwitch => {
                 let is_unaware = matches!(
                     violation.kind,
-                    StandbyBehind | SilentVolume | NeedlessQuestion | NoAlarm | PrunedWanted
+                    StandbyBehind
+                        | SilentVolume
+                        | NeedlessQuestion
+                        | NoAlarm
+                        | NoUndoAlarm
+                        | PrunedWanted
                 );
                 (is_other_data || is_unaware) && violation.is_before_backup
             }
@@ -118,8 +127,11 @@ impl Undecidable {
             Self::SamePosition => {
                 violation.is_in_standby && (is_other_data || violation.kind == StandbyBehind)
             }
-            Self::ForgottenRestore => violation.kind == NoAlarm,
+            Self::ForgottenRestore => violation.kind == NoUndoAlarm,
             Self::UncopiedRestore => {
+                violation.is_in_standby && matches!(violation.kind, NoUndoAlarm | SilentUndo)
+            }
+            Self::UncopiedReturn => {
                 violation.is_in_standby && (is_other_data || violation.kind == NoAlarm)
             }
             Self::UnusedRestore | Self::MergedEtcds => violation.kind == NeedlessQuestion,
@@ -150,9 +162,19 @@ impl History {
         self.note_until(reason, self.life.sim.now);
     }
 
+    /// Notes a reason that has held since the last backup.
     pub(super) fn note_until(&mut self, reason: Undecidable, time: Timestamp) {
-        let held_until = self.undecidable.entry(reason).or_insert(time);
-        *held_until = time.max(*held_until);
+        self.note_between(reason, self.backup_before(self.life.sim.now)..=time);
+    }
+
+    pub(super) fn note_between(&mut self, reason: Undecidable, new: RangeInclusive<Timestamp>) {
+        let held = self.undecidable.entry(reason).or_insert(new.clone());
+        *held = *held.start().min(new.start())..=*held.end().max(new.end());
+    }
+
+    fn backup_before(&self, time: Timestamp) -> Timestamp {
+        let mut backups = self.leftovers.taken.values().map(|point| point.started);
+        backups.rfind(|it| *it < time).unwrap_or(Timestamp::MIN)
     }
 
     /// Records that the reasons since the last restore still hold.
@@ -205,12 +227,14 @@ impl History {
             let next_backup = backups.find(|it| *it > switch.at).unwrap_or(now);
             let next_switch = switches.get(index + 1).map_or(now, |next| next.at);
             for reason in self.reasons_for(switch) {
+                let start = self.backup_before(switch.at);
                 if reason == Undecidable::UndatedSwitch {
-                    self.note_until(reason, next_backup);
-                } else if is_current {
+                    self.note_between(reason, start..=next_backup);
+                    continue;
+                }
+                self.note_between(reason, start..=next_switch.max(next_backup));
+                if is_current {
                     self.note(reason);
-                } else {
-                    self.note_until(reason, next_switch.max(next_backup));
                 }
             }
         }
@@ -233,7 +257,9 @@ impl History {
         if has_none(&aws.snapshots) {
             self.note(Undecidable::ForgottenRestore);
         }
-        if is_uncopied {
+        if is_uncopied && self.lacks_verified_writes(&self.live_data()) {
+            self.note(Undecidable::UncopiedReturn);
+        } else if is_uncopied {
             self.note(Undecidable::UncopiedRestore);
         }
     }
@@ -272,10 +298,14 @@ impl History {
         let Some(copy) = self.usable_copies().pop() else {
             return false;
         };
-        let is_same = |point: &UsablePoint| point.last_write == copy.last_write;
+        let is_after_failback = self
+            .leftovers
+            .switches
+            .iter()
+            .any(|it| it.at < copy.started);
         let points = self.usable_points();
-        let mut verified = points.iter().filter(|point| point.is_verified);
-        self.leftovers.taken.values().any(is_same) && !verified.any(is_same)
+        let mut own = self.leftovers.taken.values().chain(&points);
+        is_after_failback && own.any(|point| point.last_write == copy.last_write)
     }
 
     /// Returns the snapshots from which these volumes were restored, if both still exist.

@@ -27,6 +27,8 @@ pub(super) enum Fault {
     DiscardedWrites,
     FalseAlarm,
     NoAlarm,
+    /// A late undo raises no alarm.
+    NoUndoAlarm,
     /// The status reports replaced data, although none is lost.
     FalseStatus,
     /// The status is "backed up", although writes are lost.
