@@ -1,5 +1,5 @@
-//! The shrunk histories that break a guarantee. Each has more than four incidents or repairs, and
-//! names any data that it loses.
+//! The shrunk histories of `make simulation` that are allowed to break a guarantee. Each must have more
+//! than four incidents or repairs, and name any data that it loses.
 
 use super::replay::Script;
 use super::violation::Fault;
