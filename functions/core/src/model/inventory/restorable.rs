@@ -77,7 +77,7 @@ impl RestorablePoints<'_> {
         // This must run last, because it depends on which points are kept.
         let is_kept = |slot| kept.get(&slot).is_some_and(|reasons| !reasons.is_empty());
         let mut later = lineage.points_after_setbacks(points, is_kept);
-        let start = lineage.start_of_restored_run(is_kept);
+        let start = lineage.start_of_restored_run(points, is_kept);
         later.extend(start.map(|slot| (slot, KeepReason::ReplacementVolume)));
         for (slot, reason) in later {
             kept.entry(slot).or_default().insert(reason);

@@ -165,19 +165,6 @@ impl<'a> Branch<'a> {
         root.until.map(|_| root.line)
     }
 
-    /// Returns the branch's points on this line and on later ones, oldest first.
-    pub(super) fn points_since(
-        &self,
-        line: LineId,
-    ) -> impl DoubleEndedIterator<Item = (Slot, &'a TracedPoint)> {
-        let points = self.lineage.points.iter();
-        points
-            .filter(move |(slot, point)| {
-                point.line >= line && self.includes(point.line, slot.time())
-            })
-            .map(|(slot, point)| (*slot, point))
-    }
-
     /// Returns the branch's points before `end`, newest first.
     pub(super) fn points_before(
         &self,

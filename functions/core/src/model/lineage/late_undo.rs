@@ -92,8 +92,7 @@ impl Lineage {
             .last;
         let message = format!(
             "the restored volumes of {id} ran for more than a day, so expect the `DataReplaced` \
-             alarm once, after the next verified backup. Recovery point {last} keeps their data for \
-             30 days"
+             alarm once, after the next verified backup. Recovery point {last} has their data"
         );
         Some(id.warning(WarningType::WritesLost, message))
     }
@@ -101,8 +100,13 @@ impl Lineage {
 
 impl Branch<'_> {
     /// Returns the branch's points since the restore that began this line, if they span over a day.
-    pub(super) fn run_since(&self, fork: LineId) -> Option<LongRun> {
-        long_run(self.points_since(fork))
+    fn run_since(&self, fork: LineId) -> Option<LongRun> {
+        let points = self
+            .lineage
+            .points
+            .iter()
+            .map(|(slot, point)| (*slot, point));
+        long_run(points.filter(|(slot, it)| it.line >= fork && self.includes(it.line, slot.time())))
     }
 }
 
@@ -123,7 +127,7 @@ impl LateUndo {
         let purpose = if self.has_rival {
             "To restore those writes, which discards the new etcd too, add that time as `at`, and"
         } else {
-            "To plan the restore of those writes, which are kept for 30 days,"
+            "To plan the restore of those writes,"
         };
         let details = text![
             "{id} ran on restored volumes from {first}, and then returned to the old ones. If you \

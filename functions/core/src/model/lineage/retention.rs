@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::backup::KeepReason;
 
 use super::branch::long_run;
-use super::late_undo::LateUndo;
 use super::{Branch, Lineage, Origin, TracedPoint};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::last_good::verified_in_day_before;
@@ -47,29 +46,33 @@ impl Lineage {
                         .chain([left_behind])
                         .map(|(slot, _)| (*slot, reason)),
                 );
+                // A late undo is known by both ends of what it has left behind.
+                let earlier = series[..index].iter().rev();
+                let left = earlier.take_while(|(_, it)| it.line > first.line).count();
+                if let Some(run) = long_run(series[index - left..index].iter().copied()) {
+                    kept.push((run.first, KeepReason::VolumeReplaced));
+                }
             }
-        }
-        for LateUndo { left, .. } in self.late_undos() {
-            kept.extend([left.first, left.last].map(|slot| (slot, KeepReason::VolumeReplaced)));
         }
         kept
     }
 
-    /// Returns the first point since the last restore, until the points that are kept anyway show
-    /// that its volumes have run for more than a day.
-    pub(crate) fn start_of_restored_run(&self, is_kept: impl Fn(Slot) -> bool) -> Option<Slot> {
-        let branch = self.branch(None);
-        let fork = branch.wanted_line();
-        // A fork of the first line may only be the oldest volumes that still have points.
-        let has_old_points = self.points.values().any(|point| point.line < fork);
-        let is_restored = matches!(self.lines[fork].origin, Origin::Fork { .. }) && has_old_points;
-        let kept = branch.points_since(fork).filter(|(slot, _)| is_kept(*slot));
-        if !is_restored || long_run(kept).is_some() {
-            return None;
-        }
-        let (first, _) = branch.points_since(fork).find(|(_, it)| it.has_quorum)?;
-        let newest = self.points.keys().next_back()?;
-        (!is_kept(first) && newest.since(first) < REPLACEMENT_RETENTION).then_some(first)
+    /// Returns the first verified point since the last restore, until the points that are kept anyway
+    /// span more than a day. An undo would otherwise look earlier than it is.
+    pub(crate) fn start_of_restored_run(
+        &self,
+        points: &[RecoveryPoint],
+        is_kept: impl Fn(Slot) -> bool,
+    ) -> Option<Slot> {
+        let [series, _] = self.verified_series(points);
+        let index = recent_moves(&series, points).pop()?;
+        let ((_, old), (first, new)) = (series[index - 1], series[index]);
+        let kept = series[index..]
+            .iter()
+            .copied()
+            .filter(|(slot, _)| is_kept(*slot));
+        let is_needed = self.is_restore(old, new) && !is_kept(first) && long_run(kept).is_none();
+        is_needed.then_some(first)
     }
 
     /// Returns the points around each recent setback that was no restore: the unverified ones,
@@ -79,9 +82,7 @@ impl Lineage {
         for series in self.verified_series(points) {
             for index in recent_moves(&series, points) {
                 let ((before, old), (after, new)) = (series[index - 1], series[index]);
-                let is_restore = matches!(self.lines[new.line].origin, Origin::Fork { .. })
-                    && new.line > old.line;
-                if new.is_setback_from(old) && !is_restore {
+                if new.is_setback_from(old) && !self.is_restore(old, new) {
                     let between = self.points.range(before..after);
                     let unverified = between.filter(|(_, it)| it.awaits_verdict());
                     kept.extend(unverified.map(|(slot, _)| *slot));
@@ -153,6 +154,10 @@ impl Lineage {
             }
         }
         [verified, whole]
+    }
+
+    fn is_restore(&self, old: &TracedPoint, new: &TracedPoint) -> bool {
+        matches!(self.lines[new.line].origin, Origin::Fork { .. }) && new.line > old.line
     }
 
     fn is_cut(&self, point: &TracedPoint) -> bool {
