@@ -47,7 +47,7 @@ fmt: ## Formats the code
 
 # Run after changing an event, a response, a variable or a parameter.
 simulation: ## Checks the guarantees about data in many more histories than `test` does
-	HISTORY_DEPTH=3 HISTORIES=300 cargo test --release --locked --package etcd-backup-core --lib -- --show-output life::histories
+	HISTORY_DEPTH=3 HISTORIES=300 cargo test --release --locked --package etcd-backup-core --lib -- --nocapture life::histories
 
 tables: stack-tools ## Generates the schemas and the tables in docs/reference
 	WRITE=1 cargo test --package etcd-backup-contract --lib --locked -- documents
