@@ -406,7 +406,10 @@ async fn cli_and_functions_of_different_releases_restore_each_etcd_cluster() {
         let (mut shell, _api) = shell_with_stack(&account, is_stack_released).await;
         if is_stack_released {
             let joint = shell.run("plan --etcd-cluster main,events --invoke").await;
-            assert!(joint.stderr.contains("--etcd-cluster"), "{joint:?}");
+            // Releases before 0.12 restore one etcd cluster at a time.
+            let is_refused = joint.stderr.contains("--etcd-cluster");
+            let has_both = joint.stdout.contains("main and events");
+            assert!(is_refused || has_both, "{joint:?}");
         } else {
             shell = shell.with_binary(released_program());
         }
