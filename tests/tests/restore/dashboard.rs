@@ -84,12 +84,13 @@ async fn restored_from(account: &LocalAccount) -> Vec<(String, u32)> {
     restored
 }
 
-/// Applies a rollback to the older point, while a quota denies each volume that has this in its tags.
-async fn hit_quota(account: &LocalAccount, options: Value, denied: &str) {
-    six_volumes(account, "").await;
-    let restore = start_restore(account).await;
-    let event = with_fields(&rollback_event(), json!({"recovery_point": OLDER_POINT}));
-    let apply = plan_restore(&restore, with_fields(&event, options)).await;
+/// Sends an apply while a quota denies each volume that has `denied` in its tags.
+async fn apply_over_quota(
+    account: &LocalAccount,
+    restore: &RunningFunction,
+    apply: Value,
+    denied: &str,
+) {
     let creations = account.fail_next("CreateVolume").body_contains(denied);
     creations
         .always()
@@ -97,6 +98,15 @@ async fn hit_quota(account: &LocalAccount, options: Value, denied: &str) {
         .await;
     restore.invoke(apply).await.unwrap_err();
     account.clear_faults().await;
+}
+
+/// Starts a rollback to the older point, which a quota interrupts.
+async fn hit_quota(account: &LocalAccount, options: Value, denied: &str) {
+    six_volumes(account, "").await;
+    let restore = start_restore(account).await;
+    let event = with_fields(&rollback_event(), json!({"recovery_point": OLDER_POINT}));
+    let apply = plan_restore(&restore, with_fields(&event, options)).await;
+    apply_over_quota(account, &restore, apply, denied).await;
 }
 
 #[tokio::test]
@@ -148,13 +158,7 @@ async fn left_out_etcd_cluster_goes_back_no_further_than_the_plan_did() {
     let restore = start_restore(&account).await;
     let event = json!({"etcd_cluster": "main,events", "at": between, "replace": true});
     let apply = plan_restore(&restore, main_event(event)).await;
-    let creations = account.fail_next("CreateVolume").body_contains("main%2F");
-    creations
-        .always()
-        .with_error("VolumeLimitExceeded", 400)
-        .await;
-    restore.invoke(apply).await.unwrap_err();
-    account.clear_faults().await;
+    apply_over_quota(&account, &restore, apply, "main%2F").await;
 
     finish_rollback(&account).await;
 
