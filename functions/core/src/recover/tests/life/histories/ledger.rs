@@ -1,8 +1,8 @@
 //! What the operator's choices mean for each write.
 //!
 //! A restore discards the writes that its data lacks. Undoing it revives them, and discards those
-//! made since, and so does an old volume that returns by accident.
-//! Accepting a new etcd discards the data from before it. Nothing else discards a write.
+//! made since. An old volume that returns by accident counts as an undo. Accepting a new etcd discards
+//! the data from before it. Nothing else discards a write.
 
 use std::collections::BTreeSet;
 
