@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use regex_lite::Regex;
 use serde_json::{Value, json};
 
 use crate::{LocalAccount, RunningFunction, TestFunction};
@@ -35,6 +36,49 @@ impl View {
     pub fn button(&self, label: &str) -> Option<Button> {
         self.buttons().into_iter().find(|it| it.label == label)
     }
+
+    /// Returns the visible text. `[[Label]]` is a prominent button, `[Label]` an ordinary one, and
+    /// `<Label>` a link.
+    pub fn text(&self) -> String {
+        let replacements = [
+            (
+                r"(?s)<(style|svg|cwdb-action)\b.*?</(style|svg|cwdb-action)>",
+                "",
+            ),
+            (
+                r"(?s)<details><summary>(.*?)</summary>.*?</details>",
+                "\n(collapsed: $1)\n",
+            ),
+            (r#"<button [^>]*"btn primary">(.*?)</button>"#, " [[$1]] "),
+            (r#"<button [^>]*"btn">(.*?)</button>"#, " [$1] "),
+            (r#"<button [^>]*"name">(.*?)</button>"#, "&lt;$1&gt;"),
+            (r#"<code class="command">(.*?)</code>"#, "\n$$ $1\n"),
+            (r"</?code>", "`"),
+            (r"<h[23]>", "\n## "),
+            (r"<li>(<input[^>]*>)?(<div>|<p>)?", "\n- "),
+            (r"</t[dh]>", " | "),
+            (r"</dt>", ": "),
+            (
+                r#"</?(div|p|tr|pre|ol|ul|dl)\b[^>]*>|<span class="more">"#,
+                "\n",
+            ),
+            (r"</span><span", " <span"),
+            (r"<[^>]*>", ""),
+            (r"\n+ ?\|", " |"),
+            (r" +", " "),
+            ("&lt;", "<"),
+            ("&gt;", ">"),
+            ("&quot;", "\""),
+            ("&amp;", "&"),
+        ];
+        let mut text = self.0.clone();
+        for (pattern, replacement) in replacements {
+            let pattern = Regex::new(pattern).expect("the pattern should be valid");
+            text = pattern.replace_all(&text, replacement).into_owned();
+        }
+        let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+        lines.collect::<Vec<_>>().join("\n")
+    }
 }
 
 fn parse_button(section: &str) -> Option<Button> {
@@ -61,11 +105,7 @@ impl Dashboard {
     pub async fn start(account: &LocalAccount) -> Self {
         let mut functions = BTreeMap::new();
         for name in FUNCTIONS {
-            let function = match name {
-                "plan" => TestFunction::plan(),
-                _ => TestFunction::named(name),
-            };
-            let function = function.with_deployed_name(name).account(account);
+            let function = TestFunction::in_default_stack(name).account(account);
             functions.insert(name, function.start().await);
         }
         Self { functions }

@@ -90,6 +90,17 @@ impl TestFunction {
             .env("_HANDLER", "plan")
     }
 
+    /// Returns the function as the default stack deploys it, which has no `recover`.
+    pub fn in_default_stack(name: &str) -> Self {
+        let function = match name {
+            "plan" => Self::plan(),
+            _ => Self::named(name),
+        };
+        function
+            .with_deployed_name(name)
+            .env("RECOVER_FUNCTION", "")
+    }
+
     /// Runs the function in the standby region, in a stack that copies from the default region.
     pub fn in_standby(self) -> Self {
         self.env("AWS_REGION", STANDBY_REGION)

@@ -3,6 +3,7 @@
 mod cases;
 mod documented_events;
 mod incident;
+mod journeys;
 mod late_undo;
 mod new_etcd;
 mod next_steps;
